@@ -5,7 +5,7 @@ An acknowledgement before the work proves nothing, so this also decides what the
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from labkit.judge.tapped_program import TappedProgram
@@ -21,6 +21,7 @@ SHORT, LONG = 0.5, 1.0  # seconds that the first tasks take
 VISIBLE_SHARE = 0.4  # of the additional time of longer tasks that must show after the acknowledgements
 COUNTS_SECONDS = 5.0  # how much longer than they say tasks take if their dots are seconds, and not tenths
 ROUND_TRIP = 0.15  # seconds until an answer that may be only the way there and back
+CLOCK_ERROR = 0.05  # seconds by which the tap may see a delivery later than the program
 IDLE_TIME = 0.1  # seconds between the end of a task and the next one
 # Tasks, and seconds, in which a program that acknowledges several at a time does so
 BATCH, BATCH_TIMEOUT = 50, 5.0
@@ -31,16 +32,21 @@ PARALLEL_TASKS = 12  # more than most programs do at a time
 class AckTiming:
     """What is known of the moment at which a program acknowledges its tasks, as the ``result`` of the trial ``early``.
 
-    If that ``decides_all``, all others have the same result. It is ``measured`` if tasks take as long as they say.
+    If that ``decides_all``, all others have the same result. It is ``measured`` if tasks take as long as they say,
+    and ``exact`` if they do that so closely that no delay of a busy machine can have made it look so.
     """
 
     result: TrialResult
     decides_all: bool = False
     measured: bool = False
+    exact: bool = False
 
 
-def measure_ack_timing(runner: TrialRunner) -> AckTiming:
-    """Give the program single tasks, and return when it acknowledges them; look closer if that is too soon."""
+def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda: None) -> AckTiming:
+    """Give the program single tasks, and return when it acknowledges them; look closer if that is too soon.
+
+    ``on_time`` is called if it acknowledges the first task just when that should be done.
+    """
     (program,) = runner.start("Ada")
     done: list[TaskHistory] = []
     for wanted in (SHORT, LONG, SHORT):
@@ -50,6 +56,8 @@ def measure_ack_timing(runner: TrialRunner) -> AckTiming:
             return _too_early(AUTOMATIC, runner.advise("automatic"))
         if not history.acknowledged:
             return _not_acknowledged(runner, history, program)
+        if not done and _is_on_time(history):
+            on_time()
         done = [*done[-1:], history]
         # It may still be working.
         runner.pause((history.task.seconds or 0.0) - history.answered_after + IDLE_TIME)
@@ -97,6 +105,13 @@ def _too_early(what: str, do: str) -> AckTiming:
 # --- after the work --------------------------------------------------------------------------
 
 
+def _is_on_time(history: TaskHistory) -> bool:
+    takes = history.task.seconds
+    return history.acknowledged and bool(
+        takes and -CLOCK_ERROR <= history.answered_after - takes <= ROUND_TRIP
+    )
+
+
 def _take_as_long_as_they_say(done: list[TaskHistory]) -> bool:
     """Return True if two tasks were answered when their time was over, the longer one later."""
     if len(done) < 2 or any(
@@ -117,7 +132,8 @@ def _after_work(runner: TrialRunner, program: TappedProgram, done: list[TaskHist
         return _too_early(what, runner.advise("multiple"))
     tasks = " and ".join(duration(each.task.seconds or 0) for each in done)
     times = " and ".join(duration(each.answered_after) for each in done)
-    return AckTiming(passed(f"it answered tasks of {tasks} after {times}"), measured=True)
+    exact = all(map(_is_on_time, [*done, runner.log.tasks[-1]]))
+    return AckTiming(passed(f"it answered tasks of {tasks} after {times}"), measured=True, exact=exact)
 
 
 def _acknowledges_others_too(runner: TrialRunner, program: TappedProgram, delay: float) -> bool:

@@ -13,7 +13,17 @@ from labkit.brokers.remote_broker import RemoteBroker
 from labkit.commands import judge_command
 from labkit.commands.cli import main
 from labkit.errors import UsageError
-from labkit.judge import TRIALS, Finding, Judgement, Verdict, fault_trials, judge, trial_runner
+from labkit.judge import (
+    TRIALS,
+    Finding,
+    Judgement,
+    Verdict,
+    ack_timing,
+    fault_trials,
+    judge,
+    trial_runner,
+    trial_schedule,
+)
 from labkit.judge.program_arguments import program_name, split_command
 from labkit.judge.tapped_program import TappedProgram, last_message
 
@@ -233,6 +243,26 @@ def test_heartbeats_that_are_late_once_do_not_fail_a_worker(broker, monkeypatch)
     finding = finding_of(WORKER, "long", broker=broker)
     assert finding.verdict is Verdict.PASSED, finding
     assert finding.evidence["redelivered"] == 1, "RabbitMQ had missed the heartbeats"
+
+
+@pytest.mark.parametrize(
+    ("late", "order"),
+    [(None, ["works", "timed"]), (1, ["timed", "works"]), (2, ["works", "timed", "timed"])],
+)
+def test_beside_other_trials_only_an_exact_timing_counts(late, order, broker, program, monkeypatch):
+    lines = f"""
+    done = 0
+    def work(self, body):
+        self.done += 1
+        time.sleep(json.loads(body)["payload"]["seconds"] + (2 if self.done == {late} else 0))
+"""
+    seen, measure, run = [], trial_schedule._measure, trial_schedule._run_trial
+    monkeypatch.setattr(trial_schedule, "_measure", lambda *args: (measure(*args), seen.append("timed"))[0])
+    monkeypatch.setattr(trial_schedule, "_run_trial", lambda *args: seen.append("works") or run(*args))
+    for tolerance in ("CLOCK_ERROR", "ROUND_TRIP"):  # for a busy machine
+        monkeypatch.setattr(ack_timing, tolerance, 1.9)
+    assert finding_of(program(lines), "works", broker=broker).verdict is Verdict.PASSED
+    assert seen == order
 
 
 @pytest.mark.parametrize("at", [1, 2])  # the first trial is always that of the timing
