@@ -140,7 +140,8 @@ class Worker(TaskRunner):
     def crash(self) -> None:
         """Break its TCP connection in the middle of its work, without closing it.
 
-        A running handler cannot be stopped: what it does after 40 ms is not recorded.
+        A running handler cannot be stopped: what it does after 40 ms is not recorded. RabbitMQ may drop an
+        acknowledgement that was sent a moment before, and redeliver that task.
         """
         in_own_thread = threading.current_thread() is self  # nothing finishes while it waits here
         if in_own_thread or not becomes_true(self._mark_crashed, HANDLER_GRACE, poll=HANDLER_GRACE / 40):

@@ -182,9 +182,10 @@ def test_a_crash_during_a_reconnect_is_the_last_event_of_a_worker(lab, monkeypat
 
 
 def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch):
-    queue = lab.queue("answered")
+    """The queue cannot show it: RabbitMQ may drop an acknowledgement that comes with the end of the connection."""
+    queue, unsent = lab.queue("answered"), []
     (worker,) = lab.workers(1, queue, loads=False)
-    acknowledge, go_on = worker._channel.basic_ack, worker._end_task
+    acknowledge, go_on, cut = worker._channel.basic_ack, worker._end_task, worker.cut
     crash = threading.Thread(target=worker.crash)
 
     def slowly(tag):
@@ -193,17 +194,21 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
         crash.join(0.1)  # it has to wait for the ledger
 
     def later():
-        crash.join(0.1)  # the acknowledgement is still in pika's buffer
+        crash.join(0.1)
+        unsent.append(worker._anything_unsent)
         go_on()
 
     monkeypatch.setattr(worker._channel, "basic_ack", slowly)
     monkeypatch.setattr(worker, "_end_task", later)
+    monkeypatch.setattr(worker, "cut", lambda: unsent.append(worker._anything_unsent) or cut())
+    monkeypatch.setattr("labkit.clients.worker.LAST_ACKS_TIMEOUT", 30)  # for a busy machine
     lab.publish(queue, tasks.equal(1, cost=1))
     worker.join(10)
     kinds = [event.kind for event in lab.ledger.events({Kind.ACKNOWLEDGED, Kind.CRASHED})]
     assert kinds == [Kind.ACKNOWLEDGED, Kind.CRASHED]
-    lab.wait(lambda: lab.depth(queue)[1] == 0, "the broker to notice")
-    assert lab.depth(queue)[0] == 0
+    assert unsent == [True, False], (
+        "in pika's buffer when the crash began, and sent when the connection broke"
+    )
 
 
 def test_heartbeats_are_answered_while_a_task_takes_long(lab):
