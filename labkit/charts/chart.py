@@ -31,6 +31,7 @@ PAD = 0.12  # inches around everything
 NAME_WIDTH = 2.4  # inches that a name may take on the left
 HEAD_WIDTH = WIDTH - NAME_WIDTH - 0.5  # inches of a line above or below a panel, which has names on the left
 LABEL_GAP = 0.1  # inches between a bar and its label
+NO_LABEL_AT = {"x": (0.5, -0.15), "y": (-0.08, 0.5)}  # beside a panel, in case a user adds one
 DPI = 144  # sharp on a high-density screen
 PNG_COLOURS = 128
 # Show the picture for the page's theme; without these rules (in an untrusted notebook, a mail) it is the light one.
@@ -181,6 +182,11 @@ class Chart(Figure):
 
     def arrange(self, height: float) -> Chart:
         """Find the room for all texts around the panels, which get ``height`` inches together; return the chart."""
+        for axis in (axis for axes in self.axes for axis in (axes.xaxis, axes.yaxis)):
+            if (
+                not axis.get_label_text()
+            ):  # else matplotlib measures all ticks again and again, to place no label
+                axis.set_label_coords(*NO_LABEL_AT[axis.axis_name])
         with without_glyph_warnings():
             self._engine.execute(self)
             rows = {round(place.y0, 4): place.height for place in (axes.get_position() for axes in self.axes)}
