@@ -74,6 +74,7 @@ class Panel(Axes):
         self.tick_params(labelsize=SMALL, labelfontfamily=FONT, length=0, pad=7, colors=INK)
         self.spines[["top", "right", "left"]].set_visible(False)
         self.spines["bottom"].set_color(GREY)
+        self.spines[:].set_in_layout(False)  # they need no room, and measuring them is slow
         self.set_axisbelow(True)
 
     def rows(self, names: Sequence[str], longest: float, *, width: float = NAME_WIDTH, **style: Any) -> None:
