@@ -128,6 +128,7 @@ class EventLog:
         """``lock`` is held while events are stored and read."""
         self.started_at = time.time()  # seconds since the epoch
         self._began = time.perf_counter()
+        self._ended: float | None = None  # of a ledger of the past
         self._unstored: list[Row] = []  # list.append and list.extend are atomic
         self._lock = lock
         self._store = EventStore()
@@ -135,7 +136,7 @@ class EventLog:
 
     def now(self) -> float:
         """Return the seconds since the ledger began."""
-        return time.perf_counter() - self._began
+        return time.perf_counter() - self._began if self._ended is None else self._ended
 
     # --- writing -----------------------------------------------------------------------------
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import copy
 import functools
-import time
 from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Any
@@ -66,7 +65,8 @@ class Ledger(EventLog):
         while batch := list(islice(rows, MOST_UNSTORED)):
             ledger._append(batch, 0.0)
         times = ledger._store.columns[0]
-        ledger._began = time.perf_counter() - (times[-1] if times else 0.0)
+        ledger._ended = times[-1] if times else 0.0
+        ledger._began -= ledger._ended  # for events that are recorded later
         return ledger
 
     # --- writing: see also EventLog ----------------------------------------------------------

@@ -29,6 +29,7 @@ def test_a_saved_ledger_is_the_same_when_it_is_loaded(tmp_path):
     for event, saved in zip(ledger.events(), again.events(), strict=True):
         assert replace(saved, time=event.time) == event
         assert saved.time == pytest.approx(event.time, abs=1e-4)
+    assert again.now() == saved.time, "a task that is still held would grow with every look at its chart"
 
 
 @pytest.mark.parametrize(
