@@ -9,7 +9,7 @@ from typing import Any
 import ipywidgets
 
 from labkit.classroom import dashboard_markup as markup
-from labkit.classroom.listener import Listener
+from labkit.classroom.listener import VoteListener
 from labkit.classroom.roster import ADDRESS, HOME, Roster
 from labkit.classroom.vote_count import Poll, Tally
 from labkit.errors import UsageError
@@ -46,7 +46,7 @@ class Dashboard:
             ]
         )
         self.draw()
-        self._listener = Listener(url, self._receive)
+        self._listener = VoteListener(url, self._receive)
         self.close = self._listener.close
 
     @property

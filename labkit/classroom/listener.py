@@ -16,7 +16,7 @@ from labkit.lesson.votes import EXCHANGE
 RECONNECT_DELAY = 2.0  # seconds
 
 
-class Listener:
+class VoteListener:
     """Calls ``receive(kind, message)`` for each message of the class at ``url``, until ``close()``.
 
     ``kind`` selects one of ``votes.KINDS``. The results of exercises have their sender's account as ``who``, which the

@@ -101,7 +101,7 @@ def _hold(args: argparse.Namespace) -> int:
     from labkit import management
     from labkit.classroom import accounts
     from labkit.classroom.hub import Hub, free_ports
-    from labkit.classroom.listener import Listener
+    from labkit.classroom.listener import VoteListener
     from labkit.classroom.results import Results
     from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
@@ -115,7 +115,7 @@ def _hold(args: argparse.Namespace) -> int:
             port = args.port or free_ports(1, but=FIRST_PORT - 1)[0]
             alone = f"{RESTARTING} {ALWAYS_ALONE}" if args.restarts == "own" else ALWAYS_ALONE
             results = Results(roster, {roster.account(each.name, broker): each.name for each in roster})
-            listener = Listener(roster.url(roster[TEACHER], broker, CLASS), results.add, CHECK)
+            listener = VoteListener(roster.url(roster[TEACHER], broker, CLASS), results.add, CHECK)
             with (
                 contextlib.closing(listener),
                 contextlib.closing(Hub(roster, broker, port=port, alone=alone, lan=args.lan)) as hub,

@@ -39,7 +39,7 @@ class Crash(BaseException):
     """Raised in a learner's function to end its program; ``except Exception`` does not catch it."""
 
 
-class Program:
+class FunctionRun:
     """One run of the learner's function; what it does after its end or crash no longer counts."""
 
     def __init__(self) -> None:
@@ -64,7 +64,7 @@ class Trial:
         """``broker`` is that of a lab with which the function shares queues (default: the one that the lab finds)."""
         self._broker = broker
         self.function, self.blocking = function, is_for_blocking(function)
-        self.program = Program()
+        self.program = FunctionRun()
         # By id(), which tells equal bodies apart.
         self._bodies: dict[int, tuple[bytes, pika.BasicProperties]] = {}
 
@@ -106,7 +106,7 @@ class Trial:
             # After an interrupt or a fault pika may raise any error.
             with contextlib.suppress(Exception):
                 connection.close()
-        self.program = Program()
+        self.program = FunctionRun()
 
     # --- queues and messages -----------------------------------------------------------------
 
@@ -274,7 +274,7 @@ class Trial:
             time.sleep(SETTLING_TIME)
         return self.quiet(QUIET_TIMEOUT + SETTLING_TIME)
 
-    def _run_callbacks(self, program: Program) -> None:
+    def _run_callbacks(self, program: FunctionRun) -> None:
         """Process a BlockingConnection's events: it runs callbacks only in one of its own methods."""
         while self.blocking and not program.ended:
             for connection in program.connections:

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any
 
 from labkit.exercises.exercise import Function, expect
-from labkit.exercises.harness import CONSUME_TIMEOUT, Crash, Program, Trial
+from labkit.exercises.harness import CONSUME_TIMEOUT, Crash, FunctionRun, Trial
 from labkit.tap import amqp_events
 from labkit.trial import WireLog
 
@@ -80,7 +80,7 @@ class WorkerTrial(Trial):
         gone = self.wait_until(lambda: not self.consumer_count(self._tasks), CONSUME_TIMEOUT)
         expect(gone, "Your worker did not leave the queue.")
 
-    def _work(self, program: Program, body: bytes = b"", *_: object) -> None:
+    def _work(self, program: FunctionRun, body: bytes = b"", *_: object) -> None:
         """Do a task, for the worker."""
         if program.ended:
             raise Crash

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import WHOLE_WORK, TaskHistory
+from labkit.judge.task_log import WHOLE_WORK, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC, advice_on_tasks
 from labkit.judge.verdicts import TrialResult, Verdict, failed, not_shown, passed
@@ -48,7 +48,7 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
     ``on_time`` is called if it acknowledges the first task just when that should be done.
     """
     (program,) = runner.start("Ada")
-    done: list[TaskHistory] = []
+    done: list[TriedTask] = []
     for wanted in (SHORT, LONG, SHORT):
         (history,) = runner.publish_new(1, wanted, measure=True)
         runner.finish([history])
@@ -75,7 +75,7 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
 
 
 def result_given_timing(
-    result: TrialResult, timing: AckTiming, undone: Sequence[TaskHistory] = ()
+    result: TrialResult, timing: AckTiming, undone: Sequence[TriedTask] = ()
 ) -> TrialResult:
     """Return what the result of a trial is worth: a program that acknowledges before the work passes none.
 
@@ -105,14 +105,14 @@ def _too_early(what: str, do: str) -> AckTiming:
 # --- after the work --------------------------------------------------------------------------
 
 
-def _is_on_time(history: TaskHistory) -> bool:
+def _is_on_time(history: TriedTask) -> bool:
     takes = history.task.seconds
     return history.acknowledged and bool(
         takes and -CLOCK_ERROR <= history.answered_after - takes <= ROUND_TRIP
     )
 
 
-def _take_as_long_as_they_say(done: list[TaskHistory]) -> bool:
+def _take_as_long_as_they_say(done: list[TriedTask]) -> bool:
     """Return True if two tasks were answered when their time was over, the longer one later."""
     if len(done) < 2 or any(
         not each.task.seconds or each.answered_after < WHOLE_WORK * each.task.seconds for each in done
@@ -123,7 +123,7 @@ def _take_as_long_as_they_say(done: list[TaskHistory]) -> bool:
     return long.answered_after - short.answered_after >= VISIBLE_SHARE * longer - IDLE_TIME
 
 
-def _after_work(runner: TrialRunner, program: TappedProgram, done: list[TaskHistory]) -> AckTiming:
+def _after_work(runner: TrialRunner, program: TappedProgram, done: list[TriedTask]) -> AckTiming:
     """Return that it acknowledges after the work, unless it acknowledges other tasks along with the one it has done."""
     delay = done[-1].answered_after - (done[-1].task.seconds or 0.0)  # from the end of the work
     # Twice, because a busy machine may look like that once.
@@ -156,7 +156,7 @@ def _acknowledges_others_too(runner: TrialRunner, program: TappedProgram, delay:
 # --- no acknowledgement ----------------------------------------------------------------------
 
 
-def _not_acknowledged(runner: TrialRunner, history: TaskHistory, program: TappedProgram) -> AckTiming:
+def _not_acknowledged(runner: TrialRunner, history: TriedTask, program: TappedProgram) -> AckTiming:
     """Return why it did not acknowledge its first task: perhaps it waits for more, or cannot do the judge's tasks."""
     refused = "ended at" if program.ended else "rejected" if history.rejected else ""
     if not refused and any(delivery.answer == "requeue" for delivery in history.deliveries):
@@ -239,6 +239,6 @@ def _longer_tasks_delay_the_next(runner: TrialRunner, count: int, single_share: 
     return times == sorted(times)
 
 
-def _total_time(histories: list[TaskHistory]) -> float:
+def _total_time(histories: list[TriedTask]) -> float:
     deliveries = [delivery for history in histories for delivery in history.deliveries]
     return max(each.answered for each in deliveries) - min(each.time for each in deliveries)

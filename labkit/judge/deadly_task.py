@@ -9,7 +9,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
-from labkit.judge.task_log import TaskDelivery, TaskHistory
+from labkit.judge.task_log import TaskDelivery, TriedTask
 from labkit.judge.trial_runner import AWAY_TIMEOUT, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed
@@ -69,7 +69,7 @@ def deadly_task(runner: TrialRunner) -> TrialResult:
     return passed(f"after {deliveries} {who} gave the task up, and the others were done")
 
 
-def _at_work_on(runner: TrialRunner, history: TaskHistory) -> TaskDelivery | None:
+def _at_work_on(runner: TrialRunner, history: TriedTask) -> TaskDelivery | None:
     """Return the delivery of the task on which a program has been working for a moment."""
     if not (history.deliveries and history.deliveries[-1].held):
         return None

@@ -5,12 +5,12 @@ from __future__ import annotations
 import statistics
 from collections.abc import Sequence
 
-from labkit.judge.task_log import TaskHistory
+from labkit.judge.task_log import TriedTask
 
 MEASURABLE = 0.3  # seconds that a task must take at least to say that its acknowledgement came too early
 
 
-def counts(tasks: Sequence[TaskHistory]) -> dict[str, int]:
+def counts(tasks: Sequence[TriedTask]) -> dict[str, int]:
     """Return how many tasks there were and were acknowledged, and other counts that are not 0."""
     found = {
         "tasks": len(tasks),
@@ -23,7 +23,7 @@ def counts(tasks: Sequence[TaskHistory]) -> dict[str, int]:
     return {name: count for name, count in found.items() if count or (tasks and name == "acknowledged")}
 
 
-def acknowledged_undone(tasks: Sequence[TaskHistory]) -> list[TaskHistory]:
+def acknowledged_undone(tasks: Sequence[TriedTask]) -> list[TriedTask]:
     """Return the tasks that were acknowledged, though no program had the time to do them.
 
     One that does not say how long it takes is compared with the others, if it was delivered again.
@@ -32,7 +32,7 @@ def acknowledged_undone(tasks: Sequence[TaskHistory]) -> list[TaskHistory]:
     times = [each.deliveries[0].seconds for each in done if len(each.deliveries) == 1]
     usual = statistics.median(times or [0.0])
 
-    def expected(task: TaskHistory) -> float:
+    def expected(task: TriedTask) -> float:
         unknown = usual if len(task.deliveries) > 1 else 0.0
         return unknown if task.task.seconds is None else task.task.seconds
 

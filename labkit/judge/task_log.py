@@ -45,7 +45,7 @@ class TaskDelivery:
 
 
 @dataclass(eq=False)
-class TaskHistory:
+class TriedTask:
     """A published task with its deliveries, oldest first.
 
     A program may publish a task again, instead of requeueing it: the deliveries of that copy are among these.
@@ -121,18 +121,18 @@ class TaskLog:
 
     def __init__(self, queue: str = "") -> None:
         self.queue = queue
-        self.tasks: list[TaskHistory] = []
+        self.tasks: list[TriedTask] = []
         # When a task was last begun or finished (monotonic). A redelivery is no progress.
         self.last_progress = time.monotonic()
         self.last_answer = 0.0  # when a program answered, or RabbitMQ requeued a task
         self._lock = threading.Lock()
-        self._by_body: dict[bytes, list[TaskHistory]] = {}
-        self._held: dict[DeliveryId, tuple[TaskHistory, TaskDelivery]] = {}
+        self._by_body: dict[bytes, list[TriedTask]] = {}
+        self._held: dict[DeliveryId, tuple[TriedTask, TaskDelivery]] = {}
 
-    def add(self, tasks: Sequence[SampleTask]) -> list[TaskHistory]:
+    def add(self, tasks: Sequence[SampleTask]) -> list[TriedTask]:
         """Add tasks that are about to be published, and return their histories."""
         with self._lock:
-            histories = [TaskHistory(task) for task in tasks]
+            histories = [TriedTask(task) for task in tasks]
             for history in histories:
                 self._by_body.setdefault(history.task.body, []).append(history)
             self.tasks += histories
@@ -206,7 +206,7 @@ class TaskLog:
             history.moved_to = event.routing_key or event.exchange
 
 
-def _next_in_line(candidates: list[TaskHistory], redelivered: bool) -> TaskHistory:
+def _next_in_line(candidates: list[TriedTask], redelivered: bool) -> TriedTask:
     """Return which one of several tasks with the same body is delivered now."""
     new = [history for history in candidates if not history.deliveries]
     waiting = [each for each in candidates if each.deliveries and not each.finished and not each.held]

@@ -11,7 +11,7 @@ from labkit.errors import CancelledError
 from labkit.judge.advice import advice
 from labkit.judge.sample_tasks import SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import TaskDelivery, TaskHistory, TaskLog
+from labkit.judge.task_log import TaskDelivery, TaskLog, TriedTask
 from labkit.judge.trial_queue import TrialQueue
 from labkit.management.api_objects import Queue
 from labkit.waiting import becomes_true
@@ -144,13 +144,13 @@ class TrialRunner:
 
     # --- tasks -------------------------------------------------------------------------------
 
-    def publish(self, tasks: Sequence[SampleTask]) -> list[TaskHistory]:
+    def publish(self, tasks: Sequence[SampleTask]) -> list[TriedTask]:
         """Publish the tasks, and return their histories, which grow with what happens to them."""
         histories = self.log.add([task.for_queue(self.log.queue) for task in tasks])
         self.queue.publish([history.task for history in histories])
         return histories
 
-    def publish_new(self, count: int, seconds: float, **wishes: bool) -> list[TaskHistory]:
+    def publish_new(self, count: int, seconds: float, **wishes: bool) -> list[TriedTask]:
         """Publish new tasks; the arguments are those of ``TaskSource.make``."""
         return self.publish(self.source.make(count, seconds, **wishes))
 
@@ -199,7 +199,7 @@ class TrialRunner:
         self.wait_until(decided, STUCK_AFTER)
         return found[-1] if found else None
 
-    def finish(self, tasks: Sequence[TaskHistory] | None = None) -> bool:
+    def finish(self, tasks: Sequence[TriedTask] | None = None) -> bool:
         """Wait until these tasks (default: all) are finished, and return True if each was acknowledged.
 
         Return False if one of them goes round without an end, once every program has ended, or if there was no
@@ -224,7 +224,7 @@ class TrialRunner:
         self.wait_until(decided)
         return all(history.acknowledged for history in awaited)
 
-    def given_up(self, history: TaskHistory) -> bool:
+    def given_up(self, history: TriedTask) -> bool:
         """Return True if the task will not be delivered again: it was answered, or reached the queue's limit."""
         if history.held or history.returning or not history.deliveries:
             return False

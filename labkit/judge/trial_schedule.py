@@ -11,7 +11,7 @@ from labkit.errors import LabError
 from labkit.judge.ack_timing import AckTiming, measure_ack_timing, result_given_timing
 from labkit.judge.evidence import acknowledged_undone, counts
 from labkit.judge.judgement import Finding
-from labkit.judge.task_log import TaskHistory
+from labkit.judge.task_log import TriedTask
 from labkit.judge.trial_runner import NothingTriedError, TrialRunner
 from labkit.judge.trials import TIMING, TRIALS
 from labkit.judge.unfinished import DecidedError
@@ -22,7 +22,7 @@ ATTEMPTS = 3  # of a trial that shows nothing: this machine may be very busy
 
 MakeRunner = Callable[[str], TrialRunner]
 # The name of a trial, its result, its evidence, and the tasks that were acknowledged without the work
-TrialRecord = tuple[str, TrialResult, dict[str, int], list[TaskHistory]]
+TrialRecord = tuple[str, TrialResult, dict[str, int], list[TriedTask]]
 
 
 def run_trials(

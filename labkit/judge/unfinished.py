@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import TaskDelivery, TaskHistory
+from labkit.judge.task_log import TaskDelivery, TriedTask
 from labkit.judge.trial_runner import TrialRunner
 from labkit.judge.verdicts import TrialResult, failed, not_shown
 from labkit.tap import amqp_events
@@ -26,7 +26,7 @@ class DecidedError(Exception):
         self.result = result
 
 
-def expect_done(runner: TrialRunner, tasks: Sequence[TaskHistory] | None = None, topic: str = "ack") -> None:
+def expect_done(runner: TrialRunner, tasks: Sequence[TriedTask] | None = None, topic: str = "ack") -> None:
     """Wait until these tasks (default: all) are done. Raises DecidedError, with the reason, if they are not."""
     if not runner.finish(tasks):
         raise DecidedError(why_unfinished(runner, topic))

@@ -35,7 +35,7 @@ class QueueDepth(NamedTuple):
     exists: bool = True
 
 
-class MissingTasks:
+class DepthCheck:
     """Compare the queues of the ``recorder`` with those of the broker; safe to use from any thread."""
 
     def __init__(self, recorder: TrafficRecorder, parameters: pika.ConnectionParameters) -> None:

@@ -18,7 +18,7 @@ from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
 from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.fault_steps import Struck, check_rate, checked_step
-from labkit.tap.missing_tasks import MissingTasks
+from labkit.tap.missing_tasks import DepthCheck
 from labkit.tap.names import ClientProgram, program_on_port
 from labkit.tap.proxied_connection import EventListener, ProxiedConnection
 from labkit.tap.tapped_connection import TapParameters, TappedConnection
@@ -78,7 +78,7 @@ class Tap(TcpProxy):
         self._topology_read = 0.0  # when it was read last, by the loop's clock
         self._topology_request: asyncio.Task[None] | None = None
         self.update_topology()
-        self._missing = MissingTasks(self._recorder, parameters)
+        self._missing = DepthCheck(self._recorder, parameters)
         self.struck: list[Struck] = []  # oldest first
         super().__init__(
             parameters,

@@ -186,7 +186,7 @@ class TrafficRecorder:
     def queue_emptied(self, event: amqp_events.QueueEmptied) -> None:
         """Record that the messages of a queue were discarded.
 
-        If the tap knows of more than the broker has counted, some are on their way to a consumer, and ``MissingTasks``
+        If the tap knows of more than the broker has counted, some are on their way to a consumer, and ``DepthCheck``
         finds the others.
         """
         waiting = self.waiting_in(event.queue)

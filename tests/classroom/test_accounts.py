@@ -17,7 +17,7 @@ from labkit.brokers import connect
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.classroom import accounts
 from labkit.classroom.hub import environment
-from labkit.classroom.listener import Listener
+from labkit.classroom.listener import VoteListener
 from labkit.classroom.results import Results
 from labkit.classroom.roster import CLASS, TEACHER, Roster
 from labkit.errors import LabError, UsageError
@@ -116,7 +116,7 @@ def test_results_of_exercises_are_exported_by_name_and_predictions_have_none(
 
     with (
         management.of(broker) as api,
-        contextlib.closing(Listener(members.url(members[TEACHER], broker, CLASS), receive)),
+        contextlib.closing(VoteListener(members.url(members[TEACHER], broker, CLASS), receive)),
     ):
         until(lambda: api.get(f"exchanges/{CLASS}/{votes.EXCHANGE}/bindings/source"), "the listener")
         for member in members.learners:

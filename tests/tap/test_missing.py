@@ -11,7 +11,7 @@ from talk import BROKER, CLIENT, Wire, hello, method, publish
 from waiting import until
 
 from labkit.ledger import Kind, Outcome
-from labkit.tap.missing_tasks import MissingTasks, QueueDepth
+from labkit.tap.missing_tasks import DepthCheck, QueueDepth
 
 
 def test_expired_tasks_are_unknown_or_dead_lettered_and_others_stay_in_the_queue(tap, connect, new_queue):
@@ -121,7 +121,7 @@ def test_tasks_that_the_broker_does_not_read_during_a_resource_alarm_are_not_mis
     with closing(asyncio.new_event_loop()) as loop:
         wire = Wire(loop)
         wire.talk([(CLIENT, hello()), (CLIENT, publish())])
-        missing = MissingTasks(wire.book, pika.ConnectionParameters())
+        missing = DepthCheck(wire.book, pika.ConnectionParameters())
         monkeypatch.setattr(missing, "_depth", lambda queue: QueueDepth(0, 0))
         wire.say(BROKER, method(spec.Connection.Blocked("low on disk"), 0))
         assert [missing.check() for _ in range(3)] == [0, 0, 0]
@@ -134,7 +134,7 @@ def test_routes_do_not_change_while_missing_tasks_are_looked_for(monkeypatch):
     with closing(asyncio.new_event_loop()) as loop:
         wire = Wire(loop)
         wire.talk([(CLIENT, hello()), (CLIENT, publish())])
-        missing, find_queues, changed = MissingTasks(wire.book, pika.ConnectionParameters()), [], []
+        missing, find_queues, changed = DepthCheck(wire.book, pika.ConnectionParameters()), [], []
         monkeypatch.setattr(missing, "_depth", lambda queue: QueueDepth(0, 0))
 
         def change():
