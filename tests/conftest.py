@@ -12,6 +12,7 @@ import pytest
 from parallel import order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
 
 ROOT = Path(__file__).resolve().parents[1]
+gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time
 if (
     signal.getsignal(signal.SIGINT) is signal.SIG_IGN
 ):  # begun in the background: what we start would inherit that
@@ -159,7 +160,7 @@ def lab(shared_lab):
     shared_lab.delete_queues()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared_cluster(tmp_path_factory):
     """Three private nodes, or containers where these are asked for; made for the tests, and thrown away after them."""
     root = tmp_path_factory.mktemp("checkout")

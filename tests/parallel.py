@@ -54,6 +54,6 @@ def pytest_xdist_make_scheduler(config, log):
         def _split_scope(self, nodeid):
             if many_storms or any(part in nodeid for part in SINGLE):
                 return nodeid
-            return "the cluster" if "/test_cluster" in nodeid else nodeid.partition("::")[0]
+            return nodeid.partition("::")[0]
 
     return Files(config, log)
