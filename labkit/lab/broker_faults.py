@@ -17,7 +17,7 @@ from labkit.ledger import Kind, Ledger
 
 REMOTE_RESTART_TIMEOUT = 600.0  # seconds that a person has for restarting a remote broker
 QUEUE_PERSISTED_AFTER = 3.0  # seconds until a new queue is surely on disk: RabbitMQ can forget a younger one
-CONNECT_INTERVAL = 0.02  # seconds between two attempts to connect
+CONNECT_INTERVAL = 0.05  # seconds between two attempts to connect
 START_STOP_TIMEOUT = 15.0  # seconds for this thread to start, and to end
 
 

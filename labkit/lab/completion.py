@@ -31,17 +31,19 @@ def finish(
 ) -> Run:
     """Wait until nothing more can happen to any task, stop the experiment, and return the run."""
     checks.seconds("timeout", timeout)
-    _wait(session, experiment, timeout, name or "tasks", progress=progress)
-    about = _circumstances(session, experiment, seconds_per_dot)
-    run = Run(name or session.lesson, experiment.ledger, Loads(), about)
-    if experiment.sampler is not None:
-        run.loads = experiment.sampler.final()  # before the workers' channels, and their metrics, are gone
-        experiment.raise_if_ended()
-        seen = {load.worker for sample in experiment.sampler.samples[-1:] for load in sample.loads}
-        if not seen <= {*experiment.ledger.workers}:
-            experiment.missing.others = True
-    experiment.stop()
-    experiment.missing.record()
+    with session.reuse_connections():
+        _wait(session, experiment, timeout, name or "tasks", progress=progress)
+        about = _circumstances(session, experiment, seconds_per_dot)
+        run = Run(name or session.lesson, experiment.ledger, Loads(), about)
+        if experiment.sampler is not None:
+            # Before the workers' channels, and their metrics, are gone.
+            run.loads = experiment.sampler.final()
+            experiment.raise_if_ended()
+            seen = {load.worker for sample in experiment.sampler.samples[-1:] for load in sample.loads}
+            if not seen <= {*experiment.ledger.workers}:
+                experiment.missing.others = True
+        experiment.stop()
+        experiment.missing.record()
     return run
 
 
@@ -68,7 +70,7 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
     """
     deadline, last, since = time.monotonic() + timeout, None, 0.0
     ledger, missing = experiment.ledger, experiment.missing
-    with waiting(label, shown=progress) as show, session.reuse_connections():
+    with waiting(label, shown=progress) as show:
         while True:
             experiment.raise_if_ended()
             for producer in experiment.producers:

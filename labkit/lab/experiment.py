@@ -107,7 +107,8 @@ class Experiment:
             own = {"ledger": self.ledger, **settings, **role}
             name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
             started.append(Worker(self._parameters(name, latency), queue, **own))
-        self._start_workers(started, queue, timeout)
+        with self._session.reuse_connections():
+            self._start_workers(started, queue, timeout)
         return started
 
     def _parameters(self, name: str, latency: float) -> pika.ConnectionParameters:

@@ -147,9 +147,10 @@ class LabSession:
 
     def declare(self, queue: str, arguments: Mapping[str, Any], *, durable: bool = True) -> None:
         """Declare an empty queue; one of this name that the lab has declared is deleted first."""
-        self.delete(valid_queue_name(queue))
-        with self.channel() as channel:
-            channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
+        with self.reuse_connections():
+            self.delete(valid_queue_name(queue))
+            with self.channel() as channel:
+                channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
         self.declared[queue] = time.monotonic()
 
     def check_ours(self, *queues: str) -> None:
@@ -195,7 +196,7 @@ class LabSession:
         with self.reuse_connections():
             for queue in self.declared.keys() & queues:
                 # A channel for each: the broker closes it if the queue is missing.
-                with contextlib.suppress(QueueMissingError), self.channel("clears away") as channel:
+                with contextlib.suppress(QueueMissingError), self.channel() as channel:
                     channel.queue_purge(queue)
                 self.message_ids.emptied(queue)
 
@@ -208,7 +209,7 @@ class LabSession:
         deadline = time.monotonic() + DELETE_TIMEOUT
         while True:
             try:
-                with self.channel("clears away") as channel:
+                with self.channel() as channel:
                     channel.queue_delete(queue)
                 break
             except BrokerError as error:

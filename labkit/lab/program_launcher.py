@@ -229,7 +229,9 @@ class Programs:
                     raise self._early_exit(one, environment)
             return False
 
-        if not becomes_true(all_consume, timeout, poll=POLL_INTERVAL):
+        with self._session.reuse_connections():
+            in_time = becomes_true(all_consume, timeout, poll=POLL_INTERVAL)
+        if not in_time:
             output = "\n".join(f"{one.name} printed last:\n{one.last_lines()}" for one in started[:3])
             hint = self._wrong_queue(started) or _address_hint(environment)
             raise WaitTimeoutError(
