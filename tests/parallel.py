@@ -34,6 +34,15 @@ SINGLE = (
     "tests/released/test_notebooks.py",
     "tests/judge/test_workers.py",
 )
+# Files with tests in a browser: two processes share them, because it takes each some seconds to start one.
+WITH_BROWSER = {
+    name: first
+    for first, *others in (
+        ("test_browser.py", "test_site.py", "test_report.py", "test_management_proxy.py"),
+        ("test_playground.py", "test_live.py", "test_lesson_14.py", "test_clickable.py", "test_foreign.py"),
+    )
+    for name in others
+}
 
 
 def order(item):
@@ -54,6 +63,7 @@ def pytest_xdist_make_scheduler(config, log):
         def _split_scope(self, nodeid):
             if many_storms or any(part in nodeid for part in SINGLE):
                 return nodeid
-            return nodeid.partition("::")[0]
+            name = nodeid.partition("::")[0].rpartition("/")[2]
+            return WITH_BROWSER.get(name, name)
 
     return Files(config, log)

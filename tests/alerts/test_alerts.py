@@ -23,7 +23,12 @@ def later(**changes):
     return replace(WELL, time=5.0, **changes)
 
 
-@pytest.mark.parametrize("failure", FAILURES, ids=lambda failure: failure.name)
+RESTART = {"BrokerAway": pytest.mark.night}  # by day lesson 08 restarts the broker for it
+
+
+@pytest.mark.parametrize(
+    "failure", [pytest.param(one, id=one.name, marks=RESTART.get(one.alert, ())) for one in FAILURES]
+)
 def test_a_failure_raises_its_alert_and_none_before_it(lab, failure):
     if failure not in failures(lab):
         pytest.skip("This broker is somebody else's.")

@@ -2,45 +2,64 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
+import pika
 import pytest
 from test_solutions import check
+from waiting import until
 
-from labkit import tasks
+from labkit import brokers, tasks
 from labkit.exercises import Mark, lesson_04
 from labkit.lab import Lab
-from labkit.ledger import Kind
+from labkit.ledger import Kind, Ledger, Outcome
+from labkit.tap import Tap
 
 SOLUTIONS = {"keep": lesson_04.keep, "serve": lesson_04.serve}
+KINDS = ("transient", "persistent")  # of messages: delivery modes 1 and 2
 RESTART_TIMEOUT = 120  # seconds that one check waits for the other
 
 
 @pytest.fixture(scope="module")
 def restarted(broker, shared_lab):
-    """The results of the solutions by name, whose checks wait for each other; and what two queues kept."""
+    """The results of the solutions, whose checks wait for each other; two queues, and a tap that saw them filled."""
     if not broker.can_restart:
-        return {name: check(name, exercise) for name, exercise in SOLUTIONS.items()}
-    queues = {"persistent": shared_lab.queue("persistent"), "transient": shared_lab.queue("transient")}
-    for kind, queue in queues.items():
-        shared_lab.publish(queue, tasks.equal(5), persistent=kind == "persistent")
-    found = {f"{kind} before": shared_lab.depth(queue)[0] for kind, queue in queues.items()}
-    together = threading.Barrier(len(SOLUTIONS), action=lambda: broker.restart(say=lambda text: None))
-    with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(len(SOLUTIONS)) as pool:
-        patch.setattr(Lab, "restart_broker", lambda lab: together.wait(RESTART_TIMEOUT))
-        found |= zip(SOLUTIONS, pool.map(check, SOLUTIONS, SOLUTIONS.values()), strict=True)
-    return found | {f"{kind} after": shared_lab.depth(queue)[0] for kind, queue in queues.items()}
+        yield SimpleNamespace(results={name: check(name, exercise) for name, exercise in SOLUTIONS.items()})
+        return
+    with Tap(shared_lab.parameters("tap"), Ledger()) as tap:
+        with brokers.connect(tap.parameters) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            for mode, name in enumerate(KINDS, 1):
+                properties = pika.BasicProperties(message_id=name, delivery_mode=mode)
+                channel.basic_publish("", shared_lab.queue(name), b"x", properties)
+        assert [shared_lab.depth(name)[0] for name in KINDS] == [1, 1]
+        assert tap.ledger.outcomes() == dict.fromkeys(KINDS, Outcome.WAITING)
+        together = threading.Barrier(len(SOLUTIONS), action=lambda: broker.restart(say=lambda text: None))
+        with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(len(SOLUTIONS)) as pool:
+            patch.setattr(Lab, "restart_broker", lambda lab: together.wait(RESTART_TIMEOUT))
+            results = dict(zip(SOLUTIONS, pool.map(check, SOLUTIONS, SOLUTIONS.values()), strict=True))
+        yield SimpleNamespace(results=results, tap=tap)
 
 
-def test_a_restart_keeps_persistent_messages_and_loses_the_others(restarted):
-    if "persistent after" not in restarted:
+def test_a_restart_keeps_persistent_messages_and_loses_the_others_as_a_tap_sees(restarted, shared_lab):
+    if not shared_lab.broker.can_restart:
         pytest.skip("Only the lab's own broker may be restarted.")
-    assert (restarted["persistent before"], restarted["transient before"]) == (5, 5)
-    assert (restarted["persistent after"], restarted["transient after"]) == (5, 0)
+    assert [shared_lab.depth(name)[0] for name in KINDS] == [0, 1]
+    ledger = restarted.tap.ledger
+    until(
+        lambda: ledger.outcomes() == {"transient": Outcome.UNKNOWN, "persistent": Outcome.WAITING},
+        lambda: f"the transient message to be missing: {ledger.outcomes()}",
+    )
+    with brokers.connect(restarted.tap.parameters) as connection:
+        worker = connection.channel()
+        worker.basic_ack(worker.basic_get("persistent")[0].delivery_tag)
+        until(lambda: ledger.outcome("persistent") is Outcome.DONE, "the acknowledgement")
 
 
 @pytest.mark.parametrize("name", SOLUTIONS)
 def test_the_solution_is_right_after_a_restart(restarted, name):
-    assert restarted[name].mark is Mark.RIGHT, restarted[name].message
+    assert restarted.results[name].mark is Mark.RIGHT, restarted.results[name].message
 
 
 def test_after_the_broker_was_killed_the_workers_reconnect_and_every_confirmed_task_is_done(lab):

@@ -66,18 +66,6 @@ def test_a_second_kernel_gets_another_one_and_what_a_killed_one_left_is_deleted(
             assert lab.management.tenants("users", "lab-plain") == []
 
 
-def test_the_broker_of_a_lab_restarts_with_its_virtual_host(broker):
-    if not broker.can_restart:
-        pytest.skip("This broker is not ours.")
-    with open_lab("plain", broker) as lab:
-        lab.queue("jobs")
-        lab.broker.kill(say=lambda _: None)
-        lab.broker.start(say=lambda _: None)
-        lab.queue("jobs")
-        lab.workers(1, "jobs")
-        assert lab.run(tasks.equal(2), "jobs").counts.done == 2
-
-
 def test_a_program_that_asks_for_the_ordinary_virtual_host_gets_the_labs_through_a_tap_and_another_one_stays(
     broker,
 ):

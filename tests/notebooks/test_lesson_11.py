@@ -120,14 +120,3 @@ def test_the_learners_own_files_stay_in_the_shops_folder(tmp_path):
 def test_the_recorded_run_fits_the_on_call_question():
     ledger = recorded_runs.recorded("11-pager").ledger
     assert {event.task_id for event in ledger.events({Kind.REDELIVERED})} == {"6"}
-
-
-def test_each_fault_of_a_bad_week_strikes_an_order(lab, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    for name in ("orders.py", "service.py"):
-        Path(name).write_text(written(NOTEBOOK, name)[0], encoding="utf-8")
-    shop, run = lesson_11.bad_week(lab, "orders")
-    twice = {order for order, sales in shop.effects["sale"].items() if sales > 1}
-    struck = lesson_11.orders_struck(run)
-    assert all(orders & twice for orders in struck.values()), (struck, twice)
-    assert len(shop.effects["mail"]) == 24

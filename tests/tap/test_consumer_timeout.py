@@ -1,4 +1,4 @@
-"""The tap's ledger stays correct when the broker restarts, and when it closes a slow consumer's channel."""
+"""The tap's ledger stays correct when the broker ends a slow consumer. tests/core/test_outages.py has a restart."""
 
 import contextlib
 
@@ -11,31 +11,6 @@ from labkit.brokers.faults import short_ack_timeout
 from labkit.commands.tap_table import TapTable
 from labkit.ledger import Outcome
 from labkit.results.task_history import task_history
-
-
-def test_after_a_restart_transient_messages_are_unknown_and_persistent_ones_wait(broker, tap, connect, queue):
-    if not broker.can_restart:
-        pytest.skip("this broker is not ours to restart")
-    channel = connect("sender").channel()
-    channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "classic"})
-    channel.confirm_delivery()
-    for name, mode in (
-        ("transient", pika.DeliveryMode.Transient),
-        ("persistent", pika.DeliveryMode.Persistent),
-    ):
-        properties = pika.BasicProperties(message_id=name, delivery_mode=mode)
-        channel.basic_publish("", queue, b"x", properties)
-    assert set(tap.ledger.outcomes().values()) == {Outcome.WAITING}
-    broker.restart(say=lambda *_: None)
-    until(
-        lambda: tap.ledger.outcomes() == {"transient": Outcome.UNKNOWN, "persistent": Outcome.WAITING},
-        lambda: f"the transient message to be missing: {tap.ledger.outcomes()}",
-    )
-    worker = connect("worker").channel()
-    method, properties, _ = worker.basic_get(queue)
-    assert properties.message_id == "persistent"
-    worker.basic_ack(method.delivery_tag)
-    until(lambda: tap.ledger.outcome("persistent") is Outcome.DONE, "the acknowledgement")
 
 
 def version_of(broker):
