@@ -61,6 +61,7 @@ def _measure_outage(
     broker, addresses = session.broker, session.broker.addresses
     outage = Outage(session.parameters(f"lab {session.lesson} watch"), ledger)
     outage.start()
+    session.management.close()  # RabbitMQ would wait a second for the end of an idle HTTP connection
     try:
         if broker.can_restart:
             take_down(timeout=timeout or brokers.START_TIMEOUT, say=session.say)
