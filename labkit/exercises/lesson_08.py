@@ -63,7 +63,7 @@ _SITUATIONS = {
 
 @functools.cache
 def _measured() -> dict[str, tuple[Snapshot, Snapshot]]:
-    """Return two snapshots of each situation, half a second apart, from the real broker."""
+    """Return two snapshots of each situation, a quarter of a second apart, from the real broker."""
     found = {}
     with Lab("08-check", progress=False, say=lambda *_: None) as lab:
         for name, (ack, count, shows) in _SITUATIONS.items():
@@ -86,7 +86,7 @@ def _two_snapshots(lab: Lab, queue: str, shows: tuple[bool, bool]) -> tuple[Snap
             and (before.unacknowledged > 0) == (now.unacknowledged > 0)
         ]
 
-    with Watcher(lab.broker, queue) as watcher:
+    with Watcher(lab.broker, queue, interval=0.25) as watcher:
         lab.wait(fitting, "the broker's metrics, with no other program at work", SNAPSHOT_TIMEOUT)
     return fitting()[0]
 
