@@ -10,6 +10,7 @@ import psutil
 from labkit.judge.trial_runner import TrialRunner
 
 TASK_SECONDS = (0.7, 1.3, 1.0, 1.6)  # no timer of a program's own ends together with all of them
+ATTEMPTS = 2  # of each: Node.js collects garbage 8 s after its start, which hides the end of a task
 WATCHED_AFTERWARDS = 0.7  # seconds
 # Seconds until a thread or process may begin with a task; after its end it must be quiet as soon
 START_DELAY = 0.3
@@ -23,7 +24,7 @@ def works_after_acknowledging(runner: TrialRunner) -> bool:
     Only Linux shows this; return False elsewhere.
     """
     return Path("/proc/self/task").is_dir() and all(
-        _a_thread_works_on_it(runner, seconds) for seconds in TASK_SECONDS
+        any(_a_thread_works_on_it(runner, seconds) for _ in range(ATTEMPTS)) for seconds in TASK_SECONDS
     )
 
 
