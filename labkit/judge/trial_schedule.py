@@ -101,12 +101,8 @@ def _run_trial(name: str, make_runner: MakeRunner) -> TrialRecord:
                 finally:
                     evidence = counts(runner.log.tasks)
                 # In this trial a program may know a task, and acknowledge it without work: that is its own result.
-                return (
-                    name,
-                    result,
-                    evidence,
-                    [] if name == "repeated" else acknowledged_undone(runner.log.tasks),
-                )
+                undone = [] if name == "repeated" else acknowledged_undone(runner.log.tasks)
+                return name, result, evidence, undone
         except (NothingTriedError, LabError) as error:
             result = not_shown(error.what, error.do)
             if isinstance(error, LabError):  # of the broker: it says nothing of the program
