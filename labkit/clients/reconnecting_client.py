@@ -217,6 +217,8 @@ class ReconnectingClient(threading.Thread):
         """Break the connection once nothing has come in for a while; ``received`` is the number of bytes so far."""
 
         def check() -> None:
+            if self._is_closed:  # the loop may still run, for a task that is not done
+                return
             if (now := self._bytes_received()) > received:
                 self._cut_when_silent(now)
             elif not self.cut():

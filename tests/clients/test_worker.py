@@ -72,13 +72,14 @@ def test_the_ledger_contains_every_task_that_a_handler_did_before_a_crash(lab, o
 
 
 @pytest.mark.parametrize("fails", [False, True])
-def test_a_task_that_outlasts_the_consumer_timeout_is_done_once_and_others_follow(lab, fails):
+def test_a_task_that_outlasts_the_consumer_timeout_is_done_once_and_others_follow(lab, fails, monkeypatch):
     """RabbitMQ takes its message back, and delivers it again as often as the worker begins anew."""
 
     def work(task, _):
         if fails and task.cost == 30:
             raise ValueError("too long")
 
+    monkeypatch.setattr(client, "SILENCE_TIMEOUT", 0.3)  # the task goes on for longer than that
     mixed = tasks.workload([30, 1])
     arguments = {"x-consumer-timeout": 1000} if lab.version >= (4, 3) else None
     queue = lab.queue(f"long-{fails}", type="quorum", arguments=arguments)
