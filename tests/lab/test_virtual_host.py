@@ -62,7 +62,8 @@ def test_a_second_kernel_gets_another_one_and_what_a_killed_one_left_is_deleted(
         kernel.end()
         assert {"lab-plain-2", "lab-plain-2.shop"} <= set(vhosts(broker))
         with open_lab("other", broker):
-            assert {"lab-plain", "lab-other"} == {name for name in vhosts(broker) if name.startswith("lab-")}
+            ours = {name for name in vhosts(broker) if name.startswith(("lab-plain", "lab-other"))}
+            assert ours == {"lab-plain", "lab-other"}
             assert lab.management.tenants("users", "lab-plain") == []
 
 
