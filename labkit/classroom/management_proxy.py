@@ -3,6 +3,10 @@
 Whoever may use that JupyterLab may use the page, and no password reaches the browser. The page is that of the lab's own
 broker, or of the class's; no other address is ever asked. The browser keeps the page in a sandbox, where it cannot use
 JupyterLab: a laptop that has joined a class need not trust the class's broker.
+
+A sandboxed page sends no cookies, so JupyterLab's login protects only the page itself, which carries a secret ticket.
+Every other request is denied unless it has that ticket, or reads one of the UI's public static files. Those files are
+fetched without the broker's credentials, so no spelling of a path can get more than the broker shows to anyone.
 """
 
 from __future__ import annotations
@@ -10,6 +14,7 @@ from __future__ import annotations
 import base64
 import hmac
 import os
+import re
 import secrets
 from urllib.parse import unquote, urlsplit
 
@@ -26,6 +31,8 @@ ANSWER_TIMEOUT = 20.0  # seconds
 PASSED_ON = ("Accept", "Content-Type", "X-Vhost")  # headers of the page's requests
 TICKET = secrets.token_hex()  # what the page sends in place of user and password
 LOGIN = f"Basic {base64.b64encode(TICKET.encode()).decode()}"
+# No segment can be empty, start with a dot or contain an escape, so the broker reads the path exactly as we do.
+STATIC_FILE = re.compile(r"favicon\.ico|(js|css|img)(/\w[\w.-]*)+\.(js|ejs|css|png|svg)", re.ASCII)
 SANDBOX = "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-popups allow-popups-to-escape-sandbox"
 PREFERENCES = (
     b'js/prefs.js" type="text/javascript"></script>'  # which defines the functions for the page's login
@@ -51,7 +58,7 @@ def _jupyter_server_extension_points() -> list[dict[str, str]]:
 
 
 def _load_jupyter_server_extension(server: ServerApp) -> None:
-    start = f"{server.base_url}{PATH}[^/]+/"
+    start = f"{re.escape(server.base_url)}{PATH}[^/]+/"
     server.web_app.add_handlers(".*", [(start, ManagementPage), (f"{start}.+", PartOfPage)])
     os.environ[FORWARDED] = f"{server.base_url}{PATH}"  # kernels inherit it
 
@@ -61,27 +68,35 @@ class ManagementPage(JupyterHandler):
 
     @web.authenticated
     async def get(self) -> None:
-        answer = await _ask(self)
+        answer = await _forward(self, "", with_credentials=False)
         self.set_header("Content-Security-Policy", SANDBOX)
+        self.set_header("Cache-Control", "no-store")  # the page contains the ticket
         self.finish(answer.body.replace(PREFERENCES, PREFERENCES + LOGGED_IN))
 
 
 class PartOfPage(web.RequestHandler):
-    """Sends the page its scripts, and what it asks the broker's API with its ticket."""
+    """Forward the page's requests: for static files, and with the ticket for the API. Deny everything else."""
 
     def set_default_headers(self) -> None:
         self.set_header("Access-Control-Allow-Origin", "*")  # a page in a sandbox has no origin
         self.set_header("Access-Control-Allow-Headers", ", ".join(["Authorization", *PASSED_ON]))
         self.set_header("Access-Control-Allow-Methods", "GET, POST, PUT, DELETE")
+        # Opened directly, a file from the broker would otherwise run with JupyterLab's origin.
+        self.set_header("Content-Security-Policy", "sandbox")
 
     def check_xsrf_cookie(self) -> None:
         """No cookie counts here."""
 
     async def get(self) -> None:
-        needs_ticket = f"{PATH}{_address(self)}/api/" in unquote(self.request.path)
-        if needs_ticket and not hmac.compare_digest(self.request.headers.get("Authorization", ""), LOGIN):
+        _, path = _split_path(self)
+        if path.startswith("api/") and self._has_ticket():
+            target = f"{path}?{self.request.query}" if self.request.query else path
+            answer = await _forward(self, target, with_credentials=True)
+        elif self.request.method == "GET" and STATIC_FILE.fullmatch(path):
+            # The query is dropped because it may contain Jupyter's token.
+            answer = await _forward(self, path, with_credentials=False)
+        else:
             raise web.HTTPError(403)
-        answer = await _ask(self)
         self.set_status(answer.code, answer.reason)
         self.set_header("Content-Type", answer.headers.get("Content-Type", "application/octet-stream"))
         self.finish(answer.body if answer.code != 204 else None)
@@ -89,31 +104,36 @@ class PartOfPage(web.RequestHandler):
     post = put = delete = get
 
     def options(self) -> None:
-        """Allow the page to send its requests."""
+        """Answer the browser's preflight request, without contacting the broker."""
+
+    def _has_ticket(self) -> bool:
+        return hmac.compare_digest(self.request.headers.get("Authorization", "").encode(), LOGIN.encode())
 
 
-def _address(handler: web.RequestHandler) -> str:
-    """Return host and port of the management page that is wanted. JupyterHub's proxy quotes the colon."""
-    return unquote((handler.request.path or "").partition(PATH)[2].partition("/")[0])
+def _split_path(handler: web.RequestHandler) -> tuple[str, str]:
+    """Return the broker's host and port, and the path on that broker.
+
+    The path stays quoted, since it contains the names of queues. JupyterHub's proxy quotes the colon in the address.
+    """
+    below_proxy = handler.request.path.removeprefix(handler.settings["base_url"] + PATH)
+    address, _, path = below_proxy.partition("/")
+    return unquote(address), path
 
 
-async def _ask(handler: web.RequestHandler) -> HTTPResponse:
-    """Return what the broker's own page answers to this request."""
-    request, address = handler.request, _address(handler)
+async def _forward(handler: web.RequestHandler, target: str, *, with_credentials: bool) -> HTTPResponse:
+    """Send the handler's request to ``target`` on the broker and return the response."""
+    request = handler.request
+    address, _ = _split_path(handler)
     url, (user, password) = _find_page(address)
-    # As it was sent: the names of queues and virtual hosts in it are quoted.
-    wanted = (request.uri or "").partition(PATH)[2].partition("/")[2]
-    if not wanted.startswith("api/"):
-        wanted = wanted.partition("?")[0]  # which may have Jupyter's token
     try:
         return await AsyncHTTPClient().fetch(
             HTTPRequest(
-                f"{url}/{wanted}",
+                f"{url}/{target}",
                 method=request.method or "GET",
                 headers={name: request.headers[name] for name in PASSED_ON if name in request.headers},
                 body=request.body or None,
-                auth_username=user,
-                auth_password=password,
+                auth_username=user if with_credentials else None,
+                auth_password=password if with_credentials else None,
                 ca_certs=authority(),
                 request_timeout=ANSWER_TIMEOUT,
                 follow_redirects=False,

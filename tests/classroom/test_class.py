@@ -1,6 +1,8 @@
 """A whole class: ``labkit class`` in a terminal, and a learner and the teacher in browsers."""
 
+import base64
 import os
+import re
 import socket
 import sys
 import time
@@ -10,12 +12,14 @@ import nbformat
 import psutil
 import pytest
 import requests
+import strangers
 from browsing import READY, run_all
 from command_line import labkit_here
 from servers import free_port
 from terminal import Program
 from waiting import until
 
+from labkit.brokers.private_broker import PrivateBroker
 from labkit.classroom import join_class
 from labkit.errors import AccessRefusedError, SetupError
 
@@ -51,6 +55,7 @@ def school(tmp_path_factory):
     asks.metadata["kernelspec"] = {"name": "python3", "display_name": "Python 3"}
     (work := home / ".labkit" / "class" / "work" / "learner-01").mkdir(parents=True)
     nbformat.write(asks, work / "asks.ipynb")
+    (work / strangers.PRIVATE_PICTURE).write_bytes(b"the learner's own")
     (work.parent / BROKEN).touch()
     options = ["--allow-root"] if os.geteuid() == 0 else []
     command = [sys.executable, "-c", CLASS, "--lan", "--learners", 2, *options]
@@ -62,7 +67,11 @@ def school(tmp_path_factory):
         program.wait_for("all others are ready")
         family = psutil.Process(program.process.pid).children(recursive=True)
         yield SimpleNamespace(
-            address=f"https://127.0.0.1:{port}", codes=codes, fingerprint=fingerprint, failed=failed
+            address=f"https://127.0.0.1:{port}",
+            codes=codes,
+            fingerprint=fingerprint,
+            failed=failed,
+            management=PrivateBroker(root=home / ".labkit" / "class").management_url.partition("//")[2],
         )
         program.interrupt()
         program.wait_for("Ending the class…")  # before the servers end, which can take a minute
@@ -73,6 +82,32 @@ def school(tmp_path_factory):
 
 def test_a_server_that_fails_is_named_and_does_not_end_the_class(school):
     assert school.failed == BROKEN
+
+
+def test_behind_the_hub_a_stranger_is_refused_whatever_the_method_and_the_spelling(school):
+    server = f"{school.address}/user/learner-01"
+    script = strangers.send(server, "GET", f"labkit/management/{school.management}/js/main.js")
+    assert script.status == 200, "the requests do reach the learner's management proxy"
+    assert strangers.open_doors(server, school.management) == {}
+    for method in strangers.METHODS:
+        assert strangers.is_refused(strangers.send(school.address, method, join_class.PATH.lstrip("/")))
+
+
+@pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
+def test_behind_the_hub_a_learner_reaches_the_broker_only_through_their_own_server(school):
+    def get(path, **headers):
+        return browser.get(f"{school.address}/{path}", headers=headers, verify=False, timeout=60)
+
+    proxy = f"labkit/management/{school.management}"
+    with requests.Session() as browser:
+        get("hub/login")
+        form = {"username": "code", "password": school.codes["learner-01"], "_xsrf": browser.cookies["_xsrf"]}
+        browser.post(f"{school.address}/hub/login", data=form, verify=False, timeout=60)
+        ticket = re.search(r'btoa\("(\w+)"\)', get(f"user/learner-01/{proxy}/").text)[1]
+        login = f"Basic {base64.b64encode(ticket.encode()).decode()}"
+        assert "learner-01" in get(f"user/learner-01/{proxy}/api/whoami", Authorization=login).json()["name"]
+        assert get(f"user/teacher/{proxy}/api/whoami", Authorization=login).status_code == 403
+        assert get(f"user/teacher/{proxy}/").status_code == 403
 
 
 def test_a_taken_port_is_reported_before_the_installation(monkeypatch, capsys):

@@ -1,14 +1,17 @@
 """RabbitMQ's management page opens from JupyterLab without a login form, for the server's own user alone."""
 
 import sys
+from pathlib import Path
 from urllib.parse import quote
 
 import pytest
 import requests
+import strangers
 from servers import free_port
 from terminal import Program
 from waiting import until
 
+from labkit import management
 from labkit.brokers import connect
 from labkit.setup.jupyter_settings import VARIABLES
 
@@ -16,16 +19,52 @@ pytestmark = pytest.mark.own_broker
 TOKEN = "secret"
 QUEUE = "jobs / of <Ada>"
 READ_JUPYTERS_API = "fetch('/api/contents').then((answer) => answer.status, () => 'refused')"
+PUBLIC_HANDLERS = {
+    # They check a ticket, an empty allowlist and the login themselves; strangers.py tries each of them.
+    "labkit.classroom.management_proxy.PartOfPage",
+    "voila.static_file_handler.AllowListFileHandler",
+    "jupyter_server.base.handlers.PrometheusMetricsHandler",
+    # Scripts, styles and icons that come with the packages
+    "jupyter_server.base.handlers.FileFindHandler",
+    "jupyter_server.base.handlers.PublicStaticFileHandler",
+    "jupyterlab_server.themes_handler.ThemesHandler",
+    "voila.static_file_handler.MultiStaticFileHandler",
+    "voila.static_file_handler.TemplateStaticFileHandler",
+    # Logging in and out, redirects, and Jupyter's version number
+    "jupyter_server.auth.login.LoginFormHandler",
+    "jupyter_server.auth.logout.LogoutHandler",
+    "jupyter_server.base.handlers.RedirectWithParams",
+    "jupyter_server.base.handlers.TrailingSlashHandler",
+    "jupyter_server.services.contents.handlers.NotebooksRedirectHandler",
+    "jupyter_server.base.handlers.APIVersionHandler",
+}
 
 
 @pytest.fixture(scope="module")
-def server(broker, tmp_path_factory):
-    """Return the address of a Jupyter server with the lab's extension."""
-    command = [sys.executable, "-m", "jupyter_server", "--no-browser", "--allow-root"]
-    address, home = f"http://127.0.0.1:{free_port()}", tmp_path_factory.mktemp("jupyter")
-    port = address.rpartition(":")[2]
-    with Program(*command, f"--port={port}", cwd=home, JUPYTER_TOKEN=TOKEN, **VARIABLES):
-        until(lambda: answers(address), "Jupyter's server")
+def root(tmp_path_factory):
+    """Return the folder that JupyterLab serves."""
+    folder = tmp_path_factory.mktemp("jupyter")
+    (folder / strangers.PRIVATE_PICTURE).write_bytes(b"the learner's own")
+    return folder
+
+
+@pytest.fixture(scope="module")
+def server(broker, root):
+    """Return the address of a JupyterLab with the lab's configuration and all extensions, Voila included."""
+    port = free_port()
+    address = f"http://127.0.0.1:{port}"
+    command = [
+        sys.executable,
+        "-m",
+        "labkit.setup.fast_jupyter",
+        "jupyterlab",
+        "--no-browser",
+        "--allow-root",
+    ]
+    options = [f"--port={port}", "--ServerApp.jpserver_extensions=route_list=True"]
+    environment = {"JUPYTER_TOKEN": TOKEN, "PYTHONPATH": Path(__file__).parent, **VARIABLES}
+    with Program(*command, *options, cwd=root, **environment):
+        until(lambda: answers(address), "JupyterLab")
         yield address
 
 
@@ -69,7 +108,7 @@ def test_nobody_else_can_use_it(at, server):
     answer = requests.get(at(""), timeout=10)
     assert "/login" in answer.url and "RabbitMQ" not in answer.text
     with requests.Session() as browser:  # another website uses the user's cookies, but cannot read the page
-        browser.get(f"{server}/tree?token={TOKEN}", timeout=10)
+        browser.get(f"{server}/lab?token={TOKEN}", timeout=10)
         for client in (requests, browser):
             assert client.get(at("api/overview"), timeout=10).status_code == 403
             assert client.put(at("api/vhosts/theirs"), json={}, timeout=10).status_code == 403
@@ -80,3 +119,30 @@ def test_it_leads_to_the_labs_own_broker_alone(at, server):
     answer = requests.get(at("", other), headers={"Authorization": f"token {TOKEN}"}, timeout=10)
     assert answer.status_code == 502
     assert f"No RabbitMQ of this lab runs at {other}" in answer.text
+
+
+def test_a_stranger_is_refused_whatever_the_method_and_the_spelling(server, broker):
+    picture = requests.get(f"{server}/files/{strangers.PRIVATE_PICTURE}?token={TOKEN}", timeout=10)
+    assert picture.content == b"the learner's own", "there is something to protect"
+    assert strangers.open_doors(server, broker.management_url.partition("//")[2]) == {}
+    with management.of(broker) as api:
+        assert strangers.VHOST not in [vhost["name"] for vhost in api.get("vhosts")]
+
+
+@pytest.mark.parametrize("ticket", ["", "Basic Z3Vlc3Q6Z3Vlc3Q=", "Basic é"])
+def test_nothing_but_the_pages_ticket_opens_the_api(at, ticket):
+    assert requests.get(at("api/whoami"), headers={"Authorization": ticket}, timeout=10).status_code == 403
+
+
+def test_static_files_can_only_be_read_and_stay_in_the_sandbox(at):
+    script = requests.get(at("js/main.js"), timeout=10)
+    assert script.ok and script.headers["Content-Security-Policy"].startswith("sandbox")
+    assert requests.post(at("js/main.js"), timeout=10).status_code == 403
+
+
+def test_only_known_handlers_answer_without_a_login(server, root):
+    """A new route needs a login, or a line in PUBLIC_HANDLERS that says why it doesn't."""
+    listing = root / "public-handlers.txt"
+    names = until(lambda: listing.exists() and listing.read_text().split(), "the list of handlers")
+    assert set(names) - PUBLIC_HANDLERS == set()
+    assert "labkit.classroom.management_proxy.PartOfPage" in names
