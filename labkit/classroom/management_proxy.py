@@ -59,7 +59,8 @@ def _jupyter_server_extension_points() -> list[dict[str, str]]:
 
 def _load_jupyter_server_extension(server: ServerApp) -> None:
     start = f"{re.escape(server.base_url)}{PATH}[^/]+/"
-    server.web_app.add_handlers(".*", [(start, ManagementPage), (f"{start}.+", PartOfPage)])
+    application: web.Application = server.web_app
+    application.add_handlers(".*", [(start, ManagementPage), (f"{start}.+", PartOfPage)])
     os.environ[FORWARDED] = f"{server.base_url}{PATH}"  # kernels inherit it
 
 

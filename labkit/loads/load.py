@@ -66,7 +66,7 @@ class RunningTotal:
     def update(self, now: Load, *, restarted: bool = False) -> None:
         """Take the counts of now; they began again at zero if they are lower, or if the broker has ``restarted``."""
         if restarted or now.delivered < self._now.delivered:
-            self._before += replace(self._now, unacknowledged=0)
+            self._before += replace(self._now, unacknowledged=0, late=False)
         self._now, self._updated_at = now, time.monotonic()
 
     @property

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, astuple, dataclass, field
-from typing import Any
+from dataclasses import asdict, astuple, dataclass, field, replace
+from typing import Any, NamedTuple
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
@@ -12,9 +12,19 @@ from labkit.loads.load import Load
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 
 
+class Depth(NamedTuple):
+    """How many messages the management API reports for the queues."""
+
+    ready: int
+    unacknowledged: int
+
+
 @dataclass(frozen=True)
 class Sample:
     """The counts at one moment: ``time`` in seconds since the ledger began, the rest in messages.
+
+    ``loads`` and ``api_depth`` come from the management API; ``api_depth`` is None if a queue has not reported yet.
+    ``ready`` is more recent, because the lab asks the queues for it over AMQP.
 
     In a cluster ``leader`` is the node that leads the first quorum queue in Raft's ``term``, ``committed`` is the
     length of its log, and ``online`` are the nodes that have a replica.
@@ -28,6 +38,7 @@ class Sample:
     term: int = 0
     committed: int = 0
     online: tuple[str, ...] = ()
+    api_depth: Depth | None = None
 
 
 @dataclass
@@ -37,6 +48,8 @@ class Loads:
     ``final`` has the last counts of every worker that consumed; a worker that the broker had not shown yet is marked
     ``late``. ``total`` is the queues' own count, which outlives channels. ``settled`` means that the counts did not
     change any more, or were as expected, before the timeout. ``problem`` says why there are no counts, if so.
+    ``statistics_age`` is how many seconds old this broker's numbers can be. It is None in runs that were saved without
+    it, whose samples also lack ``api_depth``.
     """
 
     final: dict[str, Load] = field(default_factory=dict)
@@ -44,6 +57,7 @@ class Loads:
     total: Load | None = None
     settled: bool = True
     problem: str = ""
+    statistics_age: float | None = None
 
     def reconcile(self, ledger: Ledger) -> Reconciliation:
         """Compare the broker's final counts with what the ledger recorded."""
@@ -58,6 +72,8 @@ class Loads:
             "total": asdict(self.total) if self.total else None,
             "settled": self.settled,
             "problem": self.problem,
+            "statistics_age": self.statistics_age,
+            "api_depths": [sample.api_depth for sample in self.samples],
             "samples": [
                 [
                     sample.time, sample.ready, sample.unacknowledged, [list(astuple(load)) for load in sample.loads],
@@ -72,12 +88,16 @@ class Loads:
         """Return what ``to_dict`` was called on; SavedRunError for anything else."""
         try:
             finals = [_load(**load) for load in saved["final"]]
+            samples = [_sample(*row) for row in saved["samples"]]
+            depths = saved.get("api_depths", [None] * len(samples))
+            age = saved.get("statistics_age")
             return cls(
                 final={load.worker: load for load in finals},
-                samples=[_sample(*row) for row in saved["samples"]],
+                samples=[_with_depth(sample, depth) for sample, depth in zip(samples, depths, strict=True)],
                 total=_load(**saved["total"]) if saved.get("total") else None,
                 settled=bool(saved.get("settled", True)),
                 problem=str(saved.get("problem", "")),
+                statistics_age=None if age is None else float(age),
             )
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise SavedRunError(
@@ -93,6 +113,11 @@ def _sample(
     counted = tuple(_load(*row) for row in loads)
     metrics = float(time), counted, int(ready), int(unacknowledged)
     return Sample(*metrics, str(leader), int(term), int(committed), tuple(map(str, online)))
+
+
+def _with_depth(sample: Sample, depth: Sequence[int] | None) -> Sample:
+    """Return a sample of a saved run with its ``api_depth``."""
+    return sample if depth is None else replace(sample, api_depth=Depth(*map(int, depth)))
 
 
 def _load(worker: str, *counts: Any, **more: Any) -> Load:

@@ -10,15 +10,16 @@ channels, and waits at the end until the counts have settled.
 from __future__ import annotations
 
 import contextlib
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
-from labkit.errors import BrokerError, LabError, ManagementError, WaitTimeoutError
+from labkit.errors import BrokerError, LabError, ManagementError, QueueMissingError, WaitTimeoutError
 from labkit.ledger import Ledger
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
-from labkit.loads.loads import Loads, Sample
+from labkit.loads.loads import Depth, Loads, Sample
 from labkit.loads.reconcile import certain_deliveries, expected_loads
 from labkit.management import Management
 from labkit.management.api_objects import DEFAULT_AGE, Queue
@@ -29,6 +30,8 @@ SAMPLE_INTERVAL = 0.5  # seconds
 SETTLE_INTERVAL = 0.1  # seconds between samples while the final counts settle
 MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have restarted
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
+
+logger = logging.getLogger(__name__)
 
 
 class LoadSampler(threading.Thread):
@@ -112,12 +115,12 @@ class LoadSampler(threading.Thread):
                 shown = {load.worker: load.delivered for load in sample.loads}
                 late = any(shown.get(name, 0) < count for name, count in certain.items())
                 late = late and not sample.online  # 4.0 stops counting when one of several nodes has died
-                settled = not late and self._settled(sample.loads, expected, unchanged=now - since >= age)
+                settled = not late and self._settled(expected, unchanged=now - since >= age)
             limit = timeout if timeout is not None else max(3 * age, LATE_TIMEOUT * late)
             no_answer = sample is None and not self.samples
             # A sampler that was stopped has nothing to wait for.
             if settled or no_answer or now - began >= limit or self._stop_event.wait(SETTLE_INTERVAL):
-                return self._loads(settled)
+                return self._loads(settled, age)
 
     def stop(self, timeout: float = 15) -> None:
         """End the thread; WaitTimeoutError if that takes more than ``timeout`` seconds. Harmless when repeated."""
@@ -144,29 +147,53 @@ class LoadSampler(threading.Thread):
 
     def _read(self) -> Sample:
         self._queues += set(self.more()).difference(self._queues)
-        queues: dict[str, Queue] = {}
         self._read_channels()
-        for name in self._queues:
-            # It may have been deleted, or lost in a restart of the broker.
-            with contextlib.suppress(BrokerError, ManagementError):
-                queues[name] = self._management.queue(name)
+        queues, api_depth = self._read_queues()
         for name, queue in queues.items():
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
             counted = Load("", queue.delivered, queue.acknowledged, queue.redelivered)
             running = self._queue_totals.setdefault(name, RunningTotal(zero=counted))
             running.update(counted, restarted=self._has_restarted(queue.leader, running.age))
-        loads = tuple(self._by_worker().values())
+        # In a sample, a worker that has reconnected is there, even though an earlier channel of it is closed.
+        connected = {running.load.worker for running in self._channel_totals.values() if running.present}
+        loads = tuple(replace(load, stale=name not in connected) for name, load in self._by_worker().items())
         unacknowledged = sum(load.unacknowledged for load in loads)
         replicated = next((queue for queue in queues.values() if len(queue.members) > 1), None)
         ready = self._ready(queues)
         if replicated is None:
-            return Sample(self._ledger.now(), loads, ready, unacknowledged)
+            return Sample(self._ledger.now(), loads, ready, unacknowledged, api_depth=api_depth)
         members = self._raft(replicated.name) if self._raft is not None else {}
         log = members.get(replicated.leader, Raft(0, 0))
         leader, online = replicated.leader, replicated.online
         return Sample(
-            self._ledger.now(), loads, ready, unacknowledged, leader, log.term, log.committed, online
+            self._ledger.now(),
+            loads,
+            ready,
+            unacknowledged,
+            leader,
+            log.term,
+            log.committed,
+            online,
+            api_depth,
         )
+
+    def _read_queues(self) -> tuple[dict[str, Queue], Depth | None]:
+        """Return the queues that exist, and their combined depth if all of them reported one."""
+        queues: dict[str, Queue] = {}
+        complete = True
+        for name in self._queues:
+            try:
+                queues[name] = self._management.queue(name)
+            except QueueMissingError:
+                logger.debug("Queue %r was deleted, or lost in a broker restart", name)
+            except (BrokerError, ManagementError):
+                logger.debug("Could not sample queue %r", name, exc_info=True)
+                complete = False
+        if not (queues and complete and all(queue.reported for queue in queues.values())):
+            return queues, None
+        ready = sum(queue.ready for queue in queues.values())
+        unacknowledged = sum(queue.unacknowledged for queue in queues.values())
+        return queues, Depth(ready, unacknowledged)
 
     def _has_restarted(self, node: str, age: float) -> bool:
         """Return True if this node restarted after the last counts of its queue, which are ``age`` seconds old."""
@@ -177,7 +204,8 @@ class LoadSampler(threading.Thread):
         for name, channel in channels.items():
             if name in self._channel_totals or not set(self._queues).isdisjoint(channel.queues):
                 running = self._channel_totals.setdefault(name, RunningTotal(Load(channel.worker)))
-                running.update(Load.of(channel.worker, channel, channel.prefetch))
+                load = Load.of(channel.worker, channel, channel.prefetch)
+                running.update(replace(load, late=not channel.reported))
         for name, running in self._channel_totals.items():
             running.present = name in channels
 
@@ -188,10 +216,10 @@ class LoadSampler(threading.Thread):
         return sum(queue.ready for queue in queues.values())
 
     def _by_worker(self) -> dict[str, Load]:
-        loads: dict[str, Load] = {}
+        channels: dict[str, list[Load]] = {}
         for load in (running.load for running in self._channel_totals.values()):
-            loads[load.worker] = loads[load.worker] + load if load.worker in loads else load
-        return {name: loads[name] for name in sorted(loads, key=natural)}
+            channels.setdefault(load.worker, []).append(load)
+        return {name: _worker_load(channels[name]) for name in sorted(channels, key=natural)}
 
     def _total(self) -> Load | None:
         """Return what the queues counted; None if they never answered."""
@@ -200,9 +228,10 @@ class LoadSampler(threading.Thread):
 
     # --- settling ----------------------------------------------------------------------------
 
-    def _settled(self, loads: Iterable[Load], expected: Mapping[str, Load], unchanged: bool) -> bool:
+    def _settled(self, expected: Mapping[str, Load], unchanged: bool) -> bool:
         """Return True if these are the final counts: they are as expected, or have not changed for long enough."""
-        counted = {load.worker: load for load in loads}
+        with self._lock:
+            counted = self._by_worker()
         open_channels = {name for name, load in counted.items() if not load.stale}
         if any(wanted.unacknowledged and name not in open_channels for name, wanted in expected.items()):
             return False  # a worker that holds messages has a channel, which is not listed yet
@@ -222,9 +251,14 @@ class LoadSampler(threading.Thread):
         queues = self._total()
         return queues is not None and queues.agrees(total(expected.values()))
 
-    def _loads(self, settled: bool) -> Loads:
+    def _loads(self, settled: bool, statistics_age: float) -> Loads:
         with self._lock:
-            final, queues = self._by_worker(), self._total()
+            queues = self._total()
+            # A channel's totals arrive before its first report of unacknowledged messages.
+            final = {
+                name: replace(load, late=load.late and not load.delivered)
+                for name, load in self._by_worker().items()
+            }
             closed = [load for load in final.values() if load.stale]
             # Some left before the broker showed them at all, or it is too busy to have shown them yet.
             expected = expected_loads(self._ledger)
@@ -240,7 +274,14 @@ class LoadSampler(threading.Thread):
                 final[closed[0].worker] = _remainder(closed[0], queues, final.values())
             problem = self.problem if not self.samples else ""
             ordered = {name: final[name] for name in sorted(final, key=natural)}
-            return Loads(ordered, list(self.samples), queues, settled, problem)
+            return Loads(ordered, list(self.samples), queues, settled, problem, statistics_age)
+
+
+def _worker_load(channels: list[Load]) -> Load:
+    """Return the sum over one worker's channels. As long as one is open, the closed ones only add their totals."""
+    open_channels = [load for load in channels if not load.stale]
+    late = any(load.late for load in open_channels) if open_channels else all(load.late for load in channels)
+    return replace(sum(channels[1:], channels[0]), late=late)
 
 
 def _remainder(load: Load, queues: Load, loads: Iterable[Load]) -> Load:

@@ -54,7 +54,7 @@ class Overview:
 class Queue:
     """What a queue does with its messages, by its arguments or by a policy, and how many it has.
 
-    ``ready`` and ``unacknowledged`` are 0 until the queue has reported for the first time. ``delivered``,
+    ``ready`` and ``unacknowledged`` are 0 until the queue has ``reported`` for the first time. ``delivered``,
     ``acknowledged`` and ``redelivered`` count since the queue was declared. Unlike those of a channel they outlive the
     consumers.
     """
@@ -76,6 +76,7 @@ class Queue:
     exclusive: bool = False  # to one connection, with which it is deleted
     auto_delete: bool = False  # deleted with its last consumer
     policy: Mapping[str, Any] = field(default_factory=dict)  # the definitions of the policies in force
+    reported: bool = True
 
     def setting(self, name: str) -> Any:
         """Return the value of a setting such as "max-length"; None if neither an argument nor a policy has it.
@@ -132,6 +133,7 @@ class Queue:
             exclusive=bool(row.get("exclusive")),
             auto_delete=bool(row.get("auto_delete")),
             policy=object_at(row, "effective_policy_definition"),
+            reported="messages_ready" in row,
             **_message_counts(row),
         )
 
@@ -227,7 +229,8 @@ class Consumer:
 class Channel:
     """A channel and its message counts. ``worker`` is the client's name for the connection.
 
-    ``delivered`` counts every delivery, ``automatic`` those with automatic acknowledgement.
+    ``delivered`` counts every delivery, ``automatic`` those with automatic acknowledgement. Until the channel
+    has ``reported`` since it subscribed, ``unacknowledged`` is a placeholder of 0.
     """
 
     name: str
@@ -241,6 +244,7 @@ class Channel:
     redelivered: int
     unacknowledged: int
     prefetch: int
+    reported: bool = True
 
     @property
     def consumer_count(self) -> int:
@@ -254,8 +258,11 @@ class Channel:
         client = connections.get(connection)
         chosen_tags = [one.tag for one in consumers if not GENERATED_TAG.fullmatch(one.tag)]
         automatic, counts = integer_at(row, "message_stats", "deliver_no_ack"), _message_counts(row)
+        # A channel's first report is made when it opens, so that report doesn't include its consumers.
+        reported = not consumers or integer_at(row, "consumer_count") > 0
         if 0 < counts["delivered"] == counts["acknowledged"] + automatic:
             counts["unacknowledged"] = 0  # this number lags behind the counters
+            reported = True
         return cls(
             name=row["name"],
             connection=connection,
@@ -266,6 +273,7 @@ class Channel:
             automatic=automatic,
             # basic_qos sets the limit of a consumer; the channel's number is only the default for its next consumer.
             prefetch=consumers[0].prefetch if consumers else integer_at(row, "prefetch_count"),
+            reported=reported,
             **counts,
         )
 

@@ -158,7 +158,9 @@ class Management(ApiClient):
         consumers: dict[str, list[Consumer]] = {}
         for consumer in self.consumers():
             consumers.setdefault(consumer.channel, []).append(consumer)
-        columns = "name,connection_details,message_stats,messages_unacknowledged,prefetch_count"
+        columns = (
+            "name,connection_details,message_stats,messages_unacknowledged,prefetch_count,consumer_count"
+        )
         rows = self._list(f"vhosts/{self._vhost}/channels", columns=columns)
         connections = {connection.name: connection for connection in self.connections()}
         found = [

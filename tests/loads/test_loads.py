@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 import threading
-import time
+from dataclasses import replace
 from urllib.parse import quote
 
 import pytest
@@ -19,9 +19,10 @@ import labkit.loads.sampler
 from labkit import brokers, management, tasks
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
-from labkit.errors import SavedRunError
+from labkit.errors import ManagementError, QueueMissingError, SavedRunError
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, LoadSampler, Sample
+from labkit.loads.loads import Depth
 from labkit.loads.reconcile import expected_loads
 from labkit.management import api_objects
 
@@ -111,13 +112,11 @@ def test_final_returns_the_counts_as_soon_as_they_are_as_the_ledger_has_them(sys
     system.shown("a")
     system.publish(tasks.equal(5))
     until(lambda: len(system.ledger.finished_by("a")) == 5, "the work")
-    began = time.monotonic()
-    loads = sampler.final()
-    took = time.monotonic() - began
+    sampler._age = lambda: 10 * PATIENCE  # waiting for the counts to stop changing would outlast the timeout
+    loads = sampler.final(timeout=PATIENCE)
+    assert loads.settled
     assert loads.final["a"] == load and loads.samples[-1].unacknowledged == load.unacknowledged
     assert loads.reconcile(system.ledger).sentence == f"Broker and ledger agree: 5 deliveries and {answered}."
-    if system.management.overview().statistics_age == api_objects.FRESH_AGE:
-        assert took < 5  # 0.1-1.2 s on an idle machine
 
 
 def test_a_worker_without_deliveries_is_shown_with_zeros(system):
@@ -304,6 +303,49 @@ def test_counts_of_a_queue_are_added_up_over_a_restart_even_if_the_new_ones_are_
     assert sampler.final(timeout=0).total == Load("", 12, 11)
 
 
+def test_a_channel_that_has_not_reported_since_it_subscribed_is_late():
+    consumer = api_objects.Consumer("t", "q", "channel", True, 0, True)
+    opened = {"name": "channel", "messages_unacknowledged": 0, "consumer_count": 0, "message_stats": []}
+    subscribed = opened | {"consumer_count": 1}
+    broker = Scripted()
+    sampler = LoadSampler(broker, ["q"], Ledger())
+    for row, late in ((opened, True), (subscribed, False)):
+        broker.listed = [api_objects.Channel.read(row, {}, [consumer])]
+        assert [load.late for load in sampler.sample().loads] == [late]
+
+
+def test_a_channel_that_closed_before_it_reported_does_not_hide_the_next_one():
+    broker = Scripted()
+    sampler = LoadSampler(broker, ["q"], Ledger())
+    broker.shows("a", 0, 0, 0, name="first")
+    broker.listed = [replace(broker.listed[0], reported=False)]
+    sampler.sample()
+    broker.shows("a", 3, 1, 2, name="second")
+    (load,) = sampler.sample().loads
+    assert (load.unacknowledged, load.late, load.stale) == (2, False, False)
+
+
+@pytest.mark.parametrize(
+    ("answer", "depth"),
+    [
+        ({"messages_ready": 4, "messages_unacknowledged": 2}, (4, 2)),
+        ({}, None),
+        (ManagementError("It timed out.", do="Try again."), None),
+        (QueueMissingError("It was deleted.", do="Declare it."), None),
+    ],
+)
+def test_a_queue_that_gives_no_depth_is_not_sampled_as_empty(answer, depth):
+    def queue(name):
+        if isinstance(answer, Exception):
+            raise answer
+        return api_objects.Queue.read({"name": name, **answer})
+
+    broker = Scripted()
+    broker.queue = queue
+    sampler = LoadSampler(broker, ["q"], Ledger(), depth=lambda _: (99, 0))
+    assert sampler.sample().api_depth == depth
+
+
 def test_counts_from_before_the_run_are_subtracted():
     broker = Scripted()
     broker.totals["q"] = (100, 90, 10)
@@ -439,8 +481,12 @@ def test_the_sentence_says_if_differences_cancel_out():
 
 
 def test_loads_are_saved_and_loaded_as_plain_json():
-    samples = [Sample(0.5, (Load("a", 1), Load("b")), 4, 1), Sample(1.0, (), 0, 0, "b", 2, 9, ("b", "c"))]
+    samples = [
+        Sample(0.5, (Load("a", 1), Load("b")), 4, 1, api_depth=Depth(3, 1)),
+        Sample(1.0, (), 0, 0, "b", 2, 9, ("b", "c")),
+    ]
     loads = Loads({"a": Load("a", 3, 2, 1, 1, 0, True)}, samples, Load("", 3, 2), settled=False, problem="x")
+    loads.statistics_age = 1.6
     assert Loads.from_dict(json.loads(json.dumps(loads.to_dict()))) == loads
 
 
