@@ -1,6 +1,6 @@
 """Draw a run for a projector: one function for each chart, which also says in a sentence what it shows.
 
-``loads``       what the broker counted for every worker
+``loads``       each worker's load over time and its totals, from the management API
 ``timeline``    which worker worked on what, and when
 ``backlog``     how many messages were ready, and how many unacknowledged
 ``comparison``  strategies side by side

@@ -1,108 +1,94 @@
-"""``loads``: show what the broker counted for every worker."""
+"""``loads``: show each worker's load over time, as RabbitMQ's management API reported it."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
-from matplotlib.lines import Line2D
-
-from labkit.charts import loads_text
-from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style, empty_chart
+from labkit.charts import loads_findings, loads_lanes, loads_text, loads_totals
+from labkit.charts.chart import PAD, WIDTH, Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
-from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
-from labkit.charts.loads_text import loads_of
-from labkit.charts.text_metrics import LARGE, fit
-from labkit.loads import Load
-from labkit.words import listed
+from labkit.charts.colours import ALARM
+from labkit.charts.text_metrics import FONT, SMALL, fit
+from labkit.loads.series import LoadSeries
 
-STYLES = {
-    "delivered": Style("delivered", BLUE),
-    "acknowledged": Style("acknowledged", GREEN, "//"),
-    "redelivered": Style("redelivered", ORANGE, "\\\\"),
-    "unacknowledged": Style("unacknowledged", VERMILLION, "xx"),
-}
-BAR_HEIGHT, WORKER_GAP = 0.3, 0.24  # inches
-MOST_WITH_ALL_BARS = 8  # workers that get a bar for each count; more of them get one bar each
-MOST_IN_COLUMN = 16  # workers below each other, if they have one bar each
+MAX_LANES = 20  # workers in a run whose load is drawn over time
+TOO_MANY_WORKERS = (
+    f"Load over time is drawn for up to {MAX_LANES} workers, so this chart shows only their totals."
+)
+NOT_SAMPLED = (
+    "The management API was not sampled in this run. Start workers with lab.workers(…) or"
+    " lab.program(…, consumers=QUEUE), or open lab.tap(loads=True) for programs that you start yourself."
+)
 
 
 def loads(runs: Any) -> Chart:
-    """Draw for each worker what the broker delivered to it, and what it answered.
+    """Draw how many unacknowledged messages each worker held over time, how many were ready, and each worker's totals.
 
-    ``runs`` is one run, or several to be drawn side by side on one scale. The counts are the management API's; the
-    sentence says whether the ledger agrees. UsageError for something that is no run.
+    ``runs`` is one run, or a list or dictionary of runs to draw on shared axes. All numbers come from RabbitMQ's
+    management API, which lags by a second or two, so a run should last at least five seconds. Periods for which the API
+    had no number are hatched. If a run is too short or the broker's statistics are too slow, the chart says so; without
+    any numbers over time, or with more than 20 workers, it shows the totals alone.
+
+    Raises UsageError for anything that is not a run.
     """
     given = chart_inputs(runs)
     if not any(run.loads.final for run in given):
-        reason = "No worker was connected when it was asked."
-        if any(run.ledger.workers for run in given):
-            reason = "The workers had left before it was asked."
-        text = f"The broker gave no counts for any worker: {given[0].loads.problem or reason}"
-        return empty_chart("There are no loads to show", text)
-    title, heads, text = loads_text.title(given[0]), [""], loads_text.sentence(given[0])
-    if len(given) > 1:
-        title, heads = _headings(given)
-        text = " ".join(with_names(given, map(loads_text.sentence, given)))
-    every = [load for run in given for load in loads_of(run)]
-    most = max(load.delivered for load in every)
-    used = [what for what in STYLES if what == "delivered" or any(getattr(load, what) for load in every)]
-    parts = [loads_of(run) for run in given]
-    low = max(map(len, parts)) > MOST_WITH_ALL_BARS
-    columns = 2 if len(given) in (2, 4) and not low else 1
-    if low and len(given) == 1:
-        columns = -(-len(every) // MOST_IN_COLUMN)
-        size = -(-len(every) // columns)
-        parts = [every[at : at + size] for at in range(0, len(every), size)]
-    lines = [max(map(len, parts[at : at + columns])) or 1 for at in range(0, len(parts), columns)]
-    chart = Chart(title, text)
-    panels = chart.panels(len(lines), columns, height_ratios=lines)
-    width = min(NAME_WIDTH, WIDTH / columns * (0.5 if low else 0.4))
-    room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
-    for at, (panel, rows) in enumerate(zip(panels, parts, strict=False)):
-        names = [f"{load.worker}{' (gone)' * load.stale}" for load in rows]
-        panel.rows(names, most, width=width)
-        panel.set_ylim(lines[at // columns] - 0.5, -0.5)
-        (_draw_low if low else _draw_all)(panel, rows, used)
-        if len(given) == len(parts):
-            panel.head(heads[at], room)
-            panel.foot(loads_text.counted_by(given[at]), room)
-    for panel in panels[len(parts) :]:
-        panel.set_axis_off()
-    if low:
-        counted = "" if len(given) == len(parts) else loads_text.counted_by(given[0])
-        note = Line2D([], [], linestyle="", label=counted)
-        chart.key([STYLES["delivered"], Style("/ acknowledged", GREEN, "//"), note])
-    return chart.arrange(sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP))
+        return empty_chart("There are no loads to show", _why_empty(given))
+    series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
+    caveat = _caveat(given, series)
+    if any(len(run.workers) > MAX_LANES for run in series):
+        caveat = TOO_MANY_WORKERS
+        chart, height = loads_totals.draw(given)
+    elif any(map(loads_findings.is_drawable, series)):
+        chart = _titled_chart(given, series)
+        height = loads_lanes.draw(chart, given, series)
+    else:
+        chart, height = loads_totals.draw(given)
+    if caveat:
+        _add_caveat(chart, caveat)
+    return chart.arrange(height)
 
 
-def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
-    """Return the title of several runs, and a heading for each."""
-    names, titles = run_names(runs), [loads_text.title(run) for run in runs]
-    title = "; ".join(with_names(runs, titles)) if len(set(titles)) > 1 else f"{listed(names)}: {titles[0]}"
-    if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2:
-        return title, names
-    return f"The loads of {len(runs)} runs, on one scale", with_names(runs, titles)
+def _why_empty(runs: list[ChartInput]) -> str:
+    problem = runs[0].loads.problem
+    if not problem and not any(run.loads.samples for run in runs):
+        return NOT_SAMPLED
+    return f"The broker gave no counts for any worker: {problem or 'No worker was connected when it was sampled.'}"
 
 
-def _draw_all(panel: Panel, loads: Sequence[Load], used: Sequence[str]) -> None:
-    """Draw a bar for each count of each worker."""
-    height = BAR_HEIGHT / (len(used) * BAR_HEIGHT + WORKER_GAP)  # of a row
-    for row, load in enumerate(loads):
-        for number, what in enumerate(used):
-            y, value = row + (number - (len(used) - 1) / 2) * height, getattr(load, what)
-            if value:
-                panel.barh(y, value, height * 0.92, **STYLES[what].patch_style())
-            panel.label(value, y, f"{value:,} {STYLES[what].label}", color=INK if value else GREY)
-    if not loads:
-        panel.label(0, 0, "no counts", color=GREY)
+def _titled_chart(runs: list[ChartInput], series: list[LoadSeries]) -> Chart:
+    """Return a chart with the finding as its title, and with all its numbers in words."""
+    descriptions = [
+        f"{loads_findings.description(run, course)} {loads_text.sentence(run)}"
+        for run, course in zip(runs, series, strict=True)
+    ]
+    if len(runs) == 1:
+        return Chart(loads_findings.finding(runs[0], series[0]), descriptions[0])
+    return Chart(loads_findings.comparison(runs, series), " ".join(with_names(runs, descriptions)))
 
 
-def _draw_low(panel: Panel, loads: Sequence[Load], used: Sequence[str]) -> None:
-    """Draw one bar for each worker, with what it acknowledged inside."""
-    for row, load in enumerate(loads):
-        panel.barh(row, load.delivered, 0.8, **STYLES["delivered"].patch_style())
-        panel.barh(row, load.acknowledged, 0.45, **STYLES["acknowledged"].patch_style())
-        panel.label(
-            load.delivered, row, f"{load.delivered:,}" + f" / {load.acknowledged:,}" * (len(used) > 1)
-        )
+def _caveat(runs: list[ChartInput], series: list[LoadSeries]) -> str:
+    """Return why the load over time is missing or unreliable, naming the runs if only some are affected."""
+    caveats = [
+        loads_findings.caveat(course) if run.loads.samples else ""
+        for run, course in zip(runs, series, strict=True)
+    ]
+    if len(set(caveats)) == 1:
+        return caveats[0]
+    affected: dict[str, list[str]] = {}
+    for name, caveat in zip(run_names(runs), caveats, strict=True):
+        if caveat:
+            affected.setdefault(caveat, []).append(name)
+    return " ".join(f"{', '.join(names)}: {caveat}" for caveat, names in affected.items())
+
+
+def _add_caveat(chart: Chart, caveat: str) -> None:
+    """Write the caveat into the picture, above the key, and into the chart's sentence."""
+    chart.sentence += f" {caveat}"
+    if chart.legends:
+        legend = chart.legends[0]
+    else:
+        legend = chart.legend(handles=[], loc="outside lower left", frameon=False, borderpad=0.2)
+    legend.set_title("\n".join(fit(caveat, WIDTH - 4 * PAD)))
+    legend.set_alignment("left")
+    legend.get_title().set(family=FONT, size=SMALL, color=ALARM, parse_math=False)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labkit.charts.chart_input import ChartInput, value_range
 from labkit.ledger import Kind
-from labkit.loads import Load, Reconciliation
+from labkit.loads import Load, Reconciliation, total
 from labkit.words import called, listed, plural, some
 
 MOST_NAMED = 4  # workers that a sentence names one by one
@@ -15,8 +15,21 @@ def loads_of(run: ChartInput) -> list[Load]:
     return [run.loads.final[name] for name in run.in_order(run.loads.final)]
 
 
+def is_unknown(run: ChartInput, load: Load) -> bool:
+    """Return True if the broker never reported this worker's totals, and the queue's own don't prove them zero."""
+    queues = run.loads.total
+    accounted_for = queues is not None and 0 < queues.delivered == total(run.loads.final.values()).delivered
+    return load.late and not accounted_for
+
+
+def _unknown(run: ChartInput) -> list[str]:
+    return [called(load.worker) for load in loads_of(run) if is_unknown(run, load)]
+
+
 def title(run: ChartInput) -> str:
     """Return how many tasks each worker got."""
+    if unknown := _unknown(run):
+        return f"RabbitMQ reported no totals for {some(unknown, MOST_NAMED)}"
     rows = loads_of(run)
     if not rows:
         return "no counts"
@@ -47,7 +60,7 @@ def title(run: ChartInput) -> str:
 
 def sentence(run: ChartInput) -> str:
     """Return what was delivered to whom, what is unacknowledged, and whether the ledger agrees."""
-    rows = loads_of(run)
+    rows = [load for load in loads_of(run) if not is_unknown(run, load)]
     if not rows:
         return f"The broker gave no counts. {run.loads.problem}".rstrip()
     names, counts = [called(load.worker) for load in rows], [load.delivered for load in rows]
@@ -61,6 +74,8 @@ def sentence(run: ChartInput) -> str:
         text += f"; {some(parts, MOST_NAMED)} unacknowledged"
     if gone := [called(load.worker) for load in rows if load.stale]:
         text += f"; gone before the end: {some(gone, MOST_NAMED)}"
+    if unknown := _unknown(run):
+        text += f"; no data for {some(unknown, MOST_NAMED)}"
     found = _reconciliation(run)
     return f"{text}. {found.sentence}" if found else f"{text}."
 

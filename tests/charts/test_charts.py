@@ -15,6 +15,7 @@ from functools import cache
 import foreigners
 import numpy as np
 import pytest
+import sampled_runs
 from drawings import words, written
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
@@ -24,7 +25,7 @@ from labkit import charts
 from labkit.alerts import Detection
 from labkit.charts import colours
 from labkit.charts import text_metrics as letters
-from labkit.charts.loads_chart import STYLES as LOADS
+from labkit.charts.loads_totals import STYLES as LOADS
 from labkit.charts.timeline_rows import merge_neighbours
 from labkit.charts.timeline_styles import STYLES as SPANS
 from labkit.errors import UsageError
@@ -151,6 +152,14 @@ CHARTS = {
     "loads, three runs": lambda: charts.loads({LONG: even(), "b": crashed(), "c": even(1, 2000)}),
     "loads, five runs": lambda: charts.loads([many(20), even(), crashed(), even(8), restarted()]),
     **{f"loads, {n} workers": lambda n=n: charts.loads(many(n, name=LONG)) for n in (2, 8, 9, 17, 64)},
+    "loads over time, crash": lambda: charts.loads(sampled_runs.crash()),
+    "loads over time, auto_ack": lambda: charts.loads(sampled_runs.automatic()),
+    "loads over time, two runs": lambda: charts.loads([sampled_runs.no_limit(), sampled_runs.prefetch_one()]),
+    "loads over time, five runs": lambda: charts.loads(
+        {LONG: sampled_runs.crash(), **{f"run {n}": sampled_runs.crowd(n) for n in (1, 2, 8)}, "short": many(2)}),
+    "loads over time, 20 workers": lambda: charts.loads(sampled_runs.crowd(20, LONG)),
+    "loads over time, millions": lambda: charts.loads(sampled_runs.sampled(
+        a=[65_535, 12, 64_000] * 20, ready=range(9_876_543, 9_876_603), final=[Load("a", 9_876_543, 9_876_543, 1)])),
     "loads, none": lambda: charts.loads(RunBuilder().build()),
     "timeline, even": lambda: charts.timeline(even()),
     "timeline, crash": lambda: charts.timeline(crashed()),
@@ -198,7 +207,7 @@ def bundled(name):
 # One of each kind, as a notebook displays it: its two pictures take time.
 @pytest.fixture(
     params=[
-        "loads, crash", "timeline, restart", "timeline, foreign, several", "timeline, 64 workers",
+        "loads over time, crash", "timeline, restart", "timeline, foreign, several", "timeline, 64 workers",
         "backlog, restart", "comparison, two", "timeline, none",
     ]
 )  # fmt: skip

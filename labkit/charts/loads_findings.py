@@ -1,0 +1,159 @@
+"""Say in words what the load over time shows, and when the broker's statistics are too coarse to show it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labkit.charts.chart_input import ChartInput, run_names
+from labkit.loads import Load, total
+from labkit.loads.series import Curve, LoadSeries
+from labkit.words import called, listed, plural, seconds
+
+MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
+MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
+MIN_RUN_IF_SLOW = 30.0  # seconds that it needs with RabbitMQ's default of a refresh every 5 s
+MAX_NAMED = 3  # workers or runs that a title names
+
+
+def is_drawable(series: LoadSeries) -> bool:
+    """Return True if the API reported enough of some worker's load to draw a curve."""
+    return _known_seconds(series) >= MIN_KNOWN
+
+
+def _known_seconds(series: LoadSeries) -> float:
+    return max((curve.known_seconds for curve in series.workers.values()), default=0.0)
+
+
+def caveat(series: LoadSeries) -> str:
+    """Return why the API's statistics cannot do justice to this run, and what to do; "" if they can."""
+    if series.slow_statistics and series.duration < MIN_RUN_IF_SLOW:
+        return (
+            "This broker's statistics are too slow for this run: they refresh about every 5 s."
+            f" Make the run last at least {MIN_RUN_IF_SLOW:.0f} s."
+        )
+    if series.duration < MIN_RUN:
+        if is_drawable(series):
+            return ""
+        return f"This run was too short to show load over time. Make it last at least {MIN_RUN:.0f} s."
+    if _known_seconds(series) < series.duration / 4:
+        return (
+            "This broker's statistics were too slow for this run: most of the time it reported nothing about"
+            " the workers. Use longer tasks, or check collect_statistics_interval on the broker."
+        )
+    return ""
+
+
+def finding(run: ChartInput, series: LoadSeries) -> str:
+    """Return the most telling thing that the numbers show, as a title."""
+    return (
+        _automatic_acks(run, series)
+        or _redelivery(run, series)
+        or _backlog_in_queue(series)
+        or _imbalance(run, series)
+        or _even_load(series)
+    )
+
+
+def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
+    """Return a title that compares how many tasks a single worker held in each run."""
+    peaks = {
+        f"{_peak(course):,} ({name})": _peak(course)
+        for name, course in zip(run_names(runs), series, strict=True)
+        if is_drawable(course)
+    }
+    if len(runs) <= MAX_NAMED:
+        return f"Peak load per worker: {' vs. '.join(peaks)}"
+    lowest = min(peaks, key=peaks.__getitem__)
+    highest = max(peaks, key=peaks.__getitem__)
+    if peaks[lowest] == peaks[highest]:
+        return f"No worker held more than {plural(peaks[highest], 'task')} at a time"
+    return f"Peak load per worker ranged from {lowest} to {highest}"
+
+
+def description(run: ChartInput, series: LoadSeries) -> str:
+    """Return every curve in words, for readers who cannot see the picture."""
+    workers = [f"{called(name)}, {_in_words(series.workers[name])}" for name in run.in_order(series.workers)]
+    return (
+        f"Ready in the queue: {_in_words(series.ready)}. Unacknowledged: {'; '.join(workers) or 'no data'}."
+    )
+
+
+def _in_words(curve: Curve) -> str:
+    if not curve.steps:
+        return "no data"
+    if not curve.peak:
+        return "none reported"
+    peak = next(step for step in curve.steps if step.value == curve.peak)
+    return f"up to {peak.value:,} (at {seconds(peak.start)}), {curve.steps[-1].value:,} in the last report"
+
+
+def _peak(series: LoadSeries) -> int:
+    return max((curve.peak for curve in series.workers.values()), default=0)
+
+
+def _automatic_acks(run: ChartInput, series: LoadSeries) -> str:
+    counted = total(run.loads.final.values())
+    if not counted.automatic or counted.acknowledged or _peak(series):
+        return ""
+    return (
+        f"With auto_ack, RabbitMQ delivered {plural(counted.delivered, 'task')} and kept nothing to redeliver"
+    )
+
+
+def _redelivery(run: ChartInput, series: LoadSeries) -> str:
+    loads = [run.loads.final[name] for name in run.in_order(run.loads.final)]
+    gone = [load for load in loads if series.workers[load.worker].gone_at is not None]
+    heirs = [load for load in loads if load.redelivered and load not in gone]
+    if not gone or not heirs:
+        return ""
+    moved = plural(total(heirs).redelivered, "task was", "tasks were")
+    return f"{_names(gone)} disconnected, and {moved} redelivered to {_names(heirs)}"
+
+
+def _names(loads: Sequence[Load]) -> str:
+    if len(loads) > MAX_NAMED:
+        return plural(len(loads), "worker")
+    return listed([called(load.worker) for load in loads])
+
+
+def _backlog_in_queue(series: LoadSeries) -> str:
+    """Return a title if more tasks waited in the queue than the workers held, for most of the time."""
+    held = sum(curve.peak for curve in series.workers.values())
+    waiting = sum(step.end - step.start for step in series.ready.steps if step.value)
+    if not held or series.ready.peak <= held or waiting < series.ready.known_seconds / 2:
+        return ""
+    return f"The backlog stayed in the queue: no worker held more than {plural(_peak(series), 'task')}"
+
+
+def _imbalance(run: ChartInput, series: LoadSeries) -> str:
+    """Return a title about the moment at which the busiest and the idlest worker were furthest apart."""
+    widest = 1  # a difference of one task is no imbalance
+    title = ""
+    for index in range(len(series.times)):
+        held = {
+            name: value
+            for name, curve in series.workers.items()
+            if (value := curve.values[index]) is not None
+        }
+        if len(held) < 2:
+            continue
+        busiest = max(held, key=held.__getitem__)
+        idlest = min(held, key=held.__getitem__)
+        difference = held[busiest] - held[idlest]
+        if difference > widest and held[busiest] >= 2 * held[idlest]:
+            widest = difference
+            least = f"{held[idlest]:,}" if held[idlest] else "none"
+            title = f"{called(busiest)} held {held[busiest]:,} tasks while {called(idlest)} had {least}"
+    totals = {load.delivered for load in run.loads.final.values()}
+    if title and len(totals) == 1:
+        return f"Equal counts, but {title}"
+    return title
+
+
+def _even_load(series: LoadSeries) -> str:
+    peak = _peak(series)
+    if not peak:
+        return "No worker was holding a task whenever RabbitMQ reported"
+    if len(series.workers) == 1:
+        return f"{called(next(iter(series.workers)))} held up to {plural(peak, 'task')} at a time"
+    return f"No worker held more than {plural(peak, 'task')} at a time"

@@ -1,0 +1,98 @@
+"""Draw each worker's totals as bars, for runs whose load cannot be shown over time."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from matplotlib.lines import Line2D
+
+from labkit.charts import loads_text
+from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
+from labkit.charts.chart_input import ChartInput, run_names, with_names
+from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
+from labkit.charts.loads_text import is_unknown, loads_of
+from labkit.charts.text_metrics import LARGE, fit
+from labkit.loads import Load
+from labkit.words import listed
+
+STYLES = {
+    "delivered": Style("delivered", BLUE),
+    "acknowledged": Style("acknowledged", GREEN, "//"),
+    "redelivered": Style("redelivered", ORANGE, "\\\\"),
+    "unacknowledged": Style("unacknowledged", VERMILLION, "xx"),
+}
+BAR_HEIGHT, WORKER_GAP = 0.3, 0.24  # inches
+MOST_WITH_ALL_BARS = 8  # workers that get a bar for each count; more of them get one bar each
+MOST_IN_COLUMN = 16  # workers below each other, if they have one bar each
+
+
+def draw(given: list[ChartInput]) -> tuple[Chart, float]:
+    """Return a chart of each worker's totals, all on one scale, and the height that its bars need, in inches."""
+    title, heads, text = loads_text.title(given[0]), [""], loads_text.sentence(given[0])
+    if len(given) > 1:
+        title, heads = _headings(given)
+        text = " ".join(with_names(given, map(loads_text.sentence, given)))
+    every = [load for run in given for load in loads_of(run)]
+    most = max(load.delivered for load in every)
+    used = [what for what in STYLES if what == "delivered" or any(getattr(load, what) for load in every)]
+    parts = [loads_of(run) for run in given]
+    low = max(map(len, parts)) > MOST_WITH_ALL_BARS
+    columns = 2 if len(given) in (2, 4) and not low else 1
+    if low and len(given) == 1:
+        columns = -(-len(every) // MOST_IN_COLUMN)
+        size = -(-len(every) // columns)
+        parts = [every[at : at + size] for at in range(0, len(every), size)]
+    lines = [max(map(len, parts[at : at + columns])) or 1 for at in range(0, len(parts), columns)]
+    chart = Chart(title, text)
+    panels = chart.panels(len(lines), columns, height_ratios=lines)
+    width = min(NAME_WIDTH, WIDTH / columns * (0.5 if low else 0.4))
+    room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
+    for at, (panel, rows) in enumerate(zip(panels, parts, strict=False)):
+        names = [f"{load.worker}{' (gone)' * load.stale}" for load in rows]
+        panel.rows(names, most, width=width)
+        panel.set_ylim(lines[at // columns] - 0.5, -0.5)
+        run = given[min(at, len(given) - 1)]  # a single run may fill several panels
+        known = {row: load for row, load in enumerate(rows) if not is_unknown(run, load)}
+        (_draw_low if low else _draw_all)(panel, known, used)
+        for row in set(range(len(rows) or 1)) - known.keys():
+            panel.label(0, row, "no data", color=GREY)
+        if len(given) == len(parts):
+            panel.head(heads[at], room)
+            panel.foot(loads_text.counted_by(given[at]), room)
+    for panel in panels[len(parts) :]:
+        panel.set_axis_off()
+    if low:
+        counted = "" if len(given) == len(parts) else loads_text.counted_by(given[0])
+        note = Line2D([], [], linestyle="", label=counted)
+        chart.key([STYLES["delivered"], Style("/ acknowledged", GREEN, "//"), note])
+    return chart, sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP)
+
+
+def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
+    """Return the title of several runs, and a heading for each."""
+    names, titles = run_names(runs), [loads_text.title(run) for run in runs]
+    title = "; ".join(with_names(runs, titles)) if len(set(titles)) > 1 else f"{listed(names)}: {titles[0]}"
+    if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2:
+        return title, names
+    return f"The loads of {len(runs)} runs, on one scale", with_names(runs, titles)
+
+
+def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> None:
+    """Draw a bar for each count of each worker."""
+    height = BAR_HEIGHT / (len(used) * BAR_HEIGHT + WORKER_GAP)  # of a row
+    for row, load in loads.items():
+        for number, what in enumerate(used):
+            y, value = row + (number - (len(used) - 1) / 2) * height, getattr(load, what)
+            if value:
+                panel.barh(y, value, height * 0.92, **STYLES[what].patch_style())
+            panel.label(value, y, f"{value:,} {STYLES[what].label}", color=INK if value else GREY)
+
+
+def _draw_low(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> None:
+    """Draw one bar for each worker, with what it acknowledged inside."""
+    for row, load in loads.items():
+        panel.barh(row, load.delivered, 0.8, **STYLES["delivered"].patch_style())
+        panel.barh(row, load.acknowledged, 0.45, **STYLES["acknowledged"].patch_style())
+        panel.label(
+            load.delivered, row, f"{load.delivered:,}" + f" / {load.acknowledged:,}" * (len(used) > 1)
+        )

@@ -1,0 +1,182 @@
+"""``charts.loads`` draws what the management API reported over time, and nothing where it reported nothing."""
+
+import math
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from drawings import words
+from matplotlib.colors import to_hex
+from sampled_runs import (
+    GONE,
+    SILENT,
+    automatic,
+    crash,
+    crowd,
+    no_limit,
+    prefetch_one,
+    sampled,
+)
+
+from labkit import charts
+from labkit.charts.loads_lanes import READY, UNACKED
+from labkit.loads import Load, Loads
+from labkit.management.api_objects import DEFAULT_AGE
+from labkit.results.run import Run
+
+
+def drawn_at(panel, second):
+    """Return the height of each lane's curve at this time, from the top; None where no curve is drawn."""
+    heights = []
+    for line in panel.lines:
+        if to_hex(line.get_color()) in (READY.edge, UNACKED.edge):
+            corners = line.get_xydata()
+            level = [
+                start[1] % 1
+                for start, end in zip(corners, corners[1:], strict=False)
+                if start[0] <= second < end[0] and not math.isnan(start[1] + end[1])
+            ]
+            heights.append(level[0] if level else None)
+    return heights
+
+
+def test_each_lane_is_as_high_as_the_number_that_the_api_reported():
+    (panel,) = charts.loads(no_limit()).axes
+    queue, ada, ben = drawn_at(panel, 2.5)
+    assert queue == 0 and ada == pytest.approx(2 * ben)
+    assert drawn_at(panel, 6.5) == pytest.approx([0, ada / 2, 0])
+
+
+def test_ready_comes_from_the_management_api_and_not_from_amqp():
+    assert "Ready in the queue: up to 13 " in charts.loads(prefetch_one()).sentence
+
+
+def test_the_totals_are_beside_the_curves():
+    written = words(charts.loads(crash()))
+    table = written[written.index("delivered") :]
+    assert table[:9] == ["delivered", "6", "10", "acked", "2", "10", "redelivered", "0", "4"]
+
+
+@pytest.mark.parametrize(
+    ("run", "title"),
+    [
+        (no_limit, "Equal counts, but Ada held 7 tasks while Ben had none"),
+        (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept nothing to redeliver"),
+        (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
+        (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),
+        (lambda: [no_limit(), prefetch_one()], "Peak load per worker: 8 (no limit) vs. 1 (prefetch 1)"),
+        (lambda: sampled(Ada=[3] * 6, Ben=[2] * 6), "No worker held more than 3 tasks at a time"),
+        (lambda: sampled(Ada=[1] * 6), "Ada held up to 1 task at a time"),
+        (lambda: sampled(Ada=[0] * 6), "No worker was holding a task whenever RabbitMQ reported"),
+    ],
+)
+def test_the_title_states_what_the_numbers_show(run, title):
+    assert charts.loads(run()).title == title
+
+
+def test_the_zeros_before_the_first_statistics_are_not_drawn():
+    (panel,) = charts.loads(no_limit()).axes
+    assert drawn_at(panel, 0.5) == drawn_at(panel, 1.5) == [None, None, None]
+
+
+def test_a_worker_that_has_not_reported_is_not_drawn_as_idle_however_long_that_takes():
+    (panel,) = charts.loads(sampled(Ada=[2] * 8, Ben=[SILENT] * 6 + [0, 0])).axes
+    assert drawn_at(panel, 5.5)[2] is None
+    assert drawn_at(panel, 6.5)[2] == 0
+
+
+def test_an_idle_worker_is_drawn_as_zero_once_the_statistics_have_caught_up():
+    (panel,) = charts.loads(sampled(Ada=[2] * 8, Ben=[0] * 8)).axes
+    assert [drawn_at(panel, second)[2] for second in (1.5, 3.5)] == [None, 0]
+
+
+def test_nothing_is_drawn_while_the_api_does_not_answer():
+    run = sampled(Ada=[2] * 14, ready=[5] * 14)
+    del run.loads.samples[4:10]
+    (panel,) = charts.loads(run).axes
+    assert drawn_at(panel, 6.5) == [None, None]
+    assert None not in drawn_at(panel, 2.5) + drawn_at(panel, 10.5)
+
+
+def test_a_queue_that_does_not_report_leaves_a_gap():
+    (panel,) = charts.loads(sampled(Ada=[2] * 7, ready=[5, 5, 5, SILENT, SILENT, 5, 5])).axes
+    assert [drawn_at(panel, second)[0] is None for second in (2.5, 3.5, 5.5)] == [False, True, False]
+
+
+def test_a_curve_ends_when_its_worker_disconnects_and_resumes_when_it_is_back():
+    chart = charts.loads(crash())
+    assert drawn_at(chart.axes[0], 6.5)[2] is None and "✕ disconnected" in words(chart)
+    back = charts.loads(sampled(Ada=[2, 2, 2, GONE, GONE, 1, 1]))
+    assert [drawn_at(back.axes[0], second)[1] is None for second in (2.5, 3.5, 5.5)] == [False, True, False]
+    assert not any("✕" in word for word in words(back))
+
+
+def test_a_reconnected_worker_in_a_run_of_an_earlier_release_is_not_called_disconnected():
+    run = sampled(Ada=[2] * 6)
+    for second in (3, 4, 5):
+        reconnected = Load("Ada", second, unacknowledged=2, stale=True)
+        run.loads.samples[second] = replace(run.loads.samples[second], loads=(reconnected,))
+    chart = charts.loads(run)
+    assert drawn_at(chart.axes[0], 4.5)[1] and not any("✕" in word for word in words(chart))
+
+
+def test_totals_that_were_never_reported_are_not_shown_as_zero():
+    run = sampled(Ada=[2] * 6)
+    run.loads.final["Ben"] = Load("Ben", late=True)
+    assert words(charts.loads(run)).count("?") == 2
+    bars = charts.loads(Loads(run.loads.final))
+    assert bars.title == "RabbitMQ reported no totals for Ben"
+    assert "no data" in words(bars) and "0 delivered" not in words(bars)
+
+
+def test_a_worker_that_never_reported_got_nothing_if_the_others_got_everything():
+    final = {"Ada": Load("Ada", 20, 20), "Ben": Load("Ben", late=True)}
+    assert charts.loads(Loads(final, total=Load("", 20, 20))).title == "Ada got 20 tasks, Ben none"
+
+
+def test_several_runs_share_their_axes():
+    first, second = charts.loads([no_limit(), prefetch_one()]).axes
+    assert first.get_xlim() == second.get_xlim()
+    assert first.bbox.intervalx == pytest.approx(second.bbox.intervalx)
+    assert first.bbox.height == pytest.approx(second.bbox.height)
+    assert drawn_at(first, 2.5)[1] == pytest.approx(8 * drawn_at(second, 2.5)[1])
+
+
+def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
+    twenty = charts.loads(crowd(20))
+    assert len(drawn_at(twenty.axes[0], 3.5)) == 21 and "peak" in words(twenty)
+    assert "up to 20 workers" in " ".join(words(charts.loads(crowd(21))))
+
+
+@pytest.mark.parametrize(
+    ("run", "caveat"),
+    [
+        (lambda: sampled(Ada=[0] * 5 + [4] * 5, age=DEFAULT_AGE), "they refresh about every 5 s"),
+        (lambda: sampled(Ada=[SILENT] * 20), "statistics were too slow for this run"),
+        (lambda: sampled(Ada=[0, 0]), "too short to show load over time"),
+        (lambda: [no_limit(), sampled("quick", Ada=[0, 0])], "quick: This run was too short"),
+    ],
+)  # fmt: skip
+def test_the_picture_says_when_the_statistics_cannot_keep_up(run, caveat):
+    chart = charts.loads(run())
+    assert caveat in " ".join(" ".join(words(chart)).split()) and caveat in chart.sentence
+
+
+@pytest.mark.parametrize("run", [no_limit, lambda: sampled(Ada=[4] * 40, age=DEFAULT_AGE)])
+def test_a_run_that_is_long_enough_has_no_caveat(run):
+    assert " too " not in charts.loads(run()).sentence
+
+
+def test_a_run_without_samples_says_how_to_get_them():
+    assert "consumers=QUEUE" in charts.loads(Loads()).sentence
+
+
+def test_a_saved_run_gives_the_same_picture(tmp_path):
+    run = prefetch_one()
+    assert charts.loads(Run.load(run.save(tmp_path / "run.jsonl"))).png() == charts.loads(run).png()
+
+
+def test_a_run_saved_by_an_earlier_release_is_drawn_and_names_its_other_source():
+    chart = charts.loads(Run.load(Path(__file__).parents[1] / "released" / "run-format-3-tap.jsonl"))
+    assert chart.title == "Ben disconnected, and 1 task was redelivered to Ada"
+    assert "Ready was read over AMQP." in " ".join(" ".join(words(chart)).split())

@@ -1,0 +1,67 @@
+"""On a real broker, the load chart has the numbers that an independent ``requests`` loop sees during the same run."""
+
+from urllib.parse import quote
+
+import requests
+from waiting import PATIENCE, until
+
+from labkit import charts, tasks
+from labkit.loads.series import LoadSeries
+
+# A learner's own program. It never acknowledges, so each state lasts until the test has seen it.
+HOARDER = """
+import os, sys, pika
+channel = pika.BlockingConnection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
+channel.basic_qos(prefetch_count=int(sys.argv[1]))
+channel.basic_consume("tasks", lambda *delivery: None)
+channel.start_consuming()
+"""
+
+
+def fetched(broker):
+    """Return the ready messages and what each consumer holds, without using any of the lab's code."""
+    api = f"{broker.management_url}/api"
+    vhost = quote(broker.vhost, safe="")
+    with requests.Session() as http:
+        http.auth = broker.management_credentials
+        queue = http.get(f"{api}/queues/{vhost}/tasks", timeout=PATIENCE).json()
+        channels = http.get(f"{api}/vhosts/{vhost}/channels", timeout=PATIENCE).json()
+    held = [channel["messages_unacknowledged"] for channel in channels if channel.get("consumer_count")]
+    return queue.get("messages_ready"), sorted(held)
+
+
+def test_the_chart_shows_what_an_independent_loop_sees_of_a_learners_programs(lab, tmp_path):
+    def wait_for(ready, held):
+        """Wait until the loop sees this state and the lab has sampled it for two seconds; return when that was."""
+
+        def lab_sees_it(sample):
+            loads = sorted(load.unacknowledged for load in sample.loads if not load.stale)
+            return sample.api_depth is not None and (sample.api_depth.ready, loads) == (ready, held)
+
+        def sampled_long_enough():
+            times = [sample.time for sample in lab.samples if lab_sees_it(sample)]
+            return times and times[-1] - times[0] >= 2 and times[-1]
+
+        until(lambda: fetched(lab.broker) == (ready, held), f"{ready} ready and {held} held")
+        return until(sampled_long_enough, "the lab's samples")
+
+    program = tmp_path / "hoarder.py"
+    program.write_text(HOARDER)
+    lab.queue("tasks")
+    lab.tap()
+    lab.publish("tasks", tasks.equal(12))
+    (ada,) = lab.program(program, arguments=[3], names=["Ada"], consumers="tasks")
+    (ben,) = lab.program(program, arguments=[5], names=["Ben"], consumers="tasks")
+    both_running = wait_for(4, [3, 5])
+    ben.kill()
+    ben_gone = wait_for(9, [3])
+    ada.kill()
+    run = lab.finish()
+
+    series = LoadSeries(run.loads, origin=0)
+    curves = [series.ready, series.workers["Ada"], series.workers["Ben"]]
+    assert [curve.values[series.times.index(both_running)] for curve in curves] == [4, 3, 5]
+    assert [curve.values[series.times.index(ben_gone)] for curve in curves] == [9, 3, None]
+    sentence = charts.loads(run).sentence
+    assert "Ada, up to 3 " in sentence and "Ben, up to 5 " in sentence
+    assert "The broker delivered 3 to Ada and 5 to Ben" in sentence
