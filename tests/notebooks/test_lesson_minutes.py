@@ -10,7 +10,7 @@ from lessons import FOLDER, LESSONS, named, number_of
 WORDS = 120  # that a reader of English as a second language reads and understands in a minute
 NEW_LINES, KNOWN_LINES = 6, 30  # of code, in a minute
 QUESTION, PREDICTION, EXERCISE, TERMINALS = 0.5, 1.0, 3.0, 3.0  # minutes
-MOST = 20  # minutes
+MOST = 25  # minutes
 ORDER = ["00", "01", "02", "03", "03b", "04", "05", "06", "07", "08", "09", "10", "11", "12", "13", "14"]
 IN_ORDER = sorted(LESSONS, key=lambda path: ORDER.index(number_of(path)))
 

@@ -17,6 +17,7 @@ from labkit.lesson.lesson_file import HEADING
 
 NIGHT_SEEDS = 5
 ALL_TWICE = 1  # the seed with which every cell runs twice
+PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from the management API
 LONGEST = ("04", "01", "06")  # with which a parallel run begins
 CLUSTER = "09"  # runs at night: three nodes are expensive, and tests/brokers/test_cluster.py has them by day
 INTERRUPTED = "02"  # the lesson that is also interrupted and run again
@@ -106,3 +107,11 @@ def test_a_notebook_runs_in_a_kernel(path, seed, broker, tmp_path, request):
         for cell in in_any_order(cells, f"{path.stem} {seed}", seed == ALL_TWICE):
             run(client, cell)
     assert problems(notebook) == []
+    if number_of(path) in PLOT_LOADS:
+        core_ids = {cell.id for cell in core(path).cells}
+        (chart,) = (cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
+        assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data
+    if number_of(path) == "01":
+        (fetch,) = (cell for cell in cells if cell.id == "api-fetch")
+        printed = "".join(output.text for output in fetch.outputs)
+        assert printed.startswith("ready in the queue: 0\n") and printed.count("holds 10\n") == 2
