@@ -70,6 +70,15 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     return f"Peak load per worker ranged from {lowest} to {highest}"
 
 
+def heading(name: str, series: LoadSeries) -> str:
+    """Return the name of one of several runs, and where its backlog waited if that is clear."""
+    if _backlog_in_queue(series):
+        return f"{name}: the backlog stayed in the queue"
+    if _peak(series) > 1 and series.ready.steps and not series.ready.peak:
+        return f"{name}: the backlog went to the workers"
+    return name
+
+
 def description(run: ChartInput, series: LoadSeries) -> str:
     """Return every curve in words, for readers who cannot see the picture."""
     workers = [f"{called(name)}, {_in_words(series.workers[name])}" for name in run.in_order(series.workers)]

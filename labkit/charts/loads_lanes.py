@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from labkit.charts import loads_findings
 from labkit.charts.chart import WIDTH, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names
 from labkit.charts.colours import (
@@ -20,7 +21,6 @@ from labkit.charts.colours import (
     PAPER,
     SHADE,
 )
-from labkit.charts.loads_findings import MIN_KNOWN
 from labkit.charts.loads_text import is_unknown
 from labkit.charts.text_metrics import names_in, width_of
 from labkit.loads.series import Curve, LoadSeries, Step
@@ -31,7 +31,7 @@ NO_DATA = Style("no data", PAPER, "//", edge=SHADE)
 RUN_ENDED = "run ended"
 
 # All in inches
-ALL_LANES_HEIGHT = 2.9  # with which the chart fits on a 720-pixel screen
+ALL_LANES_HEIGHT = 2.8  # with which the chart fits on a 720-pixel screen
 MIN_LANE_HEIGHT = 0.28
 MAX_LANE_HEIGHT = 0.95
 MIN_LABELED_LANE = 0.46  # has room for a number on each step
@@ -85,7 +85,7 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
         _draw_table(panel, table, columns, scale)
         panel.tick_params(labelbottom=panel is panels[-1])
         if len(runs) > 1:
-            panel.head(name, scale.plot_width)
+            panel.head(loads_findings.heading(name, course), scale.plot_width)
     panels[-1].foot(_source(series, scale), WIDTH - NAME_WIDTH)
     chart.key([READY, UNACKED, NO_DATA])
     return scale.lane_height * sum(lane_counts)
@@ -206,7 +206,7 @@ def _table(run: ChartInput, series: LoadSeries) -> _Table:
 
 
 def _peak_text(curve: Curve) -> str:
-    return f"{curve.peak:,}" if curve.peak or curve.known_seconds >= MIN_KNOWN else "?"
+    return f"{curve.peak:,}" if curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN else "?"
 
 
 def _totals(run: ChartInput, name: str, curve: Curve) -> dict[str, str]:

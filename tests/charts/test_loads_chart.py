@@ -142,6 +142,14 @@ def test_several_runs_share_their_axes():
     assert drawn_at(first, 2.5)[1] == pytest.approx(8 * drawn_at(second, 2.5)[1])
 
 
+def test_each_of_several_runs_says_where_its_backlog_waited():
+    headings = [panel.get_title("left") for panel in charts.loads([no_limit(), prefetch_one()]).axes]
+    assert headings == [
+        "no limit: the backlog went to the workers",
+        "prefetch 1: the backlog stayed in the queue",
+    ]
+
+
 def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
     twenty = charts.loads(crowd(20))
     assert len(drawn_at(twenty.axes[0], 3.5)) == 21 and "peak" in words(twenty)
