@@ -9,13 +9,13 @@ import random
 import re
 import subprocess
 import sys
-import time
 from functools import cache
 
 import foreigners
 import numpy as np
 import pytest
 import sampled_runs
+from counting import steps
 from drawings import words, written
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
@@ -571,22 +571,23 @@ def test_workers_without_tasks_have_a_row():
     assert {"a", "b"} <= set(words(chart))
 
 
-def test_drawing_30000_tasks_takes_at_most_4_times_as_long_as_recording_them():
-    began = time.process_time()
-    ledger = Ledger()
-    for number in range(8):
-        ledger.record(Kind.CONNECTED, None, f"worker-{number}", "manual")
-    for number in range(30_000):
-        task, worker = f"r-{number}", f"worker-{number % 8}"
-        for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED):
-            ledger.record(kind, task, worker)
-    ledger.counts()
-    recorded, took = time.process_time() - began, []
-    for _ in range(3):  # the least of three: others use this machine, too
-        began = time.process_time()
-        charts.timeline(ledger).png()
-        took.append(time.process_time() - began)
-    assert min(took) <= 4 * recorded
+def back_to_back(count):
+    """Return a run in which 8 workers process ``count`` tasks without a pause."""
+    builder = RunBuilder().joins(*(f"worker-{number}" for number in range(8))).published(count)
+    for number in range(count):
+        start = 1 + number // 8
+        builder.does(f"worker-{number % 8}", number + 1, start, start + 1)
+    return builder.build()
+
+
+def test_a_large_timeline_merges_its_bars_and_its_work_grows_linearly():
+    small = back_to_back(4_000)
+    large = back_to_back(12_000)
+    chart = charts.timeline(small)
+    chart.png()  # The first drawing also loads fonts, which must not count.
+    bars = [path for boxes in chart.findobj(PolyCollection) for path in boxes.get_paths()]
+    assert len(bars) == 8
+    assert steps(lambda: charts.timeline(large).png()) <= 3 * steps(lambda: charts.timeline(small).png())
 
 
 def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
