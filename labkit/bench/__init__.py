@@ -1,6 +1,15 @@
 """Measurements of the lab and of RabbitMQ's settings on this machine.
 
-``report``     the lab compared with pika: ``python3 -m labkit bench``
-``consumers``  a consumer for each client
-``costs``      the speed of each setting, for lesson 12
+``report``         runs the sections: ``python3 -m labkit bench``
+``results``        numbers and speed ratios, with their goals
+``clients``        times a consumer in its own process, and compares clients
+``consumers``      that process, with the lab's worker and pika's connections
+``other_clients``  consumers written with other Python clients
+``counter``        counts and times a consumer's messages
+``dispatch``       prefetch 1 compared with the greedy schedule
+``live_view``      throughput with and without the live view
+``cluster``        throughput and failover of a cluster
+``overhead``       the cost of charts, task parsing and the command line
+``startup``        how long the lab takes to start
+``costs``          the speed of each setting, for lesson 12
 """

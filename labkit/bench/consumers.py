@@ -1,6 +1,6 @@
-"""Consumers that empty a queue: the lab's worker, and what others write with pika.
+"""Consumers that drain a queue: the lab's worker, and what others write with pika.
 
-Each runs in a process of its own, which prints the seconds from the first message to the last one:
+Each runs in its own process, which prints the seconds from the first message to the last, and its CPU time:
 ``AMQP_URL=… python -m labkit.bench.consumers CLIENT QUEUE PREFETCH COUNT``. With prefetch 0 there is no limit, and
 messages are acknowledged automatically.
 """
@@ -9,35 +9,18 @@ from __future__ import annotations
 
 import os
 import sys
-import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
 import pika
 
+from labkit.bench import other_clients
+from labkit.bench.counter import Counter
 from labkit.clients.worker import Worker
 from labkit.ledger import Kind, Ledger
 
 TIMEOUT = 120  # seconds for one run
-
-
-class Counter:
-    """Counts ``count`` messages, and measures the ``seconds`` from the first to the last."""
-
-    def __init__(self, count: int) -> None:
-        self.left, self._began, self.seconds = count, 0.0, 0.0
-        self.finished = threading.Event()
-
-    def __call__(self, *_: object) -> bool:
-        """Count a message; return True if it was the last."""
-        self._began = self._began or time.perf_counter()
-        self.left -= 1
-        if not self.left:
-            self.seconds = time.perf_counter() - self._began
-            self.finished.set()
-        return self.left <= 0
-
 
 Consume = Callable[[str, str, int, Counter], object]  # URL, queue, prefetch
 
@@ -105,14 +88,26 @@ PIKA: dict[str, Consume] = {
     "pika.Connection": connection,
     "SelectConnection": select_connection,
 }
+# These have their own message format, so they declare the queue and publish the messages themselves.
+TASK_FRAMEWORKS: dict[str, Consume] = {"dramatiq": other_clients.dramatiq, "celery": other_clients.celery}
+CONSUMERS: dict[str, Consume] = {
+    "labkit": labkit,
+    "questions": questions,
+    "pika": blocking_connection,
+    "kombu": other_clients.kombu,
+    "amqpstorm": other_clients.amqpstorm,
+    "aio-pika": other_clients.aio_pika,
+    **PIKA,
+    **TASK_FRAMEWORKS,
+}
 
 
 def main(client: str, queue: str, prefetch: str, count: str) -> None:
-    """Run one consumer, and print the seconds."""
+    """Run one consumer, and print its seconds and its CPU time."""
     counter = Counter(int(count))
-    consumers = {"labkit": labkit, "questions": questions, **PIKA}
-    consumers[client](os.environ["AMQP_URL"], queue, int(prefetch), counter)
-    print(counter.seconds, flush=True)
+    cpu_before = time.process_time()
+    CONSUMERS[client](os.environ["AMQP_URL"], queue, int(prefetch), counter)
+    print(counter.seconds, time.process_time() - cpu_before, flush=True)
     os._exit(0)  # without waiting for threads that a client leaves behind
 
 

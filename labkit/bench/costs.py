@@ -102,13 +102,18 @@ def computing(
 
 def in_turns(what: str, ways: Mapping[str, Callable[[], float]], rounds: int) -> Rates:
     """Call each function once in a round, and return the rates that they return."""
-    rates = Rates(what, {name: [] for name in ways})
+    return Rates(what, alternate(ways, rounds))
+
+
+def alternate(functions: Mapping[str, Callable[[], T]], rounds: int) -> dict[str, list[T]]:
+    """Call each function once per round, and return their results by name."""
+    results: dict[str, list[T]] = {name: [] for name in functions}
     for number in range(rounds):
-        # In alternating order, so that a slow change of the machine's speed favours none.
-        names = list(ways) if number % 2 == 0 else list(ways)[::-1]
+        # The order alternates so that a gradual change in the machine's speed favors no function.
+        names = list(functions) if number % 2 == 0 else list(functions)[::-1]
         for name in names:
-            rates.by_way[name].append(ways[name]())
-    return rates
+            results[name].append(functions[name]())
+    return results
 
 
 def _measure(what: str, ways: Mapping[str, T], run: Callable[[T], float], rounds: int) -> Rates:

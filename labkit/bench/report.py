@@ -1,12 +1,10 @@
-"""Compare the lab with pika on this machine, section by section."""
+"""Run the sections of the benchmark, print their results, and save them as JSON."""
 
 from __future__ import annotations
 
 import json
 import os
 import platform
-import subprocess
-import sys
 import time
 import tracemalloc
 from collections.abc import Callable, Sequence
@@ -14,25 +12,23 @@ from functools import partial
 from importlib import metadata
 from pathlib import Path
 
+import psutil
 from tabulate import tabulate
 
 from labkit import __version__
-from labkit.bench import consumers, startup
+from labkit.bench import clients, cluster, consumers, dispatch, live_view, overhead, startup
 from labkit.bench.costs import Setting, in_turns, publishing
+from labkit.bench.results import Section
 from labkit.brokers import Broker
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
-from labkit.ledger import Kind, Ledger
+from labkit.setup.paths import INSTALLED
 
 Table = dict[str, dict[str, float]]  # row, column
 ROUNDS = 5
 TRACED_TASKS = 20_000  # to measure memory, which is slow
-ELSEWHERE = {  # sections of earlier releases
-    "dispatch": "`python3 -m labkit compare` says how close each strategy comes to the ideal.",
-    "live": "Compare a run with the live view and one without it.",
-    "cluster": "Lesson 09 measures a cluster.",
-    "clients": "`python3 -m labkit tap` says how long any client takes for its tasks.",
-}
+QUICK_SCALE = 0.1  # the share of the work that a quick run does
+PRINTED_FACTS = ("date", "system", "rabbitmq", "python", "pika", "labkit")
 
 
 def run(
@@ -43,45 +39,89 @@ def run(
     rounds: int = ROUNDS,
     save: Path | None = None,
     say: Callable[[str], object] = print,
-) -> dict[str, Table]:
-    """Measure the sections, call ``say`` with the table of each, and return them.
+) -> dict[str, Table | Section]:
+    """Measure the sections, call ``say`` with the results of each, and return them.
 
-    ``quick`` measures a little of each. ``only`` names the sections; UsageError for one that does not exist. The file
-    ``save`` is written after each section, so that an interrupted run keeps its results.
+    ``quick`` measures a little of each. ``only`` names the sections (default: those in ``TABLES``). The file ``save``
+    is written after each section, so an interrupted run keeps its results. Raises UsageError for an unknown section.
+    If a section can't be measured, the others still run, and LabError is raised at the end.
     """
-    if unknown := set(only) - SECTIONS.keys() - ELSEWHERE.keys():
+    if unknown := set(only) - SECTIONS.keys():
         raise UsageError(
             f"The benchmark has no section {', '.join(sorted(unknown))}.",
             do=f"Choose from {', '.join(SECTIONS)}.",
         )
+    names = list(only or TABLES)
+    if not only and (quick or INSTALLED):
+        # It downloads all packages again, and it needs a clone.
+        names.remove("startup")
+    results: dict[str, Table | Section] = {}
+    failed = []
     with Lab("bench", broker=broker, progress=False, say=say) as lab:
-        about = {
-            "date": time.strftime("%Y-%m-%d %H:%M"),
-            "system": f"{platform.platform()}, {os.cpu_count()} cores",
-            "rabbitmq": lab.management.overview().rabbitmq_version,
-            "python": platform.python_version(),
-            "pika": metadata.version("pika"),
-            "labkit": __version__,
-        }
-        say("\n".join(f"{name:<10}{value}" for name, value in about.items()))
-        found: dict[str, Table] = {}
-        for name in only or SECTIONS:
-            if name in ELSEWHERE:
-                say(f"\n{name}: {ELSEWHERE[name]}")
-                continue
+        about = _about(lab)
+        say("\n".join(f"{fact:<10}{about[fact]}" for fact in PRINTED_FACTS))
+        for name in names:
             title, measure = SECTIONS[name]
             say(f"\n{title}")
             try:
-                found[name] = table = measure(lab, 0.1 if quick else 1, 1 if quick else rounds)
-            except LabError as error:  # the other sections can still be measured
-                say(f"Not measured: {error.what}\n  → {error.do}")
-                continue
-            say(_text(table))
+                result = measure(lab, QUICK_SCALE if quick else 1, 1 if quick else rounds)
+            except LabError as error:
+                result = Section(note=f"Not measured: {error.what}\n  → {error.do}", failed=True)
+            say(str(result) if isinstance(result, Section) else _text(result))
+            if isinstance(result, Section) and result.failed:
+                failed.append(name)
+            # A table has no place for a note, so one that failed is left out.
+            if name in WITH_GOALS or name not in failed:
+                results[name] = result
             if save is not None:
-                save.write_text(json.dumps({"about": about, "sections": found}, indent=1) + "\n")
+                _save(save, about, results, as_list=set(names) <= WITH_GOALS.keys())
     if quick:
-        say("\nThese results of a quick look vary a lot by chance: without --quick it takes some minutes.")
-    return found
+        say("\nThe results of a quick run vary a lot. Leave out --quick for numbers that you can rely on.")
+    if not only:
+        say(
+            f"\nUse --only to run the other sections: {', '.join(name for name in SECTIONS if name not in names)}."
+        )
+    if failed:
+        raise LabError(
+            f"The benchmark is incomplete: {', '.join(failed)} could not be fully measured.",
+            do="Follow the advice under each of these sections, then run it again.",
+        )
+    return results
+
+
+def _about(lab: Lab) -> dict[str, object]:
+    """Return the facts about the machine and the versions that belong with every result."""
+    overview = lab.management.overview()
+    return {
+        "date": time.strftime("%Y-%m-%d %H:%M"),
+        "machine": platform.machine(),
+        "system": f"{platform.platform()}, {os.cpu_count()} cores",
+        "cores": os.cpu_count(),
+        "memory_gb": round(psutil.virtual_memory().total / 1e9, 1),
+        "load_before": os.getloadavg()[0] if hasattr(os, "getloadavg") else None,
+        "python": platform.python_version(),
+        "rabbitmq": overview.rabbitmq_version,
+        "erlang": overview.erlang_version,
+        "broker": lab.broker.kind,
+        "labkit": __version__,
+        "pika": metadata.version("pika"),
+        "clients": clients.versions(),
+    }
+
+
+def _save(
+    path: Path, about: dict[str, object], results: dict[str, Table | Section], *, as_list: bool
+) -> None:
+    """Write the results as JSON. Released scripts read the sections with goals as a list, and tables by name."""
+    by_name = {
+        name: result.to_dict(name) if isinstance(result, Section) else result
+        for name, result in results.items()
+    }
+    sections = list(by_name.values()) if as_list else by_name
+    try:
+        path.write_text(json.dumps({"about": about, "sections": sections}, indent=1) + "\n")
+    except OSError as error:
+        raise UsageError(f"{path} can't be written: {error.strerror}.", do="Choose another file.") from error
 
 
 def _text(table: Table) -> str:
@@ -95,25 +135,7 @@ def _text(table: Table) -> str:
 
 def rate(lab: Lab, client: str, prefetch: int, count: int, url: str = "") -> float:
     """Return the messages a second with which a client empties a queue, in a process of its own."""
-    queue = lab.queue("bench")
-    if client != "questions":
-        with lab.channel() as channel:
-            for _ in range(count):
-                channel.basic_publish("", queue, b"x" * 64)
-        lab.wait(lambda: lab.depth(queue)[0] == count, f"{count} messages to be ready")
-    command = [sys.executable, "-m", "labkit.bench.consumers", client, queue, str(prefetch), str(count)]
-    environment = {**os.environ, "AMQP_URL": url or lab.amqp_url}  # others can see a program's arguments
-    try:
-        done = subprocess.run(
-            command, env=environment, capture_output=True, text=True, timeout=consumers.TIMEOUT
-        )
-        return (count - 1) / float(done.stdout)
-    except (subprocess.TimeoutExpired, ValueError) as error:
-        why = done.stderr.strip().rpartition("\n")[2] if isinstance(error, ValueError) else str(error)
-        what = f"{client} did not finish its {count} messages: {why}"
-        raise LabError(what, do="Measure again when the machine is idle.") from error
-    finally:
-        lab.delete(queue)
+    return clients.timing(lab, client, prefetch, count, url).rate
 
 
 def _workers(lab: Lab, scale: float, rounds: int) -> Table:
@@ -158,10 +180,10 @@ def _record(lab: Lab, scale: float, rounds: int) -> Table:
     table: Table = {}
     for count in (int(10_000 * scale), int(1_000_000 * scale)):
         began = time.process_time()
-        _fill(count)
+        overhead.filled_ledger(count)
         table[f"{count:,} tasks"] = {"µs a task": (time.process_time() - began) / count * 1e6}
     tracemalloc.start()
-    kept = _fill(TRACED_TASKS)
+    kept = overhead.filled_ledger(TRACED_TASKS)
     for row in table.values():
         row["bytes a task"] = tracemalloc.get_traced_memory()[0] / TRACED_TASKS
     tracemalloc.stop()
@@ -169,29 +191,26 @@ def _record(lab: Lab, scale: float, rounds: int) -> Table:
     return table
 
 
-def _fill(count: int) -> Ledger:
-    """Return the record of tasks that were published, confirmed and done."""
-    ledger = Ledger()
-    for number in range(count):
-        task_id = f"task-{number}"
-        for kind in (Kind.PUBLISHED, Kind.CONFIRMED):
-            ledger.record(kind, task_id)
-        for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED):
-            ledger.record(kind, task_id, "ada")
-    ledger.counts()
-    return ledger
-
-
 def _startup(lab: Lab, scale: float, rounds: int) -> Table:
-    if scale < 1:
-        raise LabError("A first start downloads all packages.", do="Leave out --quick to measure it.")
     return {name: {"seconds": seconds} for name, seconds in startup.starts().items()}
 
 
-SECTIONS: dict[str, tuple[str, Callable[[Lab, float, int], Table]]] = {
+# A section is a title and a function of the lab, the share of the full amount of work, and the number of rounds.
+TABLES: dict[str, tuple[str, Callable[[Lab, float, int], Table]]] = {
     "workers": ("The lab's worker, with its full record, and pika alone: how many times as fast", _workers),
     "producer": ("Publishing", _producer),
     "tap": ("A tap between a client and the broker", _tap),
     "scale": ("The record of a task", _record),
     "startup": ("From `python3 -m labkit` to its address", _startup),
 }
+WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
+    "clients": ("The speed of the lab's worker divided by that of other Python clients", clients.measure),
+    "dispatch": ("Prefetch 1 compared with the greedy schedule", dispatch.measure),
+    "live": ("Throughput with the live view divided by throughput without it", live_view.measure),
+    "cluster": ("A three-node cluster: throughput, and killing the leader's node", cluster.measure),
+    "overhead": (
+        "Charts, task parsing and the command line, each compared with a baseline",
+        overhead.measure,
+    ),
+}
+SECTIONS: dict[str, tuple[str, Callable[[Lab, float, int], Table | Section]]] = {**TABLES, **WITH_GOALS}

@@ -1,7 +1,7 @@
-"""Compare the speed of the lab with that of pika alone on this machine.
+"""Compare the speed of the lab with that of pika and other clients on this machine.
 
-Both run in turns for several rounds, and the ratios are medians of the rounds. Everything takes some minutes, --quick
-less than one.
+The candidates take turns for several rounds, and each result is the median of the rounds. A full run takes a few
+minutes, and --quick takes less than one.
 """
 
 from __future__ import annotations
@@ -19,17 +19,21 @@ ROUNDS = 5
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit bench``."""
-    parser.add_argument(
-        "--quick", action="store_true", help="run a little of every section, in less than a minute"
-    )
+    parser.add_argument("--quick", action="store_true", help="run one round with a tenth of the work")
     arguments.add_option(parser, "--save FILE.json", "write everything to this file", Path)
     arguments.add_option(parser, "--rounds N", "rounds for each comparison", arguments.positive, ROUNDS)
-    only = "run only this section; repeat the option for more"
+    only = (
+        "run only this section; repeat the option for more. workers, producer, tap, scale and startup run by default;"
+        " clients, dispatch, live, cluster and overhead run only when named"
+    )
     parser.add_argument("--only", action="append", default=[], metavar="SECTION", help=only)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Measure, print the tables, and save them if ``--save`` is given. Returns 0 even if a goal is missed."""
+    """Measure, print the tables, and save them if ``--save`` is given.
+
+    Returns 0 even if a goal is missed. Raises LabError if a section could not be measured.
+    """
     bootstrap.ensure_environment(args.argv)
     from labkit.bench import report
 

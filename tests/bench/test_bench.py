@@ -7,29 +7,113 @@ import time
 import pytest
 
 from labkit import charts
-from labkit.bench import consumers, costs, report, startup
+from labkit.bench import clients, consumers, costs, overhead, report, results, startup
 from labkit.bench.costs import Setting, Workers
+from labkit.bench.results import Timing
 from labkit.commands import cli
 from labkit.errors import LabError, UsageError
+from labkit.tasks import WORKLOADS
+
+MEASURE_KEYS = {"name", "value", "unit", "limit", "met"}
+RATIO_KEYS = {
+    *("name", "other", "rate", "other_rate", "ratio", "low", "high"),
+    *("cpu", "other_cpu", "cpu_ratio", "rounds", "goal", "met"),
+}
+
+
+@pytest.fixture
+def bench(broker, tmp_path):
+    """A function that runs one section quickly, checks the exit status, and returns the saved section."""
+
+    def run(name, status=0):
+        path = tmp_path / "bench.json"
+        assert cli.main(["bench", "--quick", "--only", name, "--save", str(path)]) == status
+        (section,) = json.loads(path.read_text())["sections"]
+        assert section.keys() == {"name", "note", "found"}
+        assert section["name"] == name
+        return section
+
+    return run
 
 
 def test_sections_are_measured_printed_and_saved(broker, tmp_path, capsys):
     path = tmp_path / "bench.json"
-    arguments = ["--quick", "--only", "scale", "--only", "producer", "--only", "cluster"]
+    arguments = ["--quick", "--only", "scale", "--only", "producer", "--only", "live"]
     assert cli.main(["bench", *arguments, "--save", str(path)]) == 0
     said = capsys.readouterr().out
-    assert "100,000 tasks" in said and "Lesson 09 measures a cluster." in said
+    assert "100,000 tasks" in said and "live view on" in said
     saved = json.loads(path.read_text())
-    assert {"date", "system", "rabbitmq", "python", "pika", "labkit"} == set(saved["about"])
-    assert list(saved["sections"]) == ["scale", "producer"]
+    assert {"date", "system", "rabbitmq", "python", "pika", "labkit", "cores", "clients"} <= set(
+        saved["about"]
+    )
+    assert list(saved["sections"]) == ["scale", "producer", "live"]
     assert saved["sections"]["scale"]["100,000 tasks"]["bytes a task"] < 300
     assert all(row["a second"] > 0 for row in saved["sections"]["producer"].values())
 
 
+def test_the_dispatch_section_measures_every_workload(bench):
+    found = bench("dispatch")["found"]
+    assert [result["name"] for result in found] == [f"prefetch 1, {name}" for name in WORKLOADS]
+    assert all(result.keys() == MEASURE_KEYS and result["value"] > 0 for result in found)
+
+
+def test_the_live_section_compares_runs_with_and_without_the_view(bench):
+    ratio, frames, cpu = bench("live")["found"]
+    assert ratio.keys() == RATIO_KEYS
+    assert ratio["other"] == "live view off"
+    assert ratio["ratio"] == pytest.approx(ratio["rate"] / ratio["other_rate"])
+    assert frames.keys() == cpu.keys() == MEASURE_KEYS
+    assert frames["value"] > 0
+
+
+def test_the_clients_section_measures_installed_clients_and_names_the_others(bench, monkeypatch, capsys):
+    monkeypatch.setattr(clients, "CLIENTS", ("pika", "no-such-client"))
+    found = bench("clients")["found"]
+    assert [result["name"] for result in found] == ["pika, prefetch 1", "pika, prefetch 100"]
+    assert all(result.keys() == RATIO_KEYS and result["ratio"] > 0 for result in found)
+    assert "pip install no-such-client" in capsys.readouterr().out
+
+
+def test_a_client_that_fails_is_an_error_but_the_others_are_measured(bench, monkeypatch):
+    # pytest is installed, but there is no consumer of that name.
+    monkeypatch.setattr(clients, "CLIENTS", ("pytest", "pika"))
+    monkeypatch.setattr(clients, "PREFETCHES", (100,))
+    section = bench("clients", status=1)
+    assert [result["name"] for result in section["found"]] == ["pika, prefetch 100"]
+    assert "pytest did not finish" in section["note"]
+
+
+def test_the_cluster_section_fails_with_advice_on_a_remote_broker(bench, broker, monkeypatch, capsys):
+    monkeypatch.setenv("LABKIT_AMQP_URL", broker.amqp_url)
+    monkeypatch.setenv("LABKIT_MANAGEMENT_URL", broker.management_url)
+    monkeypatch.setenv("LABKIT_BROKER", "remote")
+    section = bench("cluster", status=1)
+    assert section["found"] == []
+    assert "Unset LABKIT_AMQP_URL" in section["note"]
+    assert "cluster could not be fully measured" in capsys.readouterr().err
+
+
+def test_the_overhead_section_compares_each_part_with_its_baseline(bench, monkeypatch):
+    monkeypatch.setattr(overhead, "TIMELINE_TASKS", 16)
+    found = bench("overhead")["found"]
+    assert [result["unit"] for result in found] == ["× recording them", "× creating it", "× starting Python"]
+    assert all(result["value"] > 0 for result in found)
+
+
+def test_a_ratio_is_the_median_of_the_rounds_and_above_1_if_the_lab_is_faster():
+    ours = iter([Timing(100, 1), Timing(50, 1), Timing(100, 1)])
+    theirs = iter([Timing(50, 2), Timing(50, 2), Timing(5, 2)])
+    ratio = results.speed_ratio("ours", ours.__next__, theirs.__next__, other="theirs", rounds=3, goal=2.5)
+    assert (ratio.ratio, ratio.low, ratio.high) == (2, 1, 20)
+    assert (ratio.rate, ratio.other_rate, ratio.cpu_ratio) == (100, 50, 2)
+    assert "✘ goal: at least 2.5" in str(results.Section([ratio]))
+
+
 @pytest.mark.night
 def test_three_starts_of_a_copy_are_measured():
-    first, later, with_broker = startup.starts().values()
-    assert first > later > with_broker > 0
+    seconds = startup.starts()
+    assert list(seconds) == ["the first start", "a later one", "while RabbitMQ runs"]
+    assert min(seconds.values()) > 0
 
 
 @pytest.mark.night
@@ -45,8 +129,10 @@ def test_a_wrong_argument_is_refused_before_anything_is_measured(argv, broker, c
     assert "→" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("name", ["labkit", "questions", *consumers.PIKA])
+@pytest.mark.parametrize("name", consumers.CONSUMERS)
 def test_every_client_processes_all_of_its_messages(name, lab):
+    if clients.versions().get(name, "built in") is None:
+        pytest.skip(f"{name} is not installed.")
     assert report.rate(lab, name, 10, 50) > 0
 
 

@@ -12,6 +12,8 @@ from family import listening
 from waiting import until
 
 from labkit import brokers, management, tasks
+from labkit.bench import cluster as cluster_bench
+from labkit.bench import report
 from labkit.brokers import ports
 from labkit.brokers.private_broker import CLUSTER
 from labkit.brokers.remote_broker import RemoteBroker
@@ -93,6 +95,22 @@ def test_a_leader_without_a_majority_confirms_nothing(cluster, capsys):
     assert int(later[1]) > int(at_once[1]) + 1
     with management.of(cluster) as api:
         assert not any(node["partitions"] for node in api.get("nodes")), "its API would hang for a minute"
+
+
+@pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.night)])
+def test_the_benchmark_measures_the_cluster(cluster, monkeypatch, kills):
+    monkeypatch.setattr(brokers, "find", lambda **_: cluster)
+    monkeypatch.setattr(cluster_bench, "PUBLISH_SECONDS", 0.5)
+    if not kills:
+        monkeypatch.setattr(cluster_bench, "failovers", lambda *_: [])
+    monkeypatch.setattr("labkit.lab.lab.restore_at_exit", lambda *_: None)
+    section = report.run(cluster, quick=True, only=["cluster"], say=quiet)["cluster"]
+    assert [result.unit for result in section.found[:6]] == ["confirmed/s"] * 6
+    if kills:
+        values = {result.name: result.value for result in section.found}
+        assert len(cluster.up()) == 2, "a node was killed"
+        assert values["the longest of them"] > 0
+        assert values["confirmed and lost"] == 0
 
 
 def test_clients_skip_a_frozen_node(cluster, api):

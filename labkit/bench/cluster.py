@@ -1,0 +1,68 @@
+"""Measure the throughput of a three-node cluster, and how long confirms stop when the leader's node is killed."""
+
+from __future__ import annotations
+
+from statistics import median
+
+from labkit import tasks
+from labkit.bench.results import Measure, Section
+from labkit.errors import NotOurBrokerError
+from labkit.exercises.lesson_09 import rate
+from labkit.lab import Lab
+from labkit.results.failover import Failover
+from labkit.results.run import Run
+
+NODES = 3
+QUEUES = {"classic": ("classic", 0), "quorum, one replica": ("quorum", 1), "quorum, three": ("quorum", 3)}
+WINDOWS = {"one by one": False, "200 at a time": True}
+PUBLISH_SECONDS = 3.0  # for each rate
+KILLS_PER_ROUND = 2
+FAILOVER_TASKS = 500
+MAX_GAP = 1.0  # seconds, for the median
+
+
+def measure(lab: Lab, scale: float, rounds: int) -> Section:
+    """Start the lab's cluster and measure it. Raises NotOurBrokerError if the lab uses a remote broker."""
+    if not lab.broker.can_restart:
+        raise NotOurBrokerError(
+            "This section kills nodes, and the lab can't do that to a remote broker.",
+            do="Unset LABKIT_AMQP_URL and LABKIT_BROKER so that the lab starts its own cluster.",
+        )
+    with Lab("bench-cluster", nodes=NODES, progress=False, seconds_per_dot=0.02) as cluster_lab:
+        kills = max(1, int(KILLS_PER_ROUND * rounds * scale))
+        found = [*throughput(cluster_lab, PUBLISH_SECONDS * scale), *failovers(cluster_lab, kills)]
+    return Section(list(found), "All three nodes share one machine and one disk.")
+
+
+def throughput(lab: Lab, seconds: float) -> list[Measure]:
+    """Return the confirmed messages per second for each type of queue, publishing for ``seconds`` each time."""
+    return [
+        Measure(f"{name}, {way}", rate(lab, kind, replicas, window=window, seconds=seconds), "confirmed/s")
+        for name, (kind, replicas) in QUEUES.items()
+        for way, window in WINDOWS.items()
+    ]
+
+
+def failovers(lab: Lab, kills: int) -> list[Measure]:
+    """Kill the leader's node in each of ``kills`` runs; return the gaps in confirms and the effect on tasks."""
+    runs = [_failover(lab) for _ in range(kills)]
+    gaps = [Failover.of(run).gap for run in runs]
+    return [
+        Measure(f"without a confirm, median of {kills} kills", median(gaps), "s", MAX_GAP),
+        Measure("the longest of them", max(gaps), "s"),
+        Measure("confirmed and lost", sum(run.counts.lost for run in runs), "messages", 0),
+        Measure("done twice", sum(run.counts.done_twice for run in runs), "messages"),
+    ]
+
+
+def _failover(lab: Lab) -> Run:
+    # The previous run has left a node down.
+    lab.broker.start(say=lambda _: None)
+    queue = lab.queue("failover", type="quorum")
+    lab.wait(lambda: len(lab.management.queue(queue).online) == NODES, "all replicas to be online", 60)
+    leader = lab.management.queue(queue).leader
+    lab.workers(3, queue, prefetch=10)
+    lab.publish(queue, tasks.equal(FAILOVER_TASKS), wait=False, rate=100)
+    lab.wait(lambda: lab.ledger.counts().done >= 20, "the first tasks to be done")
+    lab.kill_node(leader)
+    return lab.finish(name="failover")
