@@ -7,6 +7,7 @@ import signal
 import uuid
 from pathlib import Path
 
+import hypothesis
 import pika.exceptions
 import pytest
 from parallel import order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
@@ -41,6 +42,12 @@ NIGHT_STORMS = 100
 SECONDS_PER_DOT = 0.03  # of a task in the shared lab
 SHOWN = "(document.querySelector('#jp-main-dock-panel') || document.body).innerText"  # of JupyterLab only the notebook
 SHORT_FORM_OF = {"test_running.py": "test_learner.py"}  # which is left out where both would run
+
+# By default, Hypothesis fails a test whose examples are slow to generate or to run.
+hypothesis.settings.register_profile(
+    "any speed", hypothesis.settings(), deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
+)
+hypothesis.settings.load_profile("any speed")
 
 bootstrap.make_importable()  # for the kernels and programs that tests start, in whatever folder
 os.environ["JUPYTER_PATH"] = str(jupyter_settings.LESSON_KERNEL)  # as for those of the lab's JupyterLab

@@ -4,7 +4,7 @@ import pytest
 
 # At the end of the run, no process should wait for another one that has just begun one of these.
 LONGEST = (
-    "test_types.py",  # first, so that it is over when tests measure time
+    "test_types.py",
     "test_running.py",
     "test_notebooks.py",
     "test_brokers_node.py",
@@ -46,10 +46,9 @@ WITH_BROWSER = {
 
 
 def order(item):
-    """Return the key by which the tests are sorted: long files first, and last what measures time."""
+    """Return the key by which the tests are sorted: long files first."""
     name = item.path.name
-    timed = item.get_closest_marker("timed") is not None
-    return timed, LONGEST.index(name) if name in LONGEST else len(LONGEST)
+    return LONGEST.index(name) if name in LONGEST else len(LONGEST)
 
 
 @pytest.hookimpl(optionalhook=True)

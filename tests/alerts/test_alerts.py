@@ -36,7 +36,9 @@ def test_a_failure_raises_its_alert_and_none_before_it(lab, failure):
     assert watched.quiet == []
     assert watched.detection.alert == failure.alert
     true, visible, raised = (getattr(watched.detection, name) for name in ("true", "visible", "raised"))
-    assert true - 0.1 < visible <= raised  # two threads write the two times
+    # Different threads record ``true`` and ``visible``, so either may come first.
+    assert watched.before.time < true
+    assert watched.before.time < visible <= raised
     assert raised - visible >= named(failure.alert).for_
     assert failure.name in repr(Figures([watched]))
 

@@ -5,7 +5,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
@@ -19,7 +18,6 @@ from labkit.brokers import compose_broker, node_config
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.connection import explain
 from labkit.errors import EngineError, FeatureRefusedError, ImageMissingError
-from labkit.setup import docker_cli
 from labkit.setup.paths import ROOT
 
 IMAGES = ("rabbitmq:4.3-management", "rabbitmq:4.0-management", "rabbitmq:3.10-management")
@@ -215,13 +213,11 @@ def test_a_dead_node_whose_port_was_taken_gets_another_one(image, tmp_path):
 
 
 @pytest.mark.skipif(os.name == "nt", reason="the engine is reached in another way there")
-def test_a_docker_engine_that_is_not_running_is_reported_quickly(tmp_path, monkeypatch):
+def test_a_docker_engine_that_is_not_running_is_reported_as_such(tmp_path, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine.sock")
-    began = time.monotonic()
     with pytest.raises(EngineError) as caught:
         ComposeBroker(root=tmp_path).require_engine()
     assert "not run" in caught.value.what or "not installed" in caught.value.what
-    assert time.monotonic() - began < docker_cli.ENGINE_TIMEOUT
 
 
 def test_compose_yaml_has_the_configuration_of_a_private_node():

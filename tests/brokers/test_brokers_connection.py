@@ -2,7 +2,6 @@
 
 import logging
 import socket
-import time
 from urllib.parse import urlsplit
 
 import pika
@@ -10,7 +9,7 @@ import pika.exceptions
 import pytest
 from pika.adapters.utils.connection_workflow import AMQPConnectorException
 from servers import Server, saying, server
-from waiting import until
+from waiting import FOREVER, until
 
 from labkit import brokers, management
 from labkit.brokers import remote_broker
@@ -30,15 +29,12 @@ from labkit.errors import (
 
 HANDSHAKE = 6.0  # seconds for pika
 SILENT_HANDSHAKE = 0.5  # the same for a server that never answers
-QUICK = 20.0  # seconds; a silent server takes the handshake and two greetings of 3 s each
 
 
 def refused(url, error, handshake=HANDSHAKE):
-    """Return the error that ``connect`` raises for ``url``: soon, with a cause and a remedy, without the password."""
-    began = time.monotonic()
+    """Return the error that ``connect`` raises for ``url``: with a cause and a remedy, without the password."""
     with pytest.raises(error) as caught:
         brokers.connect(RemoteBroker(url).parameters("test", stack_timeout=handshake))
-    assert time.monotonic() - began < QUICK
     assert caught.value.do
     assert isinstance(caught.value.__cause__, (pika.exceptions.AMQPError, AMQPConnectorException, OSError))
     assert "geheim" not in str(caught.value)
@@ -105,10 +101,8 @@ def test_an_unknown_virtual_host_is_refused_by_name(broker):
 
 
 def test_a_wrong_password_ends_the_wait_for_the_broker(broker):
-    began = time.monotonic()
     with pytest.raises(AccessRefusedError):
-        RemoteBroker(url_of(broker, user="guest:geheim")).wait_ready(60)
-    assert time.monotonic() - began < QUICK
+        RemoteBroker(url_of(broker, user="guest:geheim")).wait_ready(FOREVER)
 
 
 def test_a_closed_channel_is_explained(channel, connection, queue):

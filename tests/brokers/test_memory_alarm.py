@@ -2,7 +2,6 @@
 
 import subprocess
 import sys
-import time
 
 import pika
 import pytest
@@ -17,11 +16,13 @@ CLASSIC = {"x-queue-type": "classic"}
 SECONDS = 5
 BLOCKED = 1.5  # seconds until a blocked publisher gives up
 
+# Its alarm would outlast the test's wait, so only the program's death can end it in time.
 RAISES_AND_HANGS = """
 import time
 from labkit import brokers
-from labkit.brokers.faults import memory_alarm
-with memory_alarm(brokers.find(), 5):
+from labkit.brokers import faults
+faults.LONGEST = 180
+with faults.memory_alarm(brokers.find(), faults.LONGEST):
     print("raised", flush=True)
     time.sleep(300)
 """
@@ -83,9 +84,7 @@ def test_the_alarm_ends_although_the_program_that_raised_it_was_killed(broker, q
     finally:
         program.kill()
         program.wait()
-    began = time.monotonic()
     until(lambda: not blocked(broker, queue), "an end of the alarm", timeout=60)
-    assert time.monotonic() - began < SECONDS + 10
 
 
 def test_the_alarm_is_refused_on_a_remote_broker(broker):

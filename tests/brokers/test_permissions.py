@@ -1,18 +1,18 @@
 """A user without a permission gets an error at once, and it names what is missing."""
 
 import contextlib
-import time
 import uuid
 
 import pika.exceptions
 import pytest
 import requests
+from waiting import FOREVER
 
 from labkit import brokers
 from labkit.brokers.connection import explain
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import AccessRefusedError, VirtualHostError
-from labkit.lab import Lab
+from labkit.lab import Lab, lab_session
 
 LIMIT = 30.0  # seconds
 
@@ -92,10 +92,9 @@ def test_a_user_without_access_to_the_virtual_host_is_refused(user):
         brokers.connect(user(None).parameters("test"))
 
 
-def test_lab_queue_is_refused_at_once_without_the_configure_permission(user):
+def test_lab_queue_is_refused_at_once_without_the_configure_permission(user, monkeypatch):
+    monkeypatch.setattr(lab_session, "DELETE_RETRY_INTERVAL", FOREVER)
     with Lab("permissions", broker=user(NOT_CONFIGURE), progress=False) as lab:
-        began = time.monotonic()
         with pytest.raises(AccessRefusedError) as caught:
             lab.queue("tasks")
-        assert time.monotonic() - began < 5  # seconds; with retries it took 15
         assert caught.value.queue == lab.name("tasks")

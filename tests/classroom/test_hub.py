@@ -5,7 +5,6 @@ import json
 import sys
 import tempfile
 import threading
-import time
 import uuid
 from types import SimpleNamespace
 
@@ -14,7 +13,7 @@ import pytest
 import urllib3
 from servers import free_port
 from terminal import Program
-from waiting import until
+from waiting import FOREVER, PATIENCE, until
 
 from labkit.classroom import hub
 from labkit.classroom.hub import MAX_STARTS, HubApi
@@ -23,8 +22,7 @@ from labkit.errors import SetupError
 from labkit.setup import debian
 
 MAX_SOCKET_PATH = 103  # characters on macOS; Linux has four more
-TOO_LONG = 20.0  # seconds
-WAITS = f"import os, time; print(os.environ['{hub.SETTINGS}'], flush=True); time.sleep(60)"
+WAITS = f"import os, time; print(os.environ['{hub.SETTINGS}'], flush=True); time.sleep({FOREVER})"
 BROKER = SimpleNamespace(management_urls=(), prometheus_urls=())
 
 
@@ -51,19 +49,17 @@ def test_learners_find_the_rabbitmq_that_the_class_has_fetched(tmp_path, monkeyp
 
 
 def test_ctrl_c_does_not_wait_for_servers_that_are_starting(waiting_hub, monkeypatch):
-    monkeypatch.setattr(hub, "SERVER_TIMEOUT", TOO_LONG)
+    monkeypatch.setattr(hub, "SERVER_TIMEOUT", FOREVER)
     asked = threading.Event()
     monkeypatch.setattr(HubApi, "_request", lambda *_: asked.set() or answer(False))
 
     def members():
         yield SimpleNamespace(name="learner-01")
-        assert asked.wait(TOO_LONG)
+        assert asked.wait(PATIENCE)
         raise KeyboardInterrupt
 
-    began = time.monotonic()
     with pytest.raises(KeyboardInterrupt):
         list(waiting_hub.start_servers(members()))
-    assert time.monotonic() - began < TOO_LONG
 
 
 # A class without a broker: the hub itself needs none.

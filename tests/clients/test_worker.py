@@ -4,13 +4,15 @@ import socket
 import sys
 import threading
 import time
+from unittest.mock import Mock
 
 import pika
 import pytest
-from waiting import until
+from waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.brokers.faults import short_ack_timeout
+from labkit.clients import event_loop
 from labkit.clients import reconnecting_client as client
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
@@ -67,7 +69,7 @@ def test_the_ledger_contains_every_task_that_a_handler_did_before_a_crash(lab, o
         (worker,) = lab.workers(1, queue, loads=False, prefetch=3, **settings)
         lab.wait(lambda before=before: len(effects) > before + 10 or not lab.depth(queue)[0], "some work")
         worker.crash()
-        worker.join(2)
+        worker.join(PATIENCE)
     lab.wait(lambda: effects == [event.task_id for event in lab.ledger.events({Kind.FINISHED})], "the same")
 
 
@@ -204,7 +206,7 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
     monkeypatch.setattr(worker, "cut", lambda: unsent.append(worker._anything_unsent) or cut())
     monkeypatch.setattr("labkit.clients.worker.LAST_ACKS_TIMEOUT", 30)  # for a busy machine
     lab.publish(queue, tasks.equal(1, cost=1))
-    worker.join(10)
+    worker.join(PATIENCE)
     kinds = [event.kind for event in lab.ledger.events({Kind.ACKNOWLEDGED, Kind.CRASHED})]
     assert kinds == [Kind.ACKNOWLEDGED, Kind.CRASHED]
     assert unsent == [True, False], (
@@ -295,10 +297,10 @@ def test_a_paused_worker_neither_starts_nor_finishes_a_task(lab):
 def test_a_higher_speed_shortens_the_current_task(lab):
     queue = lab.queue("faster")
     (worker,) = lab.workers(1, queue, loads=False)
-    lab.publish(queue, tasks.equal(1, cost=100))
+    lab.publish(queue, tasks.equal(1, cost=FOREVER * 10))
     lab.wait(lambda: worker.state == "working", "it to work")
-    worker.speed = 100
-    lab.wait(lambda: lab.ledger.counts().done == 1, "ten seconds of work in a tenth of one", timeout=7)
+    worker.speed = FOREVER * 10
+    lab.wait(lambda: lab.ledger.counts().done == 1, "an hour of work in a tenth of a second")
 
 
 # --- whatever a handler or listener raises --------------------------------------------------
@@ -442,19 +444,29 @@ def test_a_worker_can_be_stopped_before_the_broker_has_answered():
     assert not worker.is_alive() and worker.error is None
 
 
-@pytest.mark.timed
-def test_an_idle_worker_stops_at_once(lab):
+def test_an_idle_worker_stops_without_waiting_for_the_silence_timeout(lab, monkeypatch):
+    monkeypatch.setattr(client, "SILENCE_TIMEOUT", FOREVER)
     (worker,) = lab.workers(1, lab.queue("idle"), loads=False)
-    began = time.monotonic()
-    worker.stop()
-    assert time.monotonic() - began < client.SILENCE_TIMEOUT
+    worker.stop(timeout=PATIENCE)
+    assert not worker.is_alive()
+
+
+def test_a_paused_timer_resumes_with_the_work_that_was_left(monkeypatch):
+    clock = Mock(perf_counter=Mock(side_effect=[0.0, 0.0, 7.0, 100.0]))
+    monkeypatch.setattr(event_loop, "time", clock)
+    loop = Mock()
+    timer = event_loop.PausableTimer(loop, seconds=10, speed=1, done=lambda: None)
+    timer.run_at(0)
+    timer.run_at(2)
+    assert [call.args[0] for call in loop.call_later.call_args_list] == [10, 1.5]
+    loop.remove_timeout.assert_called_once()
 
 
 def test_the_threads_of_handlers_end_with_the_work(lab):
     queue = lab.queue("threads")
     lab.workers(2, queue, own_thread=True, handlers={**HANDLERS}, loads=False)
     lab.run([tasks.arithmetic("sum", 1, 10) for _ in range(20)], queue)
-    lab.wait(lambda: not [t for t in threading.enumerate() if "computes" in t.name], "them to end", timeout=3)
+    lab.wait(lambda: not [t for t in threading.enumerate() if "computes" in t.name], "them to end")
 
 
 def test_a_worker_keeps_trying_to_connect_when_no_broker_listens(lab):

@@ -2,7 +2,6 @@
 
 import os
 import re
-import resource
 import subprocess
 import sys
 
@@ -15,25 +14,21 @@ import labkit as package
 from labkit.commands import cli
 
 BARE = [BARE_PYTHON, "-S", "-m", "labkit"]  # -S: no package is installed there
+# Prints the help, and reports every program that is started and every connection that is opened meanwhile.
+WATCHED_HELP = """
+import runpy, sys
+SLOW = ("subprocess.Popen", "os.exec", "os.system", "socket.connect", "socket.getaddrinfo")
+sys.addaudithook(lambda event, _: event in SLOW and print(event, file=sys.stderr))
+sys.argv = ["labkit", "--help"]
+runpy.run_module("labkit", run_name="__main__")
+"""
 
 
-def processor_time(*command):
-    """Return the least of three runs in seconds, so that other load on the machine does not matter."""
-    times = []
-    for _ in range(3):
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        subprocess.run(command, cwd=ROOT, capture_output=True, check=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        times.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
-    return min(times)
-
-
-def test_help_is_printed_at_once_on_a_python_without_packages():
-    """At once: 0.2 s. Python itself needs half of that to read arguments and look for an address."""
-    answer = subprocess.run([*BARE, "--help"], cwd=ROOT, capture_output=True, text=True)
+def test_help_needs_no_packages_programs_or_network():
+    command = [BARE_PYTHON, "-S", "-c", WATCHED_HELP]
+    answer = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert answer.returncode == 0 and "usage: labkit" in answer.stdout
-    least = processor_time(BARE_PYTHON, "-S", "-c", "import argparse, urllib.request")
-    assert processor_time(*BARE, "--help") <= 3 * least
+    assert answer.stderr == ""
 
 
 def test_every_subcommand_has_help_before_anything_is_installed():

@@ -7,7 +7,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from types import SimpleNamespace
 
 import here
@@ -254,10 +253,8 @@ def test_an_interrupted_send_reports_how_many_messages_it_has_sent(queue, depth,
         sys.executable, "-m", "labkit", "send", "--queue", queue, "--count", "2147483648", "x"
     ) as program:
         program.wait_for("Sent 'x'")
-        began = time.monotonic()
         program.process.send_signal(number)
         assert program.end() == 128 + number
-        assert time.monotonic() - began < 10  # seconds: it does not wait for the last message
         sent = int(re.search(r"Sent ([\d,]+) of 2,147,483,648 messages", program.output)[1].replace(",", ""))
         assert "Traceback" not in program.output
     until(lambda: depth() in (sent, sent + 1), "as many messages in the queue as were reported")

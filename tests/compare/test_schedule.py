@@ -3,7 +3,6 @@
 import itertools
 import math
 import random
-import time
 from dataclasses import replace
 
 import pytest
@@ -14,6 +13,7 @@ from labkit import tasks
 from labkit.compare import schedule
 from labkit.compare.schedule import Schedule
 from labkit.errors import UsageError
+from labkit.tasks import Task
 
 untimed = settings(deadline=None)  # the machine may be busy
 costs = st.lists(st.integers(0, 50), max_size=30)
@@ -109,10 +109,9 @@ def test_invalid_arguments_are_refused_by_name(arguments, named):
         Schedule(*arguments)
 
 
-def test_the_lower_bound_of_many_tasks_takes_no_more_than_a_moment():
-    began = time.process_time()
-    assert Schedule([1.0] * 50_000, 1).lower_bound() == pytest.approx(50_000)
-    assert time.process_time() - began < 5
+def test_the_lower_bound_of_many_tasks_is_not_quadratic():
+    """A quadratic algorithm would need 10¹¹ additions here, and the test would time out."""
+    assert Schedule([Task("", b"", 1.0)] * 500_000, 1).lower_bound() == pytest.approx(500_000)
 
 
 def with_delays(delays):

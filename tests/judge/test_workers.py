@@ -3,6 +3,7 @@
 By default one right worker is tried, and a wrong one for each trial; ``--night`` tries all of them in all trials.
 """
 
+import math
 import os
 import shutil
 import subprocess
@@ -11,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.judge import TRIALS, Verdict, judge, task_trials, trial_runner
+from labkit.judge import TRIALS, Verdict, judge, task_trials, trial_runner, worker_activity
 
 WORKERS = Path(__file__).parent / "workers"
 TOGETHER = [name for name in TRIALS if name != "restart"]  # which takes as long as all others
@@ -153,9 +154,10 @@ def test_a_worker_gets_the_expected_verdict_in_one_trial(worker, trial, command,
     assert finding.verdict is verdict, finding
 
 
-@pytest.mark.timed
-def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command):
+def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command, monkeypatch):
     """A busy machine can hide it: then the judge says that it is not shown, and never that the worker is right."""
+    # A slow machine delays the thread, so accept any delay. The thread must still be active when its task ends.
+    monkeypatch.setattr(worker_activity, "START_DELAY", math.inf)
     for _ in range(3):
         (finding,) = findings_of("EarlyAckThread", command("EarlyAckThread"), ["early"], broker).values()
         assert finding.verdict is not Verdict.PASSED, finding

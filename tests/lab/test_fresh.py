@@ -2,16 +2,16 @@
 
 import _thread
 import threading
-import time
 import uuid
 
 import pytest
 import requests
+from waiting import FOREVER
 
 from labkit import management, tasks
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import AccessRefusedError, UsageError, VirtualHostError
-from labkit.lab import Lab, survival, virtual_host
+from labkit.lab import Lab, lab_session, survival, virtual_host
 
 TIMEOUT = 60
 
@@ -81,12 +81,13 @@ def reader(broker):
     administer(broker, "DELETE", f"users/{name}")
 
 
-def test_declaring_without_permission_is_refused_at_once(reader):
-    with Lab("reader", broker=reader, progress=False) as lab:
-        began = time.monotonic()
-        with pytest.raises((AccessRefusedError, VirtualHostError)):
-            lab.queue("anything")
-        assert time.monotonic() - began < 10, "it went on trying"
+def test_declaring_without_permission_is_refused_at_once(reader, monkeypatch):
+    monkeypatch.setattr(lab_session, "DELETE_RETRY_INTERVAL", FOREVER)
+    with (
+        Lab("reader", broker=reader, progress=False) as lab,
+        pytest.raises((AccessRefusedError, VirtualHostError)),
+    ):
+        lab.queue("anything")
 
 
 # ---------------------------------------------------------------- interrupted

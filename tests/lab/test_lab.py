@@ -3,15 +3,17 @@
 import json
 import socket
 import threading
-import time
 from pathlib import Path
 
 import pika
 import pytest
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
+from waiting import FOREVER, PATIENCE
 
 from labkit import brokers, tasks
+from labkit.clients import reconnecting_client
+from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.errors import (
@@ -28,7 +30,7 @@ from labkit.loads import LoadSampler
 from labkit.results.run import Run
 from labkit.tasks.handlers import HANDLERS
 
-TRIES = 4  # attempts where a test limits a duration: a busy machine delays one of them, but not all
+ENDLESS = 80_000  # dots: 40 minutes of work, unless the test speeds the worker up
 
 
 def wait_until_working(lab, worker):
@@ -52,7 +54,7 @@ def test_a_paused_worker_finishes_its_task_before_it_stops(lab):
     wait_until_working(lab, worker)
     worker.pause()
     lab.wait(lambda: worker.state == "paused", "the pause")
-    worker.stop(timeout=10)
+    worker.stop(timeout=PATIENCE)
     assert not worker.is_alive()
     assert len(lab.ledger.acknowledged_by(worker.name)) == 1
     run = lab.finish()
@@ -72,7 +74,7 @@ def test_starting_a_worker_does_not_wait_for_another_one_that_crashes(lab, monke
     (first,) = lab.workers(1, queue)
     start = Worker.start
     monkeypatch.setattr(Worker, "start", lambda worker: (first.crash(), start(worker)))
-    lab.workers(1, queue, names=["second"], timeout=10)
+    lab.workers(1, queue, names=["second"])
     lab.wait(lambda: lab.depth(queue) == (0, 1), "the first to be gone")
 
 
@@ -92,21 +94,17 @@ def test_deliveries_to_a_crashed_worker_are_counted_even_if_the_first_sample_is_
     assert run.loads.reconcile(run.ledger).agrees
 
 
-def test_a_crash_breaks_the_connection_within_a_twentieth_of_a_second(lab):
+def test_a_crash_breaks_the_connection_without_waiting_for_the_task(lab, monkeypatch):
+    monkeypatch.setattr(reconnecting_client, "SILENCE_TIMEOUT", FOREVER)
     queue = lab.queue("quick")
-    workers = lab.workers(TRIES, queue)
-    lab.publish(queue, tasks.equal(2 * TRIES, 400))
-    took = []
-    for worker in workers:
-        wait_until_working(lab, worker)
-        before = time.perf_counter()
-        worker.crash()
-        worker.join(5)
-        took.append(time.perf_counter() - before)
-        assert worker.state == "crashed"
-    assert min(took) < 0.05
-    assert max(took) < 2  # and not after its task, which takes 12
-    lab.wait(lambda: lab.depth(queue) == (2 * TRIES, 0), "the broker to put all tasks back")
+    (worker,) = lab.workers(1, queue)
+    lab.publish(queue, tasks.equal(2, ENDLESS))
+    wait_until_working(lab, worker)
+    worker.crash()
+    worker.join(PATIENCE)
+    assert not worker.is_alive()
+    assert worker.state == "crashed"
+    lab.wait(lambda: lab.depth(queue) == (2, 0), "the broker to requeue both tasks")
 
 
 def test_a_crash_after_the_work_and_before_the_acknowledgement_does_the_task_twice(lab):
@@ -119,21 +117,19 @@ def test_a_crash_after_the_work_and_before_the_acknowledgement_does_the_task_twi
     assert run.ledger.done_twice() == [workload[0].id]
 
 
-def test_a_worker_finishes_its_task_before_it_stops_and_the_others_are_requeued(lab):
+def test_a_worker_finishes_its_task_before_it_stops_and_the_others_are_requeued(lab, monkeypatch):
+    monkeypatch.setattr(reconnecting_client, "SILENCE_TIMEOUT", FOREVER)
     queue = lab.queue("stop")
-    workers = lab.workers(TRIES, queue)
-    lab.publish(queue, tasks.equal(20 * TRIES, 50), confirms=False)
-    for worker in workers:
-        lab.wait(lambda worker=worker: worker.buffered == 19, "everything delivered to it")
-        worker.stop(timeout=None)
-    for worker in workers:
-        worker.join(10)
-    ends = {event.worker: event.time for event in lab.ledger.events([Kind.STOPPED])}
-    done = {event.worker: event.time for event in lab.ledger.events([Kind.FINISHED])}
-    assert len(list(lab.ledger.events([Kind.FINISHED]))) == TRIES
-    assert min(ends[worker.name] - done[worker.name] for worker in workers) < 0.1
-    assert lab.ledger.counts().waiting == 19 * TRIES
-    lab.wait(lambda: lab.depth(queue) == (19 * TRIES, 0), "the other tasks in the queue again")
+    (worker,) = lab.workers(1, queue)
+    lab.publish(queue, tasks.equal(20, ENDLESS), confirms=False)
+    lab.wait(lambda: worker.buffered == 19, "everything delivered to it")
+    worker.stop(timeout=None)
+    worker.speed = ENDLESS
+    worker.join(PATIENCE)
+    ends = [event.kind for event in lab.ledger.events([Kind.FINISHED, Kind.STOPPED])]
+    assert ends == [Kind.FINISHED, Kind.STOPPED]
+    assert lab.ledger.counts().waiting == 19
+    lab.wait(lambda: lab.depth(queue) == (19, 0), "the other tasks in the queue again")
 
 
 def test_tasks_that_were_never_acknowledged_are_requeued(lab):
@@ -148,21 +144,20 @@ def test_tasks_that_were_never_acknowledged_are_requeued(lab):
     assert lab.depth(queue) == (5, 0)
 
 
-def test_a_paused_worker_keeps_its_task_and_resumes_where_it_stopped(lab):
+def test_a_paused_worker_keeps_its_task_until_it_is_resumed(lab):
     queue = lab.queue("pause")
     (worker,) = lab.workers(1, queue)
-    lab.publish(queue, tasks.equal(1, 60))  # 1.8 seconds
+    lab.publish(queue, tasks.equal(1, ENDLESS))
     wait_until_working(lab, worker)
-    (start,) = (event.time for event in lab.ledger.events([Kind.STARTED]))
-    lab.wait(lambda: lab.ledger.now() - start > 1.4, "most of the work to be done")
     worker.pause()
     lab.wait(lambda: worker.state == "paused", "the pause")
+    # Without the pause, the task would now end within a dot.
+    worker.speed = ENDLESS
     paused_at = lab.ledger.now()
     threading.Timer(0.5, worker.resume).start()
     run = lab.finish()
     (span,) = run.ledger.spans()
     assert span.ended - paused_at > 0.5
-    assert span.ended - span.started < 1.4 + 0.5 + 1.8  # not from the beginning again
 
 
 def test_acknowledging_before_the_work_loses_the_task_in_a_crash(lab):
@@ -265,15 +260,28 @@ def test_finish_continues_after_a_request_that_a_restart_of_the_broker_cut_off(
 # --- producers -----------------------------------------------------------------------------------
 
 
-def test_bursts_and_rates_are_published_in_time(lab):
-    queue, began = lab.queue("bursts"), lab.ledger.now()
+def test_bursts_and_rates_are_published_in_time(lab, monkeypatch):
+    # By task index: the producer's longest wait before that task. A slow machine only shortens these.
+    waits = {}
+    publish_in = Producer._publish_in
+
+    def record_wait(producer, seconds):
+        waits.setdefault(producer._next, seconds)
+        publish_in(producer, seconds)
+
+    monkeypatch.setattr(Producer, "_publish_in", record_wait)
+    queue = lab.queue("bursts")
+    began = lab.ledger.now()
     lab.publish(queue, tasks.bursts(4, size=2, pause=0.3))
-    at = [event.time - began for event in lab.ledger.events([Kind.PUBLISHED])]
-    assert at[2] >= 0.3  # from the beginning: on a busy machine the first may be late
-    assert min(at[1] - at[0], at[3] - at[2]) < 0.25  # not one by one
+    published = [event.time for event in lab.ledger.events([Kind.PUBLISHED])]
+    assert published[2] - began >= 0.3
+    assert waits.keys() <= {2}, "it waits only between the bursts"
+
+    waits.clear()
+    began = lab.ledger.now()
     lab.publish(queue, tasks.equal(5), rate=20)
-    at = [event.time for event in lab.ledger.events([Kind.PUBLISHED])][4:]
-    assert 4 / 20 - 0.05 < at[-1] - at[0] < 2  # and not one a second
+    assert max(event.time for event in lab.ledger.events([Kind.PUBLISHED])) - began >= 4 / 20
+    assert all(seconds <= 1 / 20 for seconds in waits.values())
 
 
 def test_messages_are_persistent_by_default(lab):
@@ -523,7 +531,7 @@ def test_starting_a_worker_does_not_wait_for_a_paused_one_that_lost_its_connecti
     lab.wait(lambda: paused.state == "working", "it to work")
     paused.pause()
     assert paused.cut()  # it reconnects after it was resumed
-    (other,) = lab.workers(1, queue, loads=False, timeout=5)
+    (other,) = lab.workers(1, queue, loads=False)
     assert other.consuming
     lab.wait(lambda: not paused.consuming, "it to notice")
     paused.resume()

@@ -2,6 +2,7 @@
 
 import contextlib
 import time
+from unittest.mock import Mock
 
 import pika
 import pytest
@@ -11,6 +12,7 @@ from labkit.brokers.broker import Address
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.errors import AccessRefusedError, PortTakenError, ResourceAlarmError
+from labkit.lab import broker_faults
 from labkit.lab.broker_faults import QUEUE_PERSISTED_AFTER
 from labkit.ledger import Outcome
 
@@ -42,13 +44,15 @@ def test_the_broker_is_not_killed_before_it_has_persisted_new_queues(lab, monkey
     monkeypatch.setattr(lab.broker, "kill", lambda **_: killed.append(time.monotonic()))
     monkeypatch.setattr(lab.broker, "start", lambda **_: None)  # it was not really killed
     lab.queue("old")
-    lab.queue("new")
     declared = time.monotonic()
+    lab.queue("new")
     lab.kill_broker()
+    assert killed[0] - declared >= QUEUE_PERSISTED_AFTER - 0.1
+    clock = Mock(wraps=time)
+    monkeypatch.setattr(broker_faults, "time", clock)
     lab.kill_broker()
-    first, second = killed
-    assert first - declared >= QUEUE_PERSISTED_AFTER - 0.1
-    assert second - first < QUEUE_PERSISTED_AFTER  # no queue is new any more
+    assert len(killed) == 2
+    assert not any(call.args[0] for call in clock.sleep.call_args_list), "no queue is new anymore"
 
 
 def test_a_blocked_publisher_raises_an_error_instead_of_hanging(lab):

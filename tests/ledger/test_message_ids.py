@@ -1,6 +1,6 @@
 """Messages keep their task ids while the broker moves them from queue to queue."""
 
-import time
+from counting import steps
 
 from labkit.ledger.task_identity import ANY_QUEUE, MessageIds
 
@@ -23,11 +23,24 @@ def test_a_message_that_left_its_queue_unseen_is_recognised_if_it_is_delivered_a
     assert ids.delivered("work", b"c", redelivered=False) == "c"
 
 
-def test_removing_messages_takes_one_pass_through_the_queue():
-    ids, many = MessageIds(), 10_000
-    names = [str(number) for number in range(many)]
+class CountedId(str):
+    """An id whose comparisons run as Python code, so that a search through a list counts as many steps."""
+
+    __hash__ = str.__hash__
+
+    def __eq__(self, other):
+        return str.__eq__(self, other)
+
+
+def steps_to_remove(count):
+    ids = MessageIds()
+    names = [CountedId(number) for number in range(count)]
     for name in names:
         ids.published("work", name.encode(), name)
-    began = time.process_time()
-    ids.remove("work", reversed(names))
-    assert time.process_time() - began < 1 and not ids.in_queue("work")
+    work = steps(lambda: ids.remove("work", reversed(names)))
+    assert not ids.in_queue("work")
+    return work
+
+
+def test_removing_messages_takes_one_pass_through_the_queue():
+    assert steps_to_remove(1000) <= 10 * steps_to_remove(100)

@@ -6,12 +6,13 @@ import re
 import subprocess
 import sys
 import threading
-import time
+from importlib import import_module
+from types import SimpleNamespace
 
 import foreigners
 import pytest
 from films import Replay, looks, rows, words, work
-from waiting import until
+from waiting import FOREVER, until
 
 from labkit import live, tasks
 from labkit.charts.chart_input import chart_inputs
@@ -282,21 +283,31 @@ def watch(lab, **more):
     return live.Watch(lab, screen=screen, **more), screen.scenes
 
 
+def tasks_done(frame):
+    return int(re.search(r"(\d+) done", frame["html"])[1])
+
+
 def test_the_picture_follows_the_run_and_ends_with_its_last_state(lab):
     queue = lab.queue("work")
-    lab.workers(2, queue, prefetch=1)
+    # So slow that the first tasks last until the picture has shown their progress.
+    workers = lab.workers(2, queue, prefetch=1, speed=1 / FOREVER)
     screen = Replay()
     view, frames = live.Watch(lab, screen=screen), screen.scenes
     with view:
-        run = lab.run(tasks.equal(20, cost=2), queue, timeout=TIMEOUT)
+        lab.publish(queue, tasks.equal(5, cost=2))
+        until(lambda: any("animation" in style for style in work(frames[-1]).values()), "a task's progress")
+        for worker in workers:
+            worker.speed = 1
+        for done in (5, 10, 15):
+            until(lambda done=done: tasks_done(frames[-1]) == done, f"a picture with {done} tasks done")
+            lab.publish(queue, tasks.equal(5, cost=2))
+        run = lab.finish(timeout=TIMEOUT)
     assert view.problem is None
-    seen = [int(re.search(r"(\d+) done", frame["html"])[1]) for frame in frames]
+    seen = [tasks_done(frame) for frame in frames]
     assert seen == sorted(seen)  # never backwards
-    assert len(set(seen)) >= 8  # it did not jump to the end
     assert screen.last["say"].startswith("20 of 20 tasks done")
     assert screen.last["now"] == pytest.approx(shown_end(run), abs=0.02), "as the chart says"
     assert 0 == frames[0]["now"] < screen.last["now"]
-    assert any("animation" in style for frame in frames for style in work(frame).values())  # progress
 
 
 def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
@@ -390,7 +401,10 @@ def test_the_view_reads_every_event_exactly_once(lab, monkeypatch):
     queue = lab.queue("work")
     lab.workers(1, queue)
     view, _ = watch(lab)
-    run = lab.run(tasks.equal(500, cost=0), queue, timeout=TIMEOUT)
+    for _ in range(4):
+        lab.publish(queue, tasks.equal(125, cost=0))
+        until(lambda: sum(read) >= len(lab.ledger), "the view to catch up")
+    run = lab.finish(timeout=TIMEOUT)
     view.stop()
     assert len(run.ledger) <= sum(read) <= len(run.ledger) + 5
     assert sum(1 for count in read if count) > 3
@@ -423,7 +437,7 @@ def test_the_clock_stops_at_the_end_of_the_work_also_after_a_crash_and_in_a_play
         run = lab.finish(timeout=TIMEOUT)
     end = shown_end(run)
     assert view.scene["now"] == pytest.approx(end, abs=0.02)
-    assert max(frame["now"] for frame in frames) <= end + 0.3
+    assert {frame["now"] for frame in frames if tasks_done(frame) == 8} == {view.scene["now"]}
     playing = live.Playback(run, speed=10, screen=Replay())
     assert playing.wait(TIMEOUT)
     playing.stop()
@@ -534,15 +548,22 @@ def test_a_playback_can_be_stepped_event_by_event(playback):
     assert not playback.playing
 
 
-def test_a_playback_has_the_chosen_speed(recorded):
-    began = time.monotonic()
+def test_a_playback_has_the_chosen_speed(recorded, monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    clock.monotonic = lambda: clock.now
+    monkeypatch.setattr(import_module("labkit.live.playback"), "time", clock)
     playing = live.Playback(recorded, speed=10, screen=Replay())
-    assert playing.wait(TIMEOUT)
-    assert 0.3 <= time.monotonic() - began < 0.8 * playing.length  # not as long as the run itself took
+    until(lambda: playing.frames > 1, "the playback to start")
+    clock.now = 0.125
+    until(lambda: playing.position > playing.began, "the playback to move")
+    assert playing.position == pytest.approx(playing.began + 1.25)
+    clock.now = 1.0
+    until(lambda: not playing.playing, "the end")
+    assert playing.wait()
     playing.speed = 0.5
-    playing.play()  # from the beginning again
+    playing.play()
     assert playing.playing
-    assert playing.position < 1
+    assert playing.position == playing.began
     playing.stop()
     wait_until_ended("playback")
 

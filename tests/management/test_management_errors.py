@@ -10,6 +10,7 @@ import time
 
 import pytest
 from servers import Server, cut_off, saying
+from waiting import FOREVER
 
 from labkit.errors import ManagementError
 from labkit.management import Management, api_client
@@ -115,16 +116,14 @@ def test_waiting_for_an_answer_ends_at_the_time_limit(begun):
             handler.send_header("Content-Length", "100000")
             handler.end_headers()
             handler.wfile.flush()
-        over.wait(20)
+        over.wait(FOREVER)
 
     with Server(slowly) as server, management_at(server, timeout=0.5) as api:
-        began = time.monotonic()
         try:
             with pytest.raises(ManagementError, match="within 0.5 seconds"):
                 api.overview()
         finally:
             over.set()
-        assert time.monotonic() - began < 10
         assert len(server.requests) == 1
 
 

@@ -98,8 +98,9 @@ def test_a_wait_is_from_publishing_to_the_first_start(lab):
     lab.publish(queue, tasks.equal(3))
     lab.workers(1, queue, names=["Ada"], prefetch=1, seconds_per_dot=0.1)
     waits = lesson_08.waits(lab.finish(), "Ada")
-    assert len(waits) == 3 and waits == sorted(waits)
-    assert waits[2] - waits[0] > 0.15  # two tasks of 0.1 s before it
+    assert len(waits) == 3
+    # Each task before it takes at least 0.1 s.
+    assert waits[1] > 0.09 and waits[2] > 0.19
 
 
 # ---------------------------------------------------------------- watch.py

@@ -1,7 +1,9 @@
 """Lesson 14: its programs in a browser, and the answers that its exercise refuses."""
 
 import json
-from concurrent.futures import ThreadPoolExecutor
+import re
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -9,7 +11,7 @@ import nbformat
 import pytest
 import requests
 from answers import refused, variant
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit.exercises import lesson_14
 from labkit.judge import judge
@@ -71,20 +73,38 @@ def test_after_a_report_for_a_deleted_queue_the_next_one_is_in_the_queue(lab, pr
     until(lambda: lab.depth("reports")[0] == 1, "the second task")
 
 
-def test_while_rabbitmq_does_not_answer_no_customer_waits_for_another_one(lab, programs):
+@contextmanager
+def site_with_a_silent_broker(lab):
+    """Start the web application and silence its connection; yield a function that orders a report."""
     with lab.tap() as parameters:
         parameters.client_properties = {"connection_name": "web"}
         address = lesson_14.serve(lab)
-        assert requests.post(f"{address}/reports/2020", timeout=20).status_code == 202
+
+        def order(year):
+            return requests.post(f"{address}/reports/{year}", timeout=PATIENCE).status_code
+
+        assert order(2020) == 202
         assert lab.taps[-1].silence("web.py") == 1
-        with ThreadPoolExecutor() as customers:
-            answers = list(
-                customers.map(
-                    lambda year: requests.post(f"{address}/reports/{year}", timeout=60), (2021, 2022, 2023)
-                )
-            )
-    assert [answer.status_code for answer in answers] == [503] * 3
-    assert sum(answer.elapsed.total_seconds() > 8 for answer in answers) <= 1, "they waited in a row"
+        yield order
+
+
+def test_while_rabbitmq_does_not_answer_an_order_fails(lab, programs):
+    with site_with_a_silent_broker(lab) as order:
+        assert order(2021) == 503
+
+
+def test_while_rabbitmq_does_not_answer_no_customer_waits_for_another_one(lab, programs):
+    # The first customer now waits until the silence ends, and the others must get their answers before that.
+    publisher = Path("publisher.py")
+    source = publisher.read_text(encoding="utf-8")
+    source, changes = re.subn(r"answers\.get\(timeout=\d+\)", "answers.get()", source)
+    assert changes == 1
+    publisher.write_text(source, encoding="utf-8")
+    with site_with_a_silent_broker(lab) as order, ThreadPoolExecutor() as customers:
+        orders = as_completed([customers.submit(order, year) for year in (2021, 2022, 2023)])
+        assert [next(orders).result() for _ in range(2)] == [503, 503]
+        lab.taps[-1].release()
+        assert next(orders).result() == 202
 
 
 def test_a_killed_worker_loses_no_report(broker, programs):

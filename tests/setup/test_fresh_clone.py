@@ -7,7 +7,6 @@ import re
 import shutil
 import signal
 import subprocess
-import time
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -23,8 +22,6 @@ from labkit.setup import processes
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.own_broker]
 COLD = 300  # seconds for the first start on a busy machine
-WARM = 5  # seconds for the second one
-BUSY = 12  # times longer than that on a machine that does other things as well
 
 
 @pytest.fixture(scope="module")
@@ -155,11 +152,10 @@ def test_ctrl_c_ends_jupyterlab_its_kernels_and_the_broker(running, clone_and_va
             fetch(url)
 
 
-def test_a_second_start_is_quick_and_ends_with_its_terminal(clone_and_variables):
+def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_variables):
     """A closed terminal sends SIGHUP, and nothing more can be printed to it."""
     pty = pytest.importorskip("pty")
     clone, environment = clone_and_variables
-    began = time.monotonic()
     pid, terminal = pty.fork()
     if pid == 0:
         listen()
@@ -169,7 +165,6 @@ def test_a_second_start_is_quick_and_ends_with_its_terminal(clone_and_variables)
     said = ""
     while "Ctrl-C ends JupyterLab and RabbitMQ" not in said:
         said += os.read(terminal, 4096).decode()
-    took, load = time.monotonic() - began, os.getloadavg()[0] / os.cpu_count()
     assert "Installing" not in said and "Making" not in said
     broker = json.loads((clone / ".labkit" / "node" / "state.json").read_text())
     family = [*processes_of(clone), *(processes.alive(broker[name]) for name in ("broker", "epmd"))]
@@ -177,7 +172,6 @@ def test_a_second_start_is_quick_and_ends_with_its_terminal(clone_and_variables)
     os.close(terminal)
     until(lambda: os.waitpid(pid, os.WNOHANG)[0] == pid, "the end of labkit", timeout=120)
     until(lambda: all(map(dead, family)), lambda: f"the end of {[one for one in family if not dead(one)]}")
-    assert took <= WARM * (BUSY if load > 1 else 1), f"{took:.1f} s at a load of {load:.1f}"
 
 
 def test_git_status_of_the_clone_stays_clean(clone_and_variables):

@@ -12,7 +12,7 @@ import psutil
 import pytest
 from pika.exceptions import AMQPConnectionError, ConnectionClosedByBroker, StreamLostError
 from talk import BROKER, CLIENT, Wire, hello
-from waiting import until
+from waiting import FOREVER, PATIENCE, until
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Outcome
@@ -20,7 +20,6 @@ from labkit.tap import Tap, byte_forwarder
 from labkit.tap.byte_forwarder import ByteForwarder
 
 EXECUTOR_THREADS = 4 + (os.cpu_count() or 1)  # at most, for all of an event loop's blocking calls
-SLACK = 5.0  # seconds that a busy machine may add to what is timed
 
 
 @pytest.fixture
@@ -60,7 +59,7 @@ def test_a_cut_resets_the_connection_and_the_task_is_redelivered_to_another_work
     receive(first, consumer(first, tasks_queue)[1])
     assert tap.cut("worker-1") == 1
     with pytest.raises(StreamLostError, match=r"(?i)reset|104|10054"):
-        first.process_data_events(SLACK)
+        first.process_data_events(PATIENCE)
     channel_2, deliveries = consumer(second, tasks_queue)
     receive(second, deliveries)
     assert deliveries[0][0].redelivered
@@ -83,7 +82,7 @@ def test_a_disconnect_is_an_end_of_file_for_the_client_and_the_broker(tap, broke
     consumer(connection, tasks_queue)
     assert tap.disconnect("worker-1") == 1
     with pytest.raises(AMQPConnectionError) as caught:
-        connection.process_data_events(SLACK)
+        connection.process_data_events(PATIENCE)
     assert "EOF" in str(caught.value) and not isinstance(caught.value, ConnectionClosedByBroker)
     assert not tap.connections
     with pika.BlockingConnection(broker.parameters("test")) as direct:  # the broker has closed its side, too
@@ -98,10 +97,10 @@ def test_bytes_held_during_a_silence_are_forwarded_when_it_is_released(tap, conn
     channel = connection.channel()
     tap.silence("worker-1")
     channel.basic_publish("", tasks_queue, b"held")
-    threading.Timer(0.5, tap.release).start()
     began = time.monotonic()
+    threading.Timer(0.5, tap.release).start()
     channel.queue_declare(tasks_queue, passive=True)
-    assert 0.4 < time.monotonic() - began < 0.5 + SLACK
+    assert time.monotonic() - began > 0.4
     assert until(lambda: channel.basic_get(tasks_queue, auto_ack=True)[2], "the message") == b"held"
 
 
@@ -133,26 +132,45 @@ def test_a_task_acknowledged_during_a_silence_is_requeued_if_the_connection_is_c
     assert until(lambda: channel.basic_get(tasks_queue)[2], "the task to be requeued") == b"task"
 
 
-def test_a_delay_makes_round_trips_longer_until_it_is_removed(tap, connect, tasks_queue):
+def test_a_delay_makes_round_trips_longer_until_it_is_removed(tap, connect, tasks_queue, request):
+    # If the test fails, a normal close would wait for the fault, too.
+    request.addfinalizer(tap.cut)
     channel = connect("worker-1").channel()
     assert tap.delay(0.2, "worker-1") == 1
-    assert 0.4 <= round_trip(channel, tasks_queue) < 0.4 + SLACK
+    assert round_trip(channel, tasks_queue) >= 0.4
+    tap.delay(FOREVER)
     tap.delay(0)
-    round_trip(channel, tasks_queue)  # with bytes that were already delayed
-    assert min(round_trip(channel, tasks_queue) for _ in range(5)) < 0.4
+    round_trip(channel, tasks_queue)
 
 
-def test_200_kb_at_200_kb_a_second_take_a_second(tap, connect, tasks_queue):
+def test_200_kb_at_200_kb_per_second_take_at_least_a_second(tap, connect, tasks_queue, request):
+    # If the test fails, a normal close would wait for the fault, too.
+    request.addfinalizer(tap.cut)
     channel = connect("sender").channel()
     channel.confirm_delivery()
     tap.limit(200_000, "sender")
     began = time.monotonic()
     channel.basic_publish("", tasks_queue, b"x" * 200_000)
-    assert 0.9 < time.monotonic() - began < 1.2 + SLACK
+    assert time.monotonic() - began > 0.9
+    # At this rate the next message would take days.
+    tap.limit(1)
     tap.limit(None)
-    began = time.monotonic()
     channel.basic_publish("", tasks_queue, b"x" * 200_000)
-    assert time.monotonic() - began < 0.9
+
+
+@pytest.mark.parametrize(("delay", "rate", "seconds"), [(0.2, None, 0.2), (0, 200_000, 1.0)])
+def test_a_delay_or_a_limit_holds_bytes_no_longer_than_it_should(delay, rate, seconds):
+    loop = Mock()
+    loop.time.return_value = 0.0
+    forwarder = ByteForwarder(loop, Mock(is_closing=lambda: False))
+    forwarder.set_delay(delay)
+    forwarder.set_rate(rate)
+    forwarder.send(b"x" * 200_000)
+    while forwarder.held:
+        wait, callback = loop.call_later.call_args.args
+        loop.time.return_value += wait
+        callback()
+    assert loop.time() == pytest.approx(seconds, abs=0.01)
 
 
 def test_a_task_is_redelivered_after_its_acknowledgement_was_swallowed(tap, ledger, connect, tasks_queue):
@@ -169,7 +187,7 @@ def test_a_task_is_redelivered_after_its_acknowledgement_was_swallowed(tap, ledg
     assert ledger.counts().done == 1
     channel.basic_ack(deliveries[1][0].delivery_tag)
     with pytest.raises(AMQPConnectionError):
-        first.process_data_events(SLACK)
+        first.process_data_events(PATIENCE)
     assert ledger.counts().done == 1  # the swallowed one does not count
     assert ledger.outcome("task 2") is Outcome.WAITING
     second = connect("worker-2")
@@ -197,7 +215,7 @@ def test_a_publish_before_a_swallowed_acknowledgement_reaches_the_broker(tap, co
     mine.basic_ack(1)
     tap.release()
     with pytest.raises(AMQPConnectionError):
-        worker.process_data_events(SLACK)
+        worker.process_data_events(PATIENCE)
     until(
         lambda: channel.queue_declare(tasks_queue, passive=True).method.message_count == 2,
         "the published message, and the requeued task",
@@ -240,7 +258,7 @@ def test_scheduled_faults_happen_at_their_time(tap, connect, tasks_queue):
         ]
     )
     with pytest.raises(AMQPConnectionError):
-        connections["worker-1"].process_data_events(SLACK)
+        connections["worker-1"].process_data_events(PATIENCE)
     until(lambda: len(tap.struck) == 4, "the schedule")
     assert [(one.fault, one.name, one.connections) for one in tap.struck] == [
         ("delay", "worker-2", 1),
@@ -280,7 +298,7 @@ def test_closing_the_tap_is_not_recorded_as_a_crash_of_its_clients(broker, ledge
         connection = pika.BlockingConnection(parameters)
         consumer(connection, tasks_queue)
     with pytest.raises(AMQPConnectionError):
-        connection.process_data_events(SLACK)
+        connection.process_data_events(PATIENCE)
     assert (tap.connections, tap.undecoded) == ([], 0)
     assert [event.kind for event in ledger.events()] == [Kind.CONNECTED, Kind.STOPPED]
 
@@ -312,7 +330,6 @@ def test_a_client_is_not_read_while_too_much_of_it_is_held_even_if_the_broker_re
 
 
 def test_closed_connections_leave_no_files_threads_or_records(tap, connect):
-    """Five hundred of them; the benchmark's section "tap" has ten thousand."""
     me = psutil.Process()
     count = me.num_handles if hasattr(me, "num_handles") else me.num_fds
 

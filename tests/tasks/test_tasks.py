@@ -4,10 +4,10 @@ import inspect
 import json
 import math
 import random
-import timeit
 
 import numpy as np
 import pytest
+from counting import steps
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -112,15 +112,11 @@ def test_a_custom_handler_is_used():
     assert caught.value.field == "text"
 
 
-@pytest.mark.timed
-def test_parsing_a_plain_task_takes_less_than_three_times_as_long_as_creating_it():
-    task = tasks.equal(1, cost=5)[0]
-
-    def seconds(what):
-        return min(timeit.repeat(what, number=2000, repeat=30))
-
-    parsing = seconds(lambda: parse(task.body, task.id, task.content_type))
-    assert parsing < 3 * seconds(lambda: tasks.Task(task.id, task.body, 5.0))
+def test_parsing_a_plain_task_adds_only_a_few_steps_to_creating_it():
+    (task,) = tasks.equal(1, cost=5)
+    parsing = steps(lambda: parse(task.body, task.id, task.content_type))
+    creating = steps(lambda: tasks.Task(task.id, task.body, 5.0))
+    assert parsing - creating <= 10
 
 
 # ---------------------------------------------------------------- invalid tasks
