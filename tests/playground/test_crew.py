@@ -58,6 +58,9 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
     with pytest.raises(UsageError, match="is a process"):
         playground.act("slow down", "worker-2")
     playground.screen.press("cut", "worker-2")
+    # A run ends when no worker has been connected for a while.
+    ledger = playground._lab.ledger
+    until(lambda: len(list(ledger.events({Kind.CONNECTED}))) == 3, "worker-2 to reconnect")
     playground.act("crash", "worker-1")
     assert playground._lab.programs["worker-1"].state == "killed"
     playground._thread.join(TIMEOUT)
