@@ -5,8 +5,9 @@ Programs and notebooks that were written for those releases go on working; nothi
 
 from __future__ import annotations
 
+import dataclasses
 import functools
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from operator import attrgetter
 from typing import Any, TypeVar
 
@@ -22,7 +23,12 @@ class _Alias:
         self._read = attrgetter(target) if isinstance(target, str) else target
 
     def __get__(self, instance: object, owner: type) -> object:
-        return self._read(owner if instance is None else instance)
+        if instance is not None:
+            return self._read(instance)
+        # Like a property, an alias for something that only instances have stands for itself on the class.
+        if not isinstance(self._target, str) or "." in self._target:
+            return self
+        return getattr(owner, self._target, self)
 
     def __set__(self, instance: object, value: object) -> None:
         if not isinstance(self._target, str) or "." in self._target:
@@ -33,12 +39,15 @@ class _Alias:
 def earlier_names(**targets: str | Callable[[Any], object]) -> Callable[[C], C]:
     """Decorate a class: ``@earlier_names(away="down")`` lets ``snapshot.away`` be ``snapshot.down``.
 
-    A function instead of a name gets the object and returns the attribute's value.
+    A function instead of a name gets the object and returns the attribute's value. The constructor of a dataclass
+    accepts the earlier names of its fields, too.
     """
 
     def decorate(decorated: C) -> C:
         for name, target in targets.items():
             setattr(decorated, name, _Alias(target))
+        if dataclasses.is_dataclass(decorated):
+            _accept_earlier_fields(decorated, targets)
         return decorated
 
     return decorate
@@ -56,3 +65,10 @@ def earlier_arguments(**names: str) -> Callable[[F], F]:
         return call  # type: ignore[return-value]
 
     return decorate
+
+
+def _accept_earlier_fields(cls: Any, targets: Mapping[str, object]) -> None:
+    fields = {field.name for field in dataclasses.fields(cls)}
+    renamed = {name: str(target) for name, target in targets.items() if target in fields}
+    if renamed:
+        cls.__init__ = earlier_arguments(**renamed)(cls.__init__)

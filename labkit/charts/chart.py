@@ -16,7 +16,6 @@ from typing import Any
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.backends.backend_agg import FigureCanvasAgg
-from matplotlib.figure import Figure
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
@@ -24,7 +23,9 @@ from matplotlib.transforms import ScaledTranslation
 from PIL import Image
 
 from labkit.charts.colours import CHALK, FAINT, GREY, INK, PALE, PAPER, SHADE, darkened
+from labkit.charts.released import ManualLayout, key_width
 from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, fit, names_in, without_glyph_warnings
+from labkit.earlier_names import earlier_arguments, earlier_names
 
 WIDTH = 10.0  # inches
 PAD = 0.12  # inches around everything
@@ -42,6 +43,7 @@ _THEMES = "".join(
 BROKER_DOWN: dict[str, Any] = {"facecolor": FAINT, "edgecolor": SHADE, "hatch": "\\\\", "linewidth": 0}
 
 
+@earlier_names(key_width=key_width)
 @dataclass(frozen=True)
 class Style:
     """The name, colour and hatch of one thing, the same in every chart."""
@@ -51,6 +53,7 @@ class Style:
     hatch: str = ""
     edge: str = ""  # colour of the border and the hatch; white is seen best on strong colours
     thin: bool = False  # a mark instead of a bar
+    key_box: float = 0.42  # inches: the width of its box in a key that is placed by hand
 
     def patch_style(self) -> dict[str, Any]:
         """Return the keyword arguments of a matplotlib patch, or of a collection."""
@@ -136,14 +139,16 @@ class Panel(Axes):
         return place.width * whole.width / dpi, place.height * whole.height / dpi
 
 
-class Chart(Figure):
+class Chart(ManualLayout):
     """A figure with a title that says what is seen, and a ``sentence`` that says everything in words.
 
     A notebook shows it in the colours of a light or a dark page; the sentence is the alternative text, and unfolds
     below the picture. ``print`` shows both texts. ``savefig`` writes the picture to a file, always the light one.
     """
 
-    def __init__(self, title: str, sentence: str) -> None:
+    @earlier_arguments(text="sentence")
+    def __init__(self, title: str, sentence: str, body: float | None = None) -> None:
+        """``body`` is only for charts that are laid out by hand: the height below the title, in inches."""
         self._engine = ConstrainedLayoutEngine(w_pad=PAD, h_pad=PAD, wspace=0.02, hspace=0.0)
         super().__init__(figsize=(WIDTH, 2 * WIDTH), dpi=DPI, facecolor=PAPER, layout=self._engine)
         FigureCanvasAgg(self)
@@ -151,6 +156,8 @@ class Chart(Figure):
         self.below = ""  # HTML to put below the picture, see results.task_popups
         self.playable_runs: Sequence[Any] = ()  # a report and the website can play them below the picture
         self.titled(title)
+        if body is not None:
+            self._fix_body(body)
 
     def __getstate__(self) -> dict[str, Any]:
         return {**super().__getstate__(), "playable_runs": ()}  # type: ignore[dict-item]  # a ledger has locks
@@ -160,7 +167,8 @@ class Chart(Figure):
         self.title = title
         lines = "\n".join(fit(title, WIDTH - 3 * PAD, LARGE, bold=True))
         style: dict[str, Any] = {"fontsize": LARGE, "weight": "bold", "color": INK, "family": FONT}
-        self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)
+        self._heading = self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)
+        self._pin_heading()
         return self
 
     def panels(self, rows: int = 1, columns: int = 1, **grid: Any) -> list[Panel]:
@@ -168,8 +176,15 @@ class Chart(Figure):
         made = self.subplots(rows, columns, squeeze=False, subplot_kw={"axes_class": Panel}, **grid)
         return list(made.flat)
 
-    def key(self, entries: Iterable[Style | Artist]) -> None:
-        """Write below the panels what colours and hatches mean, in as few lines as possible."""
+    @earlier_arguments(styles="entries", looks="entries")
+    def key(self, entries: Iterable[Style | Artist], left: float | None = None, bottom: float = 0.0) -> None:
+        """Write below the panels what colours and hatches mean, in as few lines as possible.
+
+        ``left`` and ``bottom`` are only for charts that are laid out by hand: its position in the body, in inches.
+        """
+        if left is not None:
+            self._key_at(entries, left, bottom)
+            return
         handles = [entry.in_key() if isinstance(entry, Style) else entry for entry in entries]
         style: dict[str, Any] = {
             "loc": "outside lower left", "frameon": False, "labelcolor": INK, "borderpad": 0.2, "handleheight": 1.0,

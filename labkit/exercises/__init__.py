@@ -4,3 +4,5 @@ from labkit.exercises.call_answer import ANSWER_TIMEOUT, call_function
 from labkit.exercises.exercise import Exercise, Graded, Mark, NotAttempted, Wrong, expect
 
 __all__ = ["ANSWER_TIMEOUT", "Exercise", "Graded", "Mark", "NotAttempted", "Wrong", "call_function", "expect"]
+
+attempt = call_function  # its name in an earlier release

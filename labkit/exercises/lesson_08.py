@@ -10,6 +10,8 @@ from labkit.alerts import Snapshot, Watcher
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.failures import BROKEN, Figures, always_fail, failures, metrics_table, watch
+from labkit.exercises.failures import Failure as Failure
+from labkit.exercises.failures import Watched as Watched
 from labkit.exercises.incident import Incident
 from labkit.exercises.real_prometheus import prometheus
 from labkit.exercises.texts import Texts
@@ -25,6 +27,7 @@ incident = Incident()
 
 texts = Texts("lesson_08")
 before, pager = texts.questions("before", "pager")
+on_call_question = pager  # its name in an earlier release
 
 # ---------------------------------------------------------------- three systems to look at
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import nbformat
-from jupyter_core.utils import ensure_event_loop
+from jupyter_core.utils import ensure_event_loop, run_sync
 from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 from nbformat import NotebookNode
@@ -85,6 +85,11 @@ def saved_notebook(path: Path) -> ExecutedNotebook | None:
     return found if found._outputs() else None
 
 
+def run_notebook(path: Path) -> ExecutedNotebook:
+    """Run one notebook in a temporary folder and return it with its outputs. This works inside a notebook, too."""
+    return run_sync(_run)(path, {})
+
+
 def run_notebooks(
     paths: Sequence[Path], homes: Sequence[Path | None] = (None,)
 ) -> Iterator[ExecutedNotebook]:
@@ -118,6 +123,7 @@ def run_notebooks(
         for task in running:
             task.cancel()
         loop.run_until_complete(asyncio.gather(*running, return_exceptions=True))
+        del loop.add_signal_handler  # other code in this thread shares the loop
 
 
 async def _run(path: Path, environment: Mapping[str, str]) -> ExecutedNotebook:

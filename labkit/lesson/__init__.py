@@ -1,12 +1,15 @@
 """What lessons are made of: cards, predictions, questions, tasks for the management page, and checked claims."""
 
-from labkit.clients.program import lesson_version as version
+from labkit.clients.program import lesson_version
+from labkit.earlier_names import earlier_arguments
 from labkit.lesson import cell_hooks  # noqa: F401 - it prepares a notebook's kernel
 from labkit.lesson.cards import card, folded, html_lines
 from labkit.lesson.claims import ClaimError, claims, tested_versions
 from labkit.lesson.management_page import PageQuestion, look, page
 from labkit.lesson.predictions import Prediction, predict
 from labkit.lesson.questions import Question, Questions
+
+version = earlier_arguments(program="command")(lesson_version)
 
 __all__ = [
     "ClaimError",
@@ -24,3 +27,7 @@ __all__ = [
     "tested_versions",
     "version",
 ]
+
+# Names from earlier releases.
+lines = html_lines
+tried = tested_versions

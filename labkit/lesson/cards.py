@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import html
 
+from labkit.earlier_names import earlier_arguments
+
 _ACCENTS = {
     "right": "#009E73",
     "wrong": "#D55E00",
@@ -13,6 +15,7 @@ _ACCENTS = {
 }
 
 
+@earlier_arguments(look="style")
 def card(style: str, title: str, inside: str = "") -> str:
     """Return a box as HTML, with text for a projector; it follows the light or dark theme.
 
@@ -31,6 +34,7 @@ def html_lines(text: str) -> str:
     return f'<div style="white-space:pre-line">{html.escape(text)}</div>' if text else ""
 
 
+@earlier_arguments(look="style")
 def folded(style: str, title: str, inside: str) -> str:
     """Return a box that shows only its title, a text, until it is clicked; ``inside`` is HTML."""
     summary = f'<summary style="cursor:pointer; font-weight:700">{html.escape(title)}</summary>'

@@ -4,8 +4,8 @@
 said to each other, which is the only evidence.
 """
 
-from labkit.trial.queues import TrialQueues
+from labkit.trial.queues import TrialQueues, publish
 from labkit.trial.tap import start_tap
 from labkit.trial.wire_log import WireLog
 
-__all__ = ["TrialQueues", "WireLog", "start_tap"]
+__all__ = ["TrialQueues", "WireLog", "publish", "start_tap"]

@@ -17,6 +17,16 @@ from labkit.errors import LabError
 Messages = Iterable[tuple[bytes, pika.BasicProperties]]
 
 
+def publish(channel: BlockingChannel, queue: str, messages: Messages) -> None:
+    """Publish bodies with their properties to the queue, and return when RabbitMQ has confirmed all of them.
+
+    The channel stays in confirm mode. Raises pika's UnroutableError if the queue doesn't exist.
+    """
+    channel.confirm_delivery()
+    for body, properties in messages:
+        channel.basic_publish("", queue, body, properties, mandatory=True)
+
+
 class TrialQueues:
     """The queues of one trial, for one thread. Use it as a context manager: in the end the queues are deleted.
 
@@ -73,10 +83,7 @@ class TrialQueues:
 
         Raises pika's UnroutableError if the queue does not exist.
         """
-        channel = self.channel
-        channel.confirm_delivery()
-        for body, properties in messages:
-            channel.basic_publish("", queue, body, properties, mandatory=True)
+        publish(self.channel, queue, messages)
 
     def ready_count(self, queue: str) -> int:
         return self.channel.queue_declare(queue, passive=True).method.message_count or 0

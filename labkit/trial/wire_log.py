@@ -26,6 +26,7 @@ class WireLog:
         self.events: list[Any] = []
         self._by_type: defaultdict[type, list[Any]] = defaultdict(list)
         self._consumers: set[tuple[int, int, str]] = set()  # connection, channel, tag
+        self._connections: set[int] = set()  # the numbers of those that are open
 
     def record(self, connection: int, event: Any) -> None:
         """Add an event on the connection of this number."""
@@ -36,7 +37,10 @@ class WireLog:
             self.last_subscription = time.monotonic()
         elif isinstance(event, amqp_events.Unsubscribed):
             self._consumers.discard((connection, event.channel, event.tag))
+        elif isinstance(event, amqp_events.LoggedIn):
+            self._connections.add(connection)
         elif isinstance(event, amqp_events.Disconnected):
+            self._connections.discard(connection)
             self._consumers = {each for each in self._consumers if each[0] != connection}
         self.last_event = time.monotonic()
 
@@ -48,6 +52,11 @@ class WireLog:
         return next(reversed(self._by_type.get(event_type, ())), None)
 
     # --- connections -------------------------------------------------------------------------
+
+    @property
+    def connected(self) -> bool:
+        """Return True while the program has an open connection."""
+        return bool(self._connections)
 
     @property
     def heartbeat(self) -> int | None:
