@@ -6,6 +6,7 @@ import io
 import json
 import linecache
 import subprocess
+import tarfile
 import traceback
 from pathlib import Path
 
@@ -14,7 +15,7 @@ import pytest
 from labkit.lesson.kept_programs import keep
 
 ROOT = Path(__file__).parents[2]
-RELEASES = ("3363bc8", "f10d172", "db893c2")
+RELEASES = ("3363bc8", "f10d172", "db893c2", "012149a")
 WRITES, KEEPS = "%%writefile ", "%%keep "
 
 
@@ -34,6 +35,16 @@ def released(commit, path):
     if text is None:
         pytest.skip(f"This copy has no history back to {commit}: `git fetch --unshallow` gets it.")
     return text
+
+
+def extract_package(commit, folder):
+    """Write a release's package into the folder. Skip the test in a copy without that history."""
+    released(commit, "README.md")
+    archive = subprocess.run(
+        ["git", "-C", ROOT, "archive", commit, "labkit"], capture_output=True, check=True
+    )
+    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as package:
+        package.extractall(folder, filter="data")
 
 
 @functools.cache

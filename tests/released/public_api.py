@@ -1,24 +1,106 @@
-"""Print what the objects that labkit gives to its users offer: public attributes, and the arguments of methods.
+"""Describe labkit's public API: exported names, the attributes of classes, and the parameters of everything callable.
 
-``python public_api.py CHECKOUT`` prints JSON: {module.class: {attribute: [argument, …] or null}}. It begins with what
-notebooks import, and follows the annotations of what methods return and of attributes.
+``python public_api.py CHECKOUT`` prints the API of that checkout as JSON, in two parts:
+
+- ``exports``: every name in the ``__all__`` of any module, by "module:name".
+- ``classes``: every class that users can reach through the exports or through what notebooks import, found by following
+  the annotations of attributes and return values.
+
+Each entry is ``{"parameters": …, "attributes": {name: parameters}}``, with null as the parameters of a plain value.
 """
 
 import ast
-import dataclasses
+import functools
 import importlib
 import inspect
 import json
 import sys
-import textwrap
 import typing
+from pathlib import Path
+from unittest.mock import MagicMock
 
-FROM = (
+IMPORTED_BY_NOTEBOOKS = (
     "lab:Lab lab.survival:Survival results.failover:Failover judge:judge playground:Playground playground:Settings"
     " playground:Happening playground:Crew compare:Strategy strategy:Strategy bench.costs:working ledger:Kind"
     " live:playback live:watch live:replay exercises.on_call:start alerts:Watcher lesson:look lesson:predict"
     " errors:LabError exercises.lesson_01:share exercises.lesson_08:watch exercises.lesson_11:shop"
+    " exercises.lesson_08:incident"
 )
+# Releases import these, but the lab no longer installs them.
+DROPPED_DEPENDENCIES = ("tqdm", "tqdm.auto")
+
+
+def look_up(path):
+    """Return the object at "module:name". Raises ImportError or AttributeError if there is none."""
+    module, _, name = path.partition(":")
+    return getattr(importlib.import_module(f"labkit.{module}".rstrip(".")), name)
+
+
+def is_ours(cls):
+    return inspect.isclass(cls) and cls.__module__.startswith("labkit")
+
+
+def parameters(function, *, is_method=False):
+    """Return how a function or class can be called, or None if it isn't labkit's own code."""
+    if is_ours(function):
+        return parameters(function.__init__, is_method=True)
+    if not inspect.isfunction(inspect.unwrap(function)):
+        return None
+    declared = list(inspect.signature(function).parameters.values())[1 if is_method else 0 :]
+    named = [
+        parameter
+        for parameter in declared
+        if parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD)
+        and not parameter.name.startswith("_")
+    ]
+    return {
+        "positional": [parameter.name for parameter in named if parameter.kind != parameter.KEYWORD_ONLY],
+        "keywords": [parameter.name for parameter in named if parameter.kind != parameter.POSITIONAL_ONLY],
+        "required": [parameter.name for parameter in named if parameter.default is parameter.empty],
+        "renamed": getattr(function, "earlier_arguments", {}),
+    }
+
+
+@functools.cache
+def assigned_attributes(module):
+    """Return the names that each class of a module assigns to ``self``, by the name of the class."""
+    tree = ast.parse(inspect.getsource(sys.modules[module]))
+    return {
+        definition.name: {
+            node.attr
+            for node in ast.walk(definition)
+            if isinstance(node, ast.Attribute)
+            and isinstance(node.ctx, ast.Store)
+            and ast.unparse(node.value) == "self"
+        }
+        for definition in ast.walk(tree)
+        if isinstance(definition, ast.ClassDef)
+    }
+
+
+def attribute_names(cls):
+    """Return the public attributes that labkit itself gives to a class and its instances."""
+    names = set()
+    for base in filter(is_ours, cls.__mro__):
+        names.update(vars(base), inspect.get_annotations(base))
+        names.update(assigned_attributes(base.__module__).get(base.__name__, ()))
+    return sorted(name for name in names if not name.startswith("_"))
+
+
+def method_parameters(cls, name):
+    """Return how a method can be called, or None if the attribute isn't a method."""
+    value = inspect.getattr_static(cls, name, None)
+    if type(value).__name__ == "_Alias" and isinstance(value._target, str):
+        return method_parameters(cls, value._target)
+    function = getattr(value, "__func__", value)
+    return parameters(function, is_method=not isinstance(value, staticmethod))
+
+
+def describe(value):
+    """Return the parameters and attributes of a class, a function, or any other object."""
+    cls = value if inspect.isclass(value) else type(value)
+    attributes = {name: method_parameters(cls, name) for name in attribute_names(cls)}
+    return {"parameters": parameters(value), "attributes": attributes}
 
 
 def hints(annotated):
@@ -28,64 +110,63 @@ def hints(annotated):
         return {}
 
 
-def classes(hint):
+def classes_in(hint):
     """Return the classes of labkit that an annotation mentions."""
-    inner = [found for one in typing.get_args(hint) for found in classes(one)]
-    own = typing.get_origin(hint) or hint
-    return [*inner, *([own] if inspect.isclass(own) and own.__module__.startswith("labkit") else [])]
+    inner = [cls for argument in typing.get_args(hint) for cls in classes_in(argument)]
+    outer = typing.get_origin(hint) or hint
+    return [*inner, outer] if is_ours(outer) else inner
 
 
-def attributes(cls):
-    """Return the names of attributes that the package itself gave to objects of this class."""
-    own = [base for base in cls.__mro__ if base.__module__.startswith("labkit")]
-    names = {name for base in own for name in (*vars(base), *getattr(base, "__annotations__", {}))}
-    for base in own:
-        if "__init__" in vars(base) and not dataclasses.is_dataclass(base):
-            written = ast.walk(ast.parse(textwrap.dedent(inspect.getsource(base.__init__))))
-            names.update(
-                one.attr
-                for one in written
-                if isinstance(one, ast.Attribute)
-                and isinstance(one.ctx, ast.Store)
-                and ast.unparse(one.value) == "self"  # and not an attribute of another object
-            )
-    return sorted(name for name in names if not name.startswith("_"))
+def reachable_classes(values):
+    """Return labkit's classes among these values, and those of everything that they return or hold."""
+    pending = list(values)
+    reached = set()
+    while pending:
+        value = pending.pop()
+        function = value.fget if isinstance(value, property) else getattr(value, "__func__", value)
+        cls = value if inspect.isclass(value) else type(value)
+        if inspect.isfunction(function):
+            pending += classes_in(hints(function).get("return"))
+        elif is_ours(cls) and cls not in reached and not cls.__name__.startswith("_"):
+            reached.add(cls)
+            pending += [inspect.getattr_static(cls, name, None) for name in attribute_names(cls)]
+            pending += [held for hint in hints(cls).values() for held in classes_in(hint)]
+    return reached
 
 
-def arguments(function):
-    named = inspect.signature(function).parameters.values()
-    names = [one.name for one in named if one.name not in ("self", "cls") and not one.name.startswith("_")]
-    return names + list(getattr(function, "earlier_arguments", ()))
+def exported_paths(package):
+    """Yield "module:name" for every name in the ``__all__`` of any module of the package."""
+    for file in sorted(package.rglob("*.py")):
+        if "\n__all__" in file.read_text(encoding="utf-8"):
+            parts = [part for part in file.relative_to(package).with_suffix("").parts if part != "__init__"]
+            for name in importlib.import_module(".".join(["labkit", *parts])).__all__:
+                yield f"{'.'.join(parts)}:{name}"
 
 
-def read():
-    todo, found = [], {}
-    for path in FROM.split():
-        module, _, name = path.partition(":")
+def read(checkout):
+    """Return the API of the checkout that labkit is imported from."""
+    package = Path(checkout).resolve() / "labkit"
+    assert Path(look_up(":__file__")).resolve().parent == package
+    exports = {path: look_up(path) for path in exported_paths(package)}
+    imported = []
+    for path in IMPORTED_BY_NOTEBOOKS.split():
         try:
-            start = getattr(importlib.import_module(f"labkit.{module}"), name)
-        except (ImportError, AttributeError):  # this release did not have it
+            imported.append(look_up(path))
+        except AttributeError:  # this release didn't have the name
             continue
-        todo += [start] if inspect.isclass(start) else classes(hints(start).get("return"))
-        todo += [] if callable(start) else [type(start)]
-    while todo:
-        cls = todo.pop()
-        name = f"{cls.__module__.removeprefix('labkit.')}.{cls.__name__}"
-        if name in found:
-            continue
-        found[name] = offered = {}
-        if cls.__name__ in ("Worker", "Producer"):  # lab.workers and lab.publish pass their keywords on
-            offered["its arguments"] = arguments(cls.__init__)
-        for attribute in attributes(cls):
-            value = inspect.getattr_static(cls, attribute, None)
-            function = getattr(value, "__func__", value)
-            offered[attribute] = arguments(function) if inspect.isfunction(function) else None
-            returning = value.fget if isinstance(value, property) else function
-            todo += classes(hints(returning).get("return")) if inspect.isfunction(returning) else []
-        todo += [one for hint in hints(cls).values() for one in classes(hint)]
-    return found
+        except ModuleNotFoundError as error:
+            if not error.name.startswith("labkit"):
+                raise
+    classes = reachable_classes([*exports.values(), *imported])
+    return {
+        "exports": {path: describe(value) for path, value in exports.items()},
+        "classes": {
+            f"{cls.__module__.removeprefix('labkit.')}.{cls.__name__}": describe(cls) for cls in classes
+        },
+    }
 
 
 if __name__ == "__main__":
     sys.path.insert(0, sys.argv[1])
-    print(json.dumps(read()))
+    sys.modules.update(dict.fromkeys(DROPPED_DEPENDENCIES, MagicMock()))
+    print(json.dumps(read(sys.argv[1])))

@@ -1,13 +1,11 @@
 """Every command line in the README and ``--help`` of the released versions is still accepted."""
 
-import io
 import json
 import subprocess
 import sys
-import tarfile
 
 import pytest
-from history import RELEASES, ROOT, released
+from history import RELEASES, ROOT, extract_package
 
 # Print what each command takes, instead of parsing: {command: {option: [its choices, how many values]}}.
 WHAT_IT_TAKES = """
@@ -50,12 +48,7 @@ def today():
 
 @pytest.mark.parametrize("commit", RELEASES)
 def test_every_command_and_option_of_its_help_is_still_accepted(commit, today, tmp_path):
-    released(commit, "README.md")  # skips the test in a copy without the history
-    archive = subprocess.run(
-        ["git", "-C", str(ROOT), "archive", commit, "labkit"], capture_output=True, check=True
-    )
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as package:
-        package.extractall(tmp_path, filter="data")
+    extract_package(commit, tmp_path)
     before = options(tmp_path)
     assert before.keys() <= today.keys()
     assert sum(map(len, before.values())) > 40

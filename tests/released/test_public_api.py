@@ -1,71 +1,128 @@
-"""What the objects of a released version offered to their users is still there, under the same names."""
+"""Everything in the public API of a released version is still there, and can be called in the same way."""
 
 import json
 import subprocess
 import sys
-import tarfile
-from io import BytesIO
-from pathlib import Path
 
+import public_api
 import pytest
-from history import RELEASES, ROOT, released
+from history import RELEASES, ROOT, extract_package
 
-READER = Path(__file__).with_name("public_api.py")
 RENAMED = {  # classes; their attributes have to be there
+    "Attempt": "ExecutedNotebook",
     "BenchTap": "LabTap",
+    "Camera": "MetricsReader",
     "Crew": "WorkerPool",
     "Duty": "OnCallIncident",
     "Fate": "SurvivalResult",
     "Happening": "ScheduledFault",
     "Matrix": "SurvivalMatrix",
+    "Meter": "RunningTotal",
+    "Passport": "TaskHistory",
     "Reign": "LeaderTerm",
+    "Relay": "TcpProxy",
     "Replay": "Playback",
     "Seat": "WorkerRecord",
+    "Table": "DeliveryTable",
     "exercises.Outcome": "Mark",
     "exercises.Result": "Graded",
 }
-GONE = {
-    "Chart": "what draws a chart, for the package alone",
-    "State": "the panel's own",
+NOT_COMPARED = {
+    "Account": "the ledger's internal bookkeeping",
+    "Figures": "now a function, whose result test_restored.py checks",
+    "Metric": "replaced by the Sample of prometheus_client, which has the same fields",
+    "State": "internal to the live panel",
 }
+# Users create these through lab.workers and lab.publish, which pass their keywords on.
+CREATED_BY_USERS = ("Worker", "Producer")
 
 
-def api_of(checkout):
-    """Return the public API of this checkout, read in a process of its own."""
-    command = [sys.executable, READER, checkout]
-    printed = subprocess.run(command, cwd=checkout, capture_output=True, check=True).stdout
-    return json.loads(printed)
+def broken_calls(name, before, now):
+    """Yield each way of calling a function that worked before and doesn't work now."""
+    if before is None or now is None:
+        return
+
+    def current(parameter):
+        return now["renamed"].get(parameter, parameter)
+
+    for keyword in (*before["keywords"], *before["renamed"]):
+        if current(keyword) not in now["keywords"]:
+            yield f"{name}({keyword}=)"
+    for position, parameter in enumerate(before["positional"]):
+        if current(parameter) in now["keywords"] and now["positional"][position:][:1] != [current(parameter)]:
+            yield f"{name}(): {parameter} is no longer argument {position + 1}"
+    always_given = {current(parameter) for parameter in before["required"]}
+    always_given.update(now["positional"][: len(set(before["required"]) & set(before["positional"]))])
+    for parameter in now["required"]:
+        if parameter not in always_given:
+            yield f"{name}(): {parameter} is now required"
+
+
+def broken_attributes(name, before, now):
+    """Yield each attribute that is gone, and each call of a method that no longer works."""
+    for attribute, parameters in before.items():
+        if attribute in now:
+            yield from broken_calls(f"{name}.{attribute}", parameters, now[attribute])
+        else:
+            yield f"{name}.{attribute}"
+
+
+def broken_exports(exports):
+    """Yield what no longer works of the names that a release had in ``__all__``."""
+    for path, before in exports.items():
+        try:
+            now = public_api.describe(public_api.look_up(path))
+        except (ImportError, AttributeError):
+            yield path
+            continue
+        yield from broken_calls(path, before["parameters"], now["parameters"])
+        if path.partition(":")[2] not in NOT_COMPARED:
+            yield from broken_attributes(path, before["attributes"], now["attributes"])
+
+
+def broken_classes(classes, today):
+    """Yield what no longer works of the objects that a release gave to its users, wherever their classes are now."""
+    for path, before in classes.items():
+        name = path.rpartition(".")[2]
+        if name in NOT_COMPARED:
+            continue
+        current_name = RENAMED.get(path) or RENAMED.get(name, name)
+        candidates = [now for other, now in today.items() if other.endswith(f".{current_name}")]
+        if not candidates:
+            yield name
+            continue
+        yield from min(
+            (list(broken_attributes(name, before["attributes"], now["attributes"])) for now in candidates),
+            key=len,
+        )
+        if name in CREATED_BY_USERS:
+            yield from broken_calls(name, before["parameters"], candidates[0]["parameters"])
 
 
 @pytest.fixture(scope="module")
 def today():
-    """Return the attributes of today's classes by their names alone, wherever they are defined now."""
-    found = {}
-    for path, offered in api_of(ROOT).items():
-        found.setdefault(path.rpartition(".")[2], {}).update(offered)
-    return found
+    return public_api.read(ROOT)
 
 
 @pytest.mark.parametrize("commit", RELEASES)
-def test_every_public_attribute_and_argument_of_a_release_is_still_accepted(commit, today, tmp_path):
-    released(commit, "README.md")  # or else this is skipped
-    archive = subprocess.run(
-        ["git", "-C", ROOT, "archive", commit, "labkit"], capture_output=True, check=True
-    )
-    with tarfile.open(fileobj=BytesIO(archive.stdout)) as tar:
-        tar.extractall(tmp_path, filter="data")
-    missing = []
-    for path, offered in api_of(tmp_path).items():
-        name = path.rpartition(".")[2]
-        now = today.get(RENAMED.get(path) or RENAMED.get(name, name))
-        if name in GONE:
-            continue
-        if now is None:
-            missing.append(name)
-            continue
-        for attribute, arguments in offered.items():
-            if attribute not in now:
-                missing.append(f"{name}.{attribute}")
-            elif arguments and now[attribute] is not None:
-                missing += [f"{name}.{attribute}({one}=)" for one in arguments if one not in now[attribute]]
-    assert not missing
+def test_the_public_api_of_a_release_still_works(commit, today, tmp_path):
+    extract_package(commit, tmp_path)
+    command = [sys.executable, public_api.__file__, tmp_path]
+    before = json.loads(subprocess.run(command, cwd=tmp_path, stdout=subprocess.PIPE, check=True).stdout)
+    assert "charts:timeline" in before["exports"]
+    broken = [*broken_exports(before["exports"]), *broken_classes(before["classes"], today["classes"])]
+    assert not broken, "\n".join(broken)
+
+
+@pytest.mark.parametrize(
+    ("changed", "expected"),
+    [
+        (lambda queue, count=1, *, wait=True, rate=None: None, []),
+        (lambda queue, count=1: None, ["publish(wait=)"]),
+        (lambda queue, rate=None, count=1, *, wait=True: None, ["publish(): count is no longer argument 2"]),
+        (lambda queue, count, *, wait=True: None, ["publish(): count is now required"]),
+    ],
+)
+def test_a_change_of_a_signature_is_reported_if_it_breaks_callers(changed, expected):
+    before = public_api.parameters(lambda queue, count=1, *, wait=True: None)
+    assert list(broken_calls("publish", before, public_api.parameters(changed))) == expected

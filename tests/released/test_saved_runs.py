@@ -16,6 +16,7 @@ SAVED = {
     "run-format-1-crash": ({"worker-1": 0, "worker-2": 0}, {"published": 10, "done": 5, "lost": 5}),
     "run-format-2-crash": ({"Ada": 6, "Ben": 1, "Cleo": 5}, {"published": 12, "done": 12}),
     "run-format-2-tap": ({"process-1": 4, "process-2": 4}, {"published": 8, "done": 8}),
+    "run-format-3-012149a": ({"Ada": 4, "Ben": 4}, {"published": 8, "done": 8}),
     "run-format-3-crash": ({"Ada": 10, "Ben": 2}, {"published": 12, "done": 12}),
     "run-format-3-tap": ({"Ada": 8, "Ben": 2}, {"published": 10, "done": 10}),
 }
