@@ -3,28 +3,45 @@
 from __future__ import annotations
 
 import json
+import logging
+import secrets
 import threading
 from collections.abc import Callable
 from typing import Any
 
 import pika
+from pika.exceptions import AMQPError
 
 from labkit.brokers.connection import connect
 from labkit.errors import LabError
-from labkit.lesson.votes import EXCHANGE
+from labkit.lesson.votes import CHECK, EXCHANGE
+
+log = logging.getLogger(__name__)
 
 RECONNECT_DELAY = 2.0  # seconds
+POLL_INTERVAL = 0.2  # seconds between two checks whether the listener has been closed
+RESULTS_QUEUE = "results"
+UNUSED_QUEUE_EXPIRES = (
+    3_600_000  # milliseconds until RabbitMQ deletes the queue of a dashboard that was killed
+)
 
 
 class VoteListener:
-    """Calls ``receive(kind, message)`` for each message of the class at ``url``, until ``close()``.
+    """Calls ``receive(kind, message)`` once for each message of the class at ``url``, until ``close()``.
 
-    ``kind`` selects one of ``votes.KINDS``. The results of exercises have their sender's account as ``who``, which the
-    broker has checked; in all other messages that is a random word.
+    ``kind`` selects one of ``votes.KINDS``. Messages wait in a durable queue while the listener is disconnected. The
+    queue for ``votes.CHECK`` outlives the listener, so that the next one gets the results that arrive in between.
+
+    A message's ``who`` is the sender's account only if the broker has verified it. Otherwise it is "anonymous:" plus
+    whatever the sender calls itself. If ``receive`` raises OSError, it is called again with the same message.
     """
 
     def __init__(self, url: str, receive: Callable[[str, dict[str, Any]], object], kind: str = "#") -> None:
-        self._parameters, self._receive, self._kind = pika.URLParameters(url), receive, kind
+        self._parameters = pika.URLParameters(url)
+        self._receive = receive
+        self._kind = kind
+        self._queue = RESULTS_QUEUE if kind == CHECK else f"dashboard-{secrets.token_hex(4)}"
+        self._seen: set[tuple[str | None, str]] = set()  # by sender and message ID
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._listen, name="class", daemon=True)
         self._thread.start()
@@ -33,26 +50,56 @@ class VoteListener:
         while not self._ended.is_set():
             try:
                 with connect(self._parameters) as connection:
-                    channel = connection.channel()
-                    queue = channel.queue_declare("", exclusive=True).method.queue
-                    channel.queue_bind(queue, EXCHANGE, self._kind)
-                    channel.basic_consume(queue, self._on_message, auto_ack=True)
-                    while not self._ended.is_set():
-                        connection.process_data_events(0.2)
-            except (LabError, pika.exceptions.AMQPError):  # the broker is restarting, or the class has ended
+                    self._consume(connection)
+            except (LabError, AMQPError):  # the broker is restarting, or the class has ended
+                log.debug("Lost the connection to the class's broker.", exc_info=True)
                 self._ended.wait(RECONNECT_DELAY)
 
-    def _on_message(self, _: Any, method: Any, properties: Any, body: bytes) -> None:
+    def _consume(self, connection: pika.BlockingConnection) -> None:
+        """Process messages until the listener is closed."""
+        temporary = self._queue != RESULTS_QUEUE
+        expiry = {"x-expires": UNUSED_QUEUE_EXPIRES} if temporary else {}
+        channel = connection.channel()
+        channel.queue_declare(self._queue, durable=True, arguments={"x-queue-type": "classic", **expiry})
+        channel.queue_bind(self._queue, EXCHANGE, self._kind)
+        delivery: Any
+        for delivery in channel.consume(self._queue, inactivity_timeout=POLL_INTERVAL):
+            method, properties, body = delivery
+            if method is not None:
+                while not self._process(method.routing_key, properties, body):
+                    if self._ended.is_set():
+                        return
+                    connection.sleep(RECONNECT_DELAY)
+                channel.basic_ack(method.delivery_tag)
+            if self._ended.is_set():
+                if temporary:
+                    channel.queue_delete(self._queue)
+                return
+
+    def _process(self, kind: str, properties: pika.BasicProperties, body: bytes) -> bool:
+        """Pass a message on unless it is a duplicate or malformed. Return False if it has to be tried again."""
+        if (properties.user_id, properties.message_id) in self._seen:
+            return True
         try:
             message = json.loads(body)
-        except (ValueError, RecursionError):  # every learner can send any message
-            return
-        if isinstance(message, dict):
-            self._receive(
-                method.routing_key, message | ({"who": properties.user_id} if properties.user_id else {})
-            )
+            self._receive(kind, message | {"who": _sender(message, properties)})
+        except OSError as error:
+            log.warning("An answer from the class couldn't be saved (%s). Trying again.", error)
+            return False
+        except Exception:  # every learner can publish anything
+            log.debug("Ignored a malformed message from the class.", exc_info=True)
+        if properties.message_id:
+            self._seen.add((properties.user_id, properties.message_id))
+        return True
 
     def close(self) -> None:
         """End the connection to the broker."""
         self._ended.set()
         self._thread.join(5)
+
+
+def _sender(message: dict[str, Any], properties: pika.BasicProperties) -> str:
+    """Return the verified account, or else a name that no account can have; "" if the message names no sender."""
+    if properties.user_id:
+        return properties.user_id
+    return f"anonymous:{message['who']}" if message.get("who") else ""

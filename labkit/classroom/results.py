@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.classroom.roster import Roster
+from labkit.classroom.vote_count import clean_text
 from labkit.errors import UsageError
 from labkit.setup.paths import write_private
 from labkit.words import natural
@@ -29,12 +30,15 @@ class Results:
 
     def add(self, _: str, message: Mapping[str, Any]) -> None:
         """Keep the result in a message of the kind "check"; one without a member's name has none."""
-        lesson, title, mark = (str(message.get(part))[:MAX_TEXT] for part in ("lesson", "question", "answer"))
-        if member := self._accounts.get(str(message.get("who"))):
+        lesson, title, mark = (
+            clean_text(message.get(part) or "", MAX_TEXT) for part in ("lesson", "question", "answer")
+        )
+        member = self._accounts.get(str(message.get("who")))
+        if member and title:
             marks, exercise = self._marks.setdefault(member, {}), f"{lesson.partition('_')[0]}: {title}"
             if marks.get(exercise) != SOLVED:
                 marks[exercise] = mark
-                write_private(self._file, json.dumps(self._marks))
+            write_private(self._file, json.dumps(self._marks))
 
     def export(self, file: Path) -> None:
         """Write a row for each learner, with an empty column for the names. Raises UsageError if the file exists."""
@@ -44,8 +48,7 @@ class Results:
             marks = self._marks.get(member.name, {})
             solved = str([*marks.values()].count(SOLVED))
             rows.append([member.name, member.code, "", solved, *(marks.get(each, "") for each in exercises)])
-        # A spreadsheet would calculate a cell that begins with one of these.
-        safe = [[f"'{cell}" if cell[:1] in {*"=+-@"} else cell for cell in row] for row in rows]
+        safe = [[_safe_cell(cell) for cell in row] for row in rows]
         try:
             with file.open("x", encoding="utf-8-sig", newline="") as text:  # so that Excel reads it as UTF-8
                 csv.writer(text).writerows(safe)
@@ -53,3 +56,9 @@ class Results:
             raise UsageError(
                 f"{file} cannot be written: {error.strerror}.", do="Name another file."
             ) from error
+
+
+def _safe_cell(text: str) -> str:
+    """Return a cell that can be written and that a spreadsheet won't evaluate as a formula."""
+    cell = clean_text(text)  # a file from an earlier release can contain anything
+    return f"'{cell}" if cell.lstrip().startswith(("=", "+", "-", "@")) else cell

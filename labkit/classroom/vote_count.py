@@ -53,7 +53,7 @@ class Tally:
     def add(self, kind: str, message: Mapping[str, Any]) -> None:
         """Count one message. Missing texts are empty, and long ones are cut."""
         learner, lesson, text, answer = (
-            _text(message.get(name) or "") for name in ("who", "lesson", "question", "answer")
+            clean_text(message.get(name) or "") for name in ("who", "lesson", "question", "answer")
         )
         if not learner or not text:
             return
@@ -64,7 +64,7 @@ class Tally:
         question.seen.add(learner)
         options = message.get("options")
         if isinstance(options, list) and not question.options:
-            question.options = tuple(_text(option) for option in options[:20])
+            question.options = tuple(clean_text(option) for option in options[:20])
         if kind == "vote":
             question.answers[learner] = answer
         elif kind == "outcome":
@@ -74,6 +74,10 @@ class Tally:
             question.outcomes.pop(learner, None)
 
 
-def _text(value: object) -> str:
-    """Return the beginning of a text. Half of a surrogate pair, which JSON can have and no widget can send, is "?"."""
-    return str(value)[:MAX_TEXT].encode(errors="replace").decode()
+def clean_text(value: object, limit: int = MAX_TEXT) -> str:
+    """Return the first ``limit`` characters of a value from a message, safe to show and to export.
+
+    JSON can contain lone surrogates, which UTF-8 can't encode, and NUL, which Python 3.10 can't write to a CSV file.
+    Both become "?".
+    """
+    return str(value)[:limit].encode(errors="replace").decode().replace("\0", "?")

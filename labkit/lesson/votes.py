@@ -10,24 +10,17 @@ from __future__ import annotations
 import functools
 import json
 import os
-import queue
 import secrets
-import threading
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
-import pika
-
-from labkit.brokers.connection import connect
-from labkit.errors import LabError
+from labkit.lesson.outbox import CHECK as CHECK
+from labkit.lesson.outbox import EXCHANGE as EXCHANGE
+from labkit.lesson.outbox import Outbox
 
 CLASS = "LABKIT_CLASS_URL"  # the address of the class's virtual host; without it there is no class
 SENDER = "LABKIT_CLASS_SENDER"  # a random word for all kernels of a JupyterLab: its learner counts once
-EXCHANGE = "votes"
-CHECK = "check"  # the kind of the results of exercises
 KINDS = ("asked", "vote", "outcome", CHECK)  # the routing keys
-SEND_TIMEOUT = 5  # seconds for the class's broker to accept a message
 
 
 def send(kind: str, question: str, **facts: Any) -> None:
@@ -36,7 +29,7 @@ def send(kind: str, question: str, **facts: Any) -> None:
         lesson = Path(os.environ.get("JPY_SESSION_NAME", "")).stem  # the notebook of this kernel
         who = {} if kind == CHECK else {"who": _sender()}
         message = {**who, "lesson": lesson, "question": question, **facts}
-        _outbox(address).put((kind, json.dumps(message, default=str)))
+        _outbox(address).put(kind, json.dumps(message, default=str))
 
 
 @functools.cache
@@ -45,27 +38,5 @@ def _sender() -> str:
 
 
 @functools.cache
-def _outbox(address: str) -> queue.SimpleQueue[tuple[str, str]]:
-    """Return the queue of messages to be published, and start the thread that publishes them."""
-    outbox: queue.SimpleQueue[tuple[str, str]] = queue.SimpleQueue()
-    threading.Thread(target=_publish, args=(address, outbox), name="votes", daemon=True).start()
-    return outbox
-
-
-def _publish(address: str, outbox: queue.SimpleQueue[tuple[str, str]]) -> None:
-    """Publish each message on a connection of its own, because minutes pass between two answers."""
-    parameters = pika.URLParameters(address)
-    parameters.socket_timeout = parameters.stack_timeout = parameters.blocked_connection_timeout = (
-        SEND_TIMEOUT
-    )
-    while True:
-        kind, message = outbox.get()
-        try:
-            with connect(parameters) as connection:
-                # The broker refuses a false one: https://www.rabbitmq.com/docs/validated-user-id
-                account = unquote(urlsplit(address).username or "") if kind == CHECK else None
-                connection.channel().basic_publish(
-                    EXCHANGE, kind, message, pika.BasicProperties(user_id=account)
-                )
-        except (LabError, pika.exceptions.AMQPError):  # the class has ended, or is unreachable
-            continue
+def _outbox(address: str) -> Outbox:
+    return Outbox(address)

@@ -1,10 +1,11 @@
 """The answers of a class are counted and shown."""
 
+import csv
 import json
-import queue
 from types import SimpleNamespace
 
 from labkit.classroom import dashboard_markup, hub
+from labkit.classroom.results import Results
 from labkit.classroom.roster import TEACHER, Roster
 from labkit.classroom.vote_count import Tally
 from labkit.lesson import votes
@@ -62,7 +63,8 @@ def test_the_present_question_is_that_of_most_learners_and_not_of_the_quickest()
 
 
 def test_a_learner_with_several_kernels_is_counted_once(monkeypatch, tmp_path):
-    roster, tally, outbox = Roster(tmp_path), Tally(), queue.SimpleQueue()
+    roster, tally = Roster(tmp_path), Tally()
+    outbox = SimpleNamespace(put=lambda kind, body: tally.add(kind, json.loads(body)))
     roster.grow(1)
     broker = SimpleNamespace(kind="node", amqp_url="amqp://127.0.0.1", management_url="", prometheus_url="")
     monkeypatch.setattr(votes, "_outbox", lambda _: outbox)
@@ -72,8 +74,6 @@ def test_a_learner_with_several_kernels_is_counted_once(monkeypatch, tmp_path):
         votes._sender.cache_clear()  # another notebook has another kernel
         monkeypatch.setenv("JPY_SESSION_NAME", f"{lesson}.ipynb")
         votes.send("asked", "Who gets more?")
-        kind, message = outbox.get_nowait()
-        tally.add(kind, json.loads(message))
     assert [poll.lesson for poll in tally.latest.values()] == ["02_lost_messages"]
 
 
@@ -105,3 +105,14 @@ def test_an_invalid_message_is_ignored():
     ):
         tally.add("vote", message)
     assert len(tally.questions) == 1
+
+
+def test_results_saved_with_a_lone_surrogate_or_a_formula_can_be_exported(tmp_path):
+    roster = Roster(tmp_path)
+    roster.grow(1)
+    saved = {"learner-01": {"03: \ud800\0": "right", "03: keep": "\t=1+1"}}
+    (tmp_path / "results.json").write_text(json.dumps(saved))
+    Results(roster).export(tmp_path / "results.csv")
+    with (tmp_path / "results.csv").open(encoding="utf-8-sig", newline="") as file:
+        (row,) = csv.DictReader(file)
+    assert (row["solved"], row["03: ??"], row["03: keep"]) == ("1", "right", "'\t=1+1")
