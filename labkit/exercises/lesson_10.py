@@ -14,7 +14,7 @@ import trustme
 
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
-from labkit.exercises.released import raise_closures_once
+from labkit.exercises.released import with_closures_raised_once
 from labkit.exercises.texts import Texts
 from labkit.exercises.tls_parties import (  # noqa: F401 - the notebook finds them here
     Authority,
@@ -28,8 +28,6 @@ from labkit.exercises.tls_parties import (  # noqa: F401 - the notebook finds th
 from labkit.lab import Lab
 from labkit.notebook import show
 from labkit.words import brief, plural
-
-raise_closures_once()
 
 SHOWN = 1100  # characters of the eavesdropped bytes
 UNREADABLE = re.compile(rb"[^ -~]")
@@ -126,6 +124,9 @@ def careful(answer: Function) -> str:
     if not isinstance(context, ssl.SSLContext):
         raise Wrong(f"Return the ssl.SSLContext itself; this is {brief(context)}.")
     expect(
+        context.protocol != ssl.PROTOCOL_TLS_SERVER, "This is a server's context, and you need a client's."
+    )
+    expect(
         not _accepts(context, server_context(stranger, _RIGHT), _RIGHT),
         "It sends its password to a stranger with a self-made certificate for rabbit.shop.",
     )
@@ -185,5 +186,6 @@ def three_users(lab: Lab, vhost: str, names: Sequence[str], chosen: str) -> Call
     return found
 
 
-# Names that released notebooks use.
-ears, told = show_bytes, show_results
+# Only this lesson's first notebook uses these names, and only that notebook relies on how pika behaved before 1.5.
+ears = with_closures_raised_once(show_bytes)
+told = with_closures_raised_once(show_results)

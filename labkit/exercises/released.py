@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import functools
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
 from pika import BlockingConnection
 
 from labkit.exercises.exercise import Graded, Mark
 from labkit.lesson import card, html_lines
 from labkit.notebook import show
+
+Arguments = ParamSpec("Arguments")
+Result = TypeVar("Result")
 
 
 class Replaced:
@@ -38,8 +45,20 @@ joined = Replaced("Cleo comes late", "lesson_01.take_orders")
 lost = Replaced("Name the lost", "lesson_02.gone")
 
 
-def raise_closures_once() -> None:
-    """Have a BlockingConnection raise the error of a closed channel once, as lesson 10 of f10d172 expects.
+def with_closures_raised_once(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+    """Return a version of the function whose first call patches pika, so that other programs never get the patch."""
+
+    @functools.wraps(function)
+    def call(*args: Arguments.args, **options: Arguments.kwargs) -> Result:
+        _raise_closures_once()
+        return function(*args, **options)
+
+    return call
+
+
+@functools.cache
+def _raise_closures_once() -> None:
+    """Make a BlockingConnection raise the error of a closed channel once, as lesson 10 of f10d172 expects.
 
     From pika 1.5 on, the call that the closure ends raises it, and the connection's next ``sleep()`` once more.
     """

@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import subprocess
 import sys
 
 import pika
@@ -12,6 +13,7 @@ from pika.exceptions import ChannelClosedByBroker
 
 from labkit import survival
 from labkit.exercises import lesson_10
+from labkit.exercises.released import _raise_closures_once
 
 
 def is_run_elsewhere(commit, lesson):
@@ -22,6 +24,15 @@ def is_run_elsewhere(commit, lesson):
     cells = json.loads(file.read_text("utf-8"))["cells"]
     today = ["".join(cell["source"]) for cell in cells if cell["cell_type"] == "code"]
     return today == [*code_cells(commit, lesson).values()]
+
+
+@pytest.fixture(autouse=True)
+def pika_is_restored():
+    """Undo the patch that lesson 10 of f10d172 needs, so that other tests get pika as it is."""
+    original = pika.BlockingConnection.process_data_events
+    yield
+    pika.BlockingConnection.process_data_events = original
+    _raise_closures_once.cache_clear()
 
 
 @pytest.fixture
@@ -67,12 +78,35 @@ def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
 
 def test_the_error_of_a_closed_channel_is_raised_once(lab):
     """Lesson 10 of f10d172 sleeps after that, and publishes again."""
-    assert lesson_10.before  # the notebook imports this module
+    lesson_10.told({})  # the notebook calls this in earlier cells
     connection = pika.BlockingConnection(lab.parameters("released"))
     with pytest.raises(ChannelClosedByBroker):
         connection.channel().queue_declare("there is none", passive=True)
     connection.sleep(0.1)
     connection.close()
+
+
+IMPORT_ALL_LESSONS = """
+import importlib, inspect, pkgutil, sys, pika
+
+def definitions():
+    modules = [module for name, module in sys.modules.items() if name.partition(".")[0] == "pika"]
+    classes = [value for module in modules for value in vars(module).values() if inspect.isclass(value)]
+    owners = modules + classes
+    return {(owner, name): value for owner in owners for name, value in vars(owner).items() if callable(value)}
+
+before = definitions()
+from labkit import exercises
+for module in pkgutil.iter_modules(exercises.__path__):
+    importlib.import_module(f"labkit.exercises.{module.name}")
+after = definitions()
+print([key for key in before if after[key] is not before[key]])
+"""
+
+
+def test_importing_the_lessons_leaves_pika_unchanged():
+    command = [sys.executable, "-c", IMPORT_ALL_LESSONS]
+    assert subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout == "[]\n"
 
 
 def test_queues_that_a_lesson_fills_by_hand_are_counted(lab):
