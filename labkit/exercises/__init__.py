@@ -1,8 +1,18 @@
 """Exercises, each with a check, graded hints and a solution. Those of lesson 04 are in ``lesson_04``, and so on."""
 
 from labkit.exercises.call_answer import ANSWER_TIMEOUT, call_function
-from labkit.exercises.exercise import Exercise, Graded, Mark, NotAttempted, Wrong, expect
+from labkit.exercises.exercise import CheckError, Exercise, Graded, Mark, NotAttempted, Wrong, expect
 
-__all__ = ["ANSWER_TIMEOUT", "Exercise", "Graded", "Mark", "NotAttempted", "Wrong", "call_function", "expect"]
+__all__ = [
+    "ANSWER_TIMEOUT",
+    "CheckError",
+    "Exercise",
+    "Graded",
+    "Mark",
+    "NotAttempted",
+    "Wrong",
+    "call_function",
+    "expect",
+]
 
 attempt = call_function  # its name in an earlier release

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import ctypes
-import linecache
 import threading
-import traceback
 from collections.abc import Callable
 from typing import Any
 
 from labkit.exercises.exercise import NotAttempted, Wrong, expect
+from labkit.exercises.learner_errors import describe_error
 from labkit.words import brief
 
 ANSWER_TIMEOUT = 5.0  # seconds that a learner's function may take
@@ -66,10 +65,7 @@ class Call(threading.Thread):
         if isinstance(error, Wrong | NotAttempted):
             raise error
         if error is not None:
-            message = (
-                f"{self.label} raised {type(error).__name__}: {error}{_learners_line(self.function, error)}"
-            )
-            raise Wrong(message) from error
+            raise Wrong(f"{self.label} raised {describe_error(self.function, error)}") from error
 
     @property
     def label(self) -> str:
@@ -95,13 +91,3 @@ def call_function(
     if call.value is ...:
         raise NotAttempted
     return call.value
-
-
-def _learners_line(function: Callable[..., object], error: BaseException) -> str:
-    """Return the learner's own line in which the error was raised, to be added to a message; "" if there is none."""
-    filename = getattr(getattr(function, "__code__", None), "co_filename", None)
-    for frame in reversed(traceback.extract_tb(error.__traceback__)):
-        if frame.filename == filename:
-            line = (frame.line or linecache.getline(frame.filename, frame.lineno or 0)).strip()
-            return f"\nin its line: {line}" if line else ""
-    return ""

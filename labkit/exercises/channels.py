@@ -35,7 +35,7 @@ def is_for_blocking(function: Callable[..., object]) -> bool:
     All other functions work on a ``pika.Connection`` as well.
     """
     return any(
-        _needs_blocking(code) for each in _called_functions(function) for code in _code_objects(each.__code__)
+        _needs_blocking(code) for each in _called_functions(function) for code in code_objects(each.__code__)
     )
 
 
@@ -53,12 +53,12 @@ def _needs_blocking(code: CodeType) -> bool:
     return False
 
 
-def _code_objects(code: CodeType) -> Iterator[CodeType]:
+def code_objects(code: CodeType) -> Iterator[CodeType]:
     """Yield the code of a function and of the functions inside it."""
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _code_objects(constant)
+            yield from code_objects(constant)
 
 
 def _called_functions(function: Any) -> list[FunctionType]:
@@ -72,8 +72,6 @@ def _called_functions(function: Any) -> list[FunctionType]:
         if found and each.__globals__ is not found[0].__globals__:
             continue  # it belongs to a library
         found.append(each)
-        left += [
-            each.__globals__.get(name) for code in _code_objects(each.__code__) for name in code.co_names
-        ]
+        left += [each.__globals__.get(name) for code in code_objects(each.__code__) for name in code.co_names]
         left += inspect.getclosurevars(each).nonlocals.values()
     return found

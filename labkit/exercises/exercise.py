@@ -18,12 +18,14 @@ from typing import Any
 from labkit.checks import is_number
 from labkit.earlier_names import earlier_names
 from labkit.errors import LabError
+from labkit.exercises.learner_errors import describe_error, raised_by
 from labkit.lesson import card, folded, html_lines, votes
 from labkit.notebook import show
 from labkit.words import brief
 
 Function = Callable[..., object]  # that a learner wrote
 FUNCTION = re.compile(r"^def (\w+)\((.*)\):", re.M)  # in a solution
+COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
 
 
 class Mark(Enum):
@@ -40,6 +42,10 @@ class Wrong(Exception):
 
 class NotAttempted(Exception):
     """Raised by a check if the answer is still an empty stub; its message may name another step that is missing."""
+
+
+class CheckError(LabError):
+    """The check itself failed, so the answer hasn't been marked. ``__cause__`` is the original error."""
 
 
 def expect(condition: object, sentence: str) -> None:
@@ -94,6 +100,7 @@ class Exercise:
     ) -> None:
         self.title = title
         self._function = None if takes_file else FUNCTION.search(solution)
+        self._collection = COLLECTION.match(solution)
         self._checker = checker
         self.hints = tuple(hints)
         self.solution_code = solution
@@ -102,7 +109,8 @@ class Exercise:
     def check(self, answer: object = None) -> Graded:
         """Show and return if the answer is right, wrong (and why) or not attempted.
 
-        Errors of the lab, such as BrokerDownError, are raised.
+        If the answer can't be judged, this raises an error and reports nothing to the class: BrokerDownError or another
+        error of the lab, or CheckError for a bug in the check.
         """
         try:
             if _is_stub(answer):
@@ -118,9 +126,8 @@ class Exercise:
             result = Graded(Mark.WRONG, str(error))
         except LabError:
             raise
-        except Exception as error:  # an answer of a type that the check does not expect
-            message = f"The check cannot read {brief(answer)} ({type(error).__name__}: {error})."
-            result = Graded(Mark.WRONG, message)
+        except Exception as error:
+            result = Graded(Mark.WRONG, self._explain(answer, error))
         style, word = {
             Mark.RIGHT: ("right", "✔ Right"),
             Mark.WRONG: ("wrong", "✘ Not quite"),
@@ -130,6 +137,18 @@ class Exercise:
         text = f"{word} – {self.title}"
         show(f"{text}\n{result.message}", card(style, html.escape(text), html_lines(result.message)))
         return result
+
+    def _explain(self, answer: object, error: Exception) -> str:
+        """Return how the answer caused an error in the checker. Raises CheckError if nothing shows that it did."""
+        if raised_by(answer, error):
+            return f"Your code raised {describe_error(answer, error)}"
+        if self._collection and not isinstance(answer, Iterable):
+            wanted = "a list" if self._collection[1] == "[" else "a dictionary"
+            return f"Expected {wanted}, got {brief(answer)}."
+        raise CheckError(
+            f"The check itself failed ({type(error).__name__}: {error}), so your answer hasn't been marked.",
+            do="Run the cell again. If the check keeps failing, compare your answer with the solution.",
+        ) from error
 
     def hint(self, number: int = 1) -> None:
         """Show hint 1, 2, …, folded. Each says more than the one before it."""
@@ -153,7 +172,7 @@ class Exercise:
 
 def _is_stub(answer: Any) -> bool:
     """Return True if nothing was filled in: ``...``, None, a list of nothing else, a function without a body."""
-    if answer is None or answer is ... or answer == "":
+    if answer is None or answer is ... or (isinstance(answer, str) and not answer):
         return True
     if isinstance(answer, Mapping):
         return _is_stub(list(answer.values()))

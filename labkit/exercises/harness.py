@@ -14,13 +14,15 @@ from secrets import token_hex
 from typing import Any
 
 import pika
-from pika.exceptions import AMQPError
+from pika.exceptions import AMQPError, ChannelClosedByBroker
 
 from labkit import brokers
 from labkit.brokers.connection import quiet_pika
+from labkit.errors import ResourceAlarmError
 from labkit.exercises.call_answer import ANSWER_TIMEOUT, Call, call_function
 from labkit.exercises.channels import is_for_blocking
 from labkit.exercises.exercise import Function, Wrong, expect
+from labkit.exercises.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
 from labkit.tap import amqp_events
 from labkit.trial import TrialQueues, WireLog, start_tap
@@ -56,6 +58,7 @@ class Trial:
     """Queues, and connections through a tap, to try one learner's ``function``. Use it as a context manager.
 
     The function may be started several times, as a program that crashes is: ``end_program()`` begins a new ``program``.
+    If the broker fails or blocks publishers meanwhile, leaving the block raises a BrokerError in place of any verdict.
     """
 
     wait_until = staticmethod(becomes_true)
@@ -65,6 +68,7 @@ class Trial:
         self._broker = broker
         self.function, self.blocking = function, is_for_blocking(function)
         self.program = FunctionRun()
+        self._blocked = False  # True once a resource alarm has blocked the learner's connection
         # By id(), which tells equal bodies apart.
         self._bodies: dict[int, tuple[bytes, pika.BasicProperties]] = {}
 
@@ -72,19 +76,40 @@ class Trial:
         parameters = (self._broker or brokers.find()).parameters("check of an exercise")
         with contextlib.ExitStack() as stack:
             self._queues = stack.enter_context(TrialQueues(parameters))
-            self.tap = start_tap(parameters, lambda *event: self.wire.record(*event))
+            self.tap = start_tap(parameters, self._record)
             stack.callback(self.tap.close)
             self._end = stack.pop_all()
         self.ready_count, self.consumer_count = self._queues.ready_count, self._queues.consumer_count
         self.tap.parameters.client_properties = {"connection_name": CONNECTION_NAME}
         return self
 
-    def __exit__(self, *error: Any) -> None:
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: Any) -> None:
         try:
             self.end_program()
+            if is_about_the_answer(error):
+                self._raise_if_broker_failed()
+            if isinstance(error, ChannelClosedByBroker) and error.reply_code == pika.spec.NOT_FOUND:
+                raise Wrong("Your code deleted a queue that the check still needs.") from error
         finally:
             # After an interrupt in the middle of a frame the connection cannot be closed.
-            self._end.__exit__(*error)
+            self._end.__exit__(kind, error, traceback)
+
+    def _record(self, connection: int, event: object) -> None:
+        if isinstance(event, amqp_events.ConnectionBlocked):
+            self._blocked = True
+        self.wire.record(connection, event)
+
+    def _raise_if_broker_failed(self) -> None:
+        if self._blocked:
+            raise ResourceAlarmError(
+                "RabbitMQ is low on memory or disk space and blocked publishing, so your answer hasn't been marked.",
+                do="Run the cell again when the alarm has cleared. `python3 -m labkit doctor` shows its cause.",
+            )
+        raise_after_outage(self._queues)
+
+    def accept_restart(self) -> None:
+        """Note that the check has restarted the broker on purpose, so that this doesn't count as an outage."""
+        self._queues.was_disconnected()
 
     @property
     def wire(self) -> WireLog:

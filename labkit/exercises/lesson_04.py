@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labkit.errors import LabError, QueueMissingError
+from pika.spec import RESOURCE_LOCKED
+
+from labkit.errors import BrokerError, QueueMissingError
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.harness import Trial
 from labkit.exercises.reconnecting import ORDERS, open_lab, order_names, restart_broker
@@ -76,7 +78,10 @@ def _expect_all_published(lab: Lab, queue: str) -> None:
             "The queue is gone as soon as your connection closes, without any restart. Is it declared, and neither"
             " exclusive nor auto-delete?"
         ) from None
-    except LabError as error:
+    except BrokerError as error:
+        # Only an exclusive queue is the learner's mistake.
+        if error.reply_code != RESOURCE_LOCKED:
+            raise
         raise Wrong(f"No other program can use the queue. {error.what}") from None
     wanted = f"{ready} messages are in the queue; publish each of the {len(ORDERS)} orders once."
     expect(ready == len(ORDERS), wanted)

@@ -168,7 +168,7 @@ def settle(answer: Function) -> str:
         poison in report.parked,
         "“no address” was acknowledged, and it is not in the queue parked: no queue has it any more.",
     )
-    parked = ", ".join(map(bytes.decode, report.parked))
+    parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(
         parked == "no address",
         f"In parked there is {parked}. It should contain only tasks that cannot be done.",
@@ -218,7 +218,7 @@ def give_up(answer: Function) -> str:
         f"The task “never” was tried {tries} times instead of 3. (The worker was restarted after its first attempt.)",
     )
     report.expect_nothing_left()
-    parked = ", ".join(map(bytes.decode, report.parked))
+    parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(parked == "never", f"The queue parked contains {parked}. It should contain only “never”, once.")
     return "“twice” was done at its third attempt, and “never” is parked after three."
 

@@ -20,6 +20,7 @@ from labkit.lab import Lab
 from labkit.lesson import card, html_lines
 from labkit.lesson.asking import ask
 from labkit.waiting import becomes_true
+from labkit.words import natural
 
 texts = Texts("lesson_07")
 before, pager = texts.questions("before", "pager")
@@ -63,7 +64,7 @@ def deliver(answer: Function) -> str:
         found = [*trial.fetch_messages(paid), *trial.fetch_messages(full)]
     if isinstance(left, list | tuple | set):  # the pairs that it got are as good as their orders
         left = [each[1] if each in orders else each for each in left]
-    if not isinstance(left, list) or not {*left} <= {*bodies}:
+    if not isinstance(left, list) or any(order not in bodies for order in left):
         raise Wrong(f"Return a list of the orders that are in no queue; this is {left!r}.")
     stored = Counter(body for _, body in found)
     gone = {*bodies} - {*stored}
@@ -150,10 +151,15 @@ def settle(answer: Function) -> str:
             raise Wrong(f"Return two sets, in_doubt and refused; this is {found!r}.") from None
         expect(
             (doubt, refused) == _expected_sets(count, frames),
-            f"{count} published, and these frames: {frames or 'none'}. You say in doubt {sorted(doubt)}, refused"
-            f" {sorted(refused)}; that is not right. {hint}.",
+            f"{count} published, and these frames: {frames or 'none'}. You say in doubt {_in_order(doubt)}, refused"
+            f" {_in_order(refused)}; that is not right. {hint}.",
         )
     return "Publish again what is in doubt, with the same id. For refused messages you have to decide what to do."
+
+
+def _in_order(tags: Iterable[object]) -> list[object]:
+    """Return the tags sorted, even if the learner has mixed numbers with other values."""
+    return sorted(tags, key=lambda tag: natural(str(tag)))
 
 
 def _expected_sets(count: int, frames: Sequence[tuple[str, int, bool]]) -> tuple[set[int], set[int]]:

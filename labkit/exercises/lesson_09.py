@@ -10,12 +10,12 @@ import pika
 
 from labkit import brokers, tasks
 from labkit.brokers.compose_broker import ComposeBroker
-from labkit.brokers.connection import connect
 from labkit.brokers.faults import CTL_LIMIT, cut_off
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.closed_port import closed_port
 from labkit.exercises.exercise import Function, Wrong, expect, expect_numbers
+from labkit.exercises.outages import watching_for_outage
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
 from labkit.setup.ports import LOOPBACK
@@ -159,8 +159,7 @@ def may_die(answer: object) -> str:
 @texts.exercise
 def reach(answer: Function) -> str:
     running = brokers.find().parameters("exercise reach")
-    connect(running).close()  # if this raises BrokerDownError, it is not the learner's mistake
-    with closed_port() as port:
+    with watching_for_outage(running), closed_port() as port:
         down = [pika.ConnectionParameters(LOOPBACK, port, connection_attempts=1) for _ in range(2)]
         for nodes in ([running, *down], [down[0], running, down[1]], [*down, running]):
             where = nodes.index(running) + 1

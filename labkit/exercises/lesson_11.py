@@ -16,7 +16,7 @@ from labkit.exercises.closed_port import closed_port
 from labkit.exercises.exercise import Wrong, expect
 from labkit.exercises.shop import Shop, shop
 from labkit.exercises.texts import Texts
-from labkit.words import listed
+from labkit.words import brief, listed
 
 __all__ = ["bad_week", "orders_struck", "shop", "start_service"]  # the notebook finds them here
 
@@ -38,6 +38,7 @@ on_call_question = pager  # its name in an earlier release
 
 @functools.partial(texts.exercise, takes_file=True)
 def once(file: str | Path) -> str:
+    expect(isinstance(file, str | Path), f"Expected the name of a file, got {brief(file)}.")
     program = Path(file)
     expect(program.is_file(), f"There is no file {program}: run the cell above, which writes it.")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:

@@ -15,6 +15,7 @@ from labkit.clients.program import Program
 from labkit.earlier_names import earlier_arguments
 from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.exercises.exercise import Exercise, Graded, NotAttempted, Wrong, expect
+from labkit.exercises.outages import watching_for_outage
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card
@@ -219,7 +220,14 @@ class OnCallIncident(Exercise):
         return super().check(answer)
 
     def _judge(self, folder: Path) -> str:
-        if all((folder / name).read_text("utf-8") == text for name, text in self.cause.broken().items()):
+        for name in PROGRAMS:
+            expect(
+                (folder / name).is_file(), f"{folder / name} is missing. Start a new incident to get it back."
+            )
+        if all(
+            (folder / name).read_text("utf-8", "replace") == text
+            for name, text in self.cause.broken().items()
+        ):
             raise NotAttempted(
                 f"Both programs in the folder {folder} are as they were. Fix one of them, and check again."
             )
@@ -229,12 +237,14 @@ class OnCallIncident(Exercise):
         self.lab.wait(lambda: self.lab.depth(self.queue)[1] == 0, "the end of the old workers")
         with self.lab.channel() as channel:
             channel.queue_purge(self.queue)
-        try:
-            self._begin()
-            self.lab.wait(lambda: len(self.published()) >= ENOUGH, f"{ENOUGH} mails", ENOUGH)
-        except (ProgramError, WaitTimeoutError) as error:
-            raise Wrong(f"{error.what}\n{error.do}") from error
-        return f"{self._check_system()}\n{self.cause.why}\nThe shop could not send its mails for {seconds(down)}."
+        with watching_for_outage(self.lab.broker.parameters("check of an exercise")):
+            try:
+                self._begin()
+                self.lab.wait(lambda: len(self.published()) >= ENOUGH, f"{ENOUGH} mails", ENOUGH)
+            except (ProgramError, WaitTimeoutError) as error:
+                raise Wrong(f"{error.what}\n{error.do}") from error
+            verdict = self._check_system()
+        return f"{verdict}\n{self.cause.why}\nThe shop could not send its mails for {seconds(down)}."
 
     def _check_system(self) -> str:
         """Return a sentence about a system that works; raise Wrong for one that does not."""

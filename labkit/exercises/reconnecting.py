@@ -86,6 +86,7 @@ def serve(answer: Function) -> str:
         expect(len(served) >= _INTERRUPTED, few)
         _expect_late_acks(trial)
         restart_broker(lab)
+        trial.accept_restart()
         _publish(lab, queue, [*_AFTER_RESTART, END])
         trial.wait_until(lambda: worker.ended or END in served, WORK_TIMEOUT)
         worker.raise_error()

@@ -40,6 +40,7 @@ class TrialQueues:
         self._connection: pika.BlockingConnection | None = None
         self._channel: BlockingChannel | None = None
         self.names: list[str] = []  # to be deleted, whoever declares them
+        self._connection_lost = False
 
     def __enter__(self) -> TrialQueues:
         """Connect, so that a broker that is down is noticed before anything else."""
@@ -60,11 +61,23 @@ class TrialQueues:
         with contextlib.suppress(AMQPError):
             if self._connection is not None:
                 self._connection.process_data_events(0)  # it may have been lost
+        if self._connection is not None and not self._connection.is_open:
+            self._connection_lost = True
         if self._channel is None or not self._channel.is_open:
             self._disconnect()
             self._connection = connect(self._parameters)
             self._channel = self._connection.channel()
         return self._channel
+
+    def was_disconnected(self) -> bool:
+        """Return True if the connection was lost since the last call. Raises BrokerDownError if it still is."""
+        with contextlib.suppress(AMQPError):
+            # A round trip, because news of a broker that has just failed may not have arrived yet.
+            self.channel.exchange_declare("amq.fanout", "fanout", passive=True)
+        assert self.channel
+        lost = self._connection_lost
+        self._connection_lost = False
+        return lost
 
     def _disconnect(self) -> None:
         with contextlib.suppress(AMQPError):
