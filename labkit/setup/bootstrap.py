@@ -26,7 +26,7 @@ from typing import Any, NoReturn
 
 from labkit.errors import SetupError
 from labkit.setup import python_packages, run_command
-from labkit.setup.paths import INSTALLED, ROOT, backup_path, state_path
+from labkit.setup.paths import INSTALLED, ROOT, backup_path, require_trusted_owner, state_path
 from labkit.setup.progress import say as say
 
 STATE = state_path()
@@ -79,8 +79,9 @@ def ensure_environment(
 
     ``argv`` are the arguments of ``python -m labkit`` for the other interpreter; ``also`` names files with more
     requirements. ``beside`` is work that needs no packages and is done while they are installed. Raises
-    :class:`SetupError` if they cannot be installed.
+    :class:`SetupError` if they cannot be installed, or if the state folder belongs to another user.
     """
+    require_trusted_owner(state_path())
     # Container images set it. Then every program would compile its 1,500 modules again, for half of its start.
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     if os.environ.get(SERVES) == sys.executable:

@@ -10,6 +10,7 @@ import contextlib
 import os
 import re
 import shutil
+import stat
 import subprocess
 import tempfile
 import time
@@ -18,7 +19,13 @@ from pathlib import Path
 
 from labkit.errors import SetupError
 from labkit.setup.ascii_path import plain_path
-from labkit.setup.paths import state_directory, state_path, usual_state_path
+from labkit.setup.paths import (
+    belongs_to_another_user,
+    require_trusted_owner,
+    state_directory,
+    state_path,
+    usual_state_path,
+)
 from labkit.setup.run_command import ENGLISH, run
 
 PROGRAMS = ("apt-get", "apt-cache", "dpkg", "xargs")
@@ -52,28 +59,39 @@ def unpacked_rabbitmq() -> Path | None:
     """Return the folder of the unpacked RabbitMQ, by a path that its scripts can handle; None if there is none.
 
     With ``LABKIT_HOME`` that of a folder above will do, because a class fetches it once for all its learners, or the
-    one in the usual state folder.
+    one in the usual state folder. A copy that another user controls is ignored.
     """
     own = state_path()
-    for state in (own, *(folder / own.name for folder in own.parents), usual_state_path()):
+    usual = usual_state_path()
+    for state in (own, *(folder / own.name for folder in own.parents), usual):
         folder = state / "rabbitmq"
-        if os.access(folder, os.X_OK):  # it may be another user's
+        if not os.access(folder, os.X_OK) or any(map(belongs_to_another_user, (state, folder))):
+            continue
+        # The lab's own folders may be on a drive that reports everything as writable, as in WSL.
+        if state in (own, usual) or not any(map(_anyone_can_write, (state, folder))):
             return plain_path(folder, PATH_CHARACTERS)
     return None
+
+
+def _anyone_can_write(folder: Path) -> bool:
+    return bool(folder.stat().st_mode & stat.S_IWOTH)
 
 
 def unpack_rabbitmq() -> None:
     """Download RabbitMQ and Erlang, and unpack them. Raises SetupError with apt's reason."""
     if unpacked_rabbitmq() is None:
+        folder = state_directory() / "rabbitmq"
+        require_trusted_owner(folder)
         with _apt_options() as (work, options):
             _unpack(_packages_of_rabbitmq(options), "RabbitMQ", work, options)
             _make_relocatable(work / "root")
-            _put(work / "root", state_path() / "rabbitmq")
+            _put(work / "root", folder)
 
 
 def pip_wheels() -> Path:
     """Return the folder with pip's wheel, after downloading it if needed. Raises SetupError with apt's reason."""
-    folder = state_path() / "pip"
+    folder = state_directory() / "pip"
+    require_trusted_owner(folder)
     if not folder.is_dir():
         with _apt_options() as (work, options):
             _unpack([PIP], "pip", work, options)

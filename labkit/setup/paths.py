@@ -54,14 +54,15 @@ def _data_folder() -> Path:
 
 
 def state_directory(root: Path | str | None = None) -> Path:
-    """Return the state folder, created if needed. Raises SetupError if it cannot be written."""
+    """Return the state folder, created if needed. Raises SetupError if it is another user's or cannot be written."""
     directory = state_path(root)
+    require_trusted_owner(directory)
     try:
         if directory.parts[0].startswith("~"):
             raise FileNotFoundError("unknown user")
         directory = directory.resolve()
         directory.mkdir(parents=True, exist_ok=True)
-        with contextlib.suppress(PermissionError):  # another user's
+        with contextlib.suppress(PermissionError):  # it belongs to root, or to the owner of the lab's code
             directory.chmod(0o700)  # it has messages, logs and saved runs
         writable = os.access(directory, os.W_OK)
     except OSError as error:
@@ -69,6 +70,35 @@ def state_directory(root: Path | str | None = None) -> Path:
     if not writable:
         raise not_writable(directory)
     return directory
+
+
+def belongs_to_another_user(path: Path) -> bool:
+    """Return True if the path exists and its owner isn't trusted; for a symbolic link, the owner of either end.
+
+    The lab trusts the current user, root, and the owner of its own code, who controls what runs anyway. On Windows,
+    where files have no such owner IDs, this is always False.
+    """
+    if sys.platform == "win32":
+        return False
+    return bool(_owners(path) - {os.geteuid(), 0} - _owners(ROOT))
+
+
+def _owners(path: Path) -> set[int]:
+    """Return the user IDs that own a path and, if it is a symbolic link, its target; none for what can't be reached."""
+    owners = set()
+    with contextlib.suppress(OSError):
+        owners.add(path.lstat().st_uid)
+        owners.add(path.stat().st_uid)
+    return owners
+
+
+def require_trusted_owner(path: Path) -> None:
+    """Raise SetupError if a folder from which the lab takes programs or configuration belongs to another user."""
+    if belongs_to_another_user(path):
+        raise SetupError(
+            f"{path} belongs to another user, who could make the lab run any program.",
+            do="Delete it, or set LABKIT_HOME to a folder of your own.",
+        )
 
 
 def backup_path(path: Path) -> Path:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from labkit.errors import SetupError
 from labkit.setup import debian
-from labkit.setup.paths import INSTALLED, ROOT, state_path
+from labkit.setup.paths import INSTALLED, ROOT, belongs_to_another_user, require_trusted_owner, state_path
 from labkit.setup.run_command import run
 
 UV = (state_path() if INSTALLED else ROOT / ".labkit") / "uv"
@@ -43,13 +43,18 @@ def install(python: Path, files: Iterable[str], doing: str) -> None:
 
     ``doing`` is shown meanwhile. Raises SetupError.
     """
+    for folder in (UV.parent, UV):
+        require_trusted_owner(folder)
     wheel = _wheel_of_pip()
     # The pip of this Python is compiled already, and saves three seconds. Python can also run a wheel as it is.
     pip = [sys.executable, *(["-m", "pip"] if importlib.util.find_spec("pip") else [str(wheel / "pip")])]
-    asked = subprocess.Popen([*pip, "config", "list"], stdout=subprocess.PIPE, text=True)
+    # `python -m` imports from the current folder first, which may be shared with other users.
+    asked = subprocess.Popen([*pip, "config", "list"], cwd=ROOT, stdout=subprocess.PIPE, text=True)
     if not UV_PROGRAM.exists():  # meanwhile
         _fetch_uv(pip)
     settings, variables = uv_settings(asked.communicate()[0])
+    if _has_foreign_uv_settings():
+        settings.append("--no-config")
     # With pip, learners can install more packages: %pip install
     wanted = [*(f"--requirement={ROOT / file}" for file in files), str(wheel)]
     command = [str(UV_PROGRAM), "pip", "install", f"--python={python}", *settings, *wanted]
@@ -58,9 +63,18 @@ def install(python: Path, files: Iterable[str], doing: str) -> None:
         raise _failed(output)
 
 
+def _has_foreign_uv_settings() -> bool:
+    """Return True if uv could read another user's settings, which can name any package index.
+
+    uv looks for them in every parent folder: https://docs.astral.sh/uv/concepts/configuration-files/
+    """
+    files = (folder / name for folder in ROOT.parents for name in ("uv.toml", "pyproject.toml"))
+    return any(map(belongs_to_another_user, files))
+
+
 def _fetch_uv(pip: Sequence[str]) -> None:
     """Download uv into the state folder. Raises SetupError."""
-    new = UV.with_name("uv-fetched")
+    new = UV.with_name("uv-fetched").absolute()
     shutil.rmtree(new, ignore_errors=True)  # from a start that was killed
     options = [
         "--no-input",
@@ -70,7 +84,7 @@ def _fetch_uv(pip: Sequence[str]) -> None:
         "--no-compile",
     ]
     command = [*pip, "install", *options, "--only-binary=:all:", "--no-deps", f"--target={new}", "uv<1"]
-    code, output = run(command, "Fetching uv, which installs packages")
+    code, output = run(command, "Fetching uv, which installs packages", cwd=ROOT)
     if code:
         raise _failed(output)
     shutil.rmtree(UV, ignore_errors=True)
@@ -79,7 +93,8 @@ def _fetch_uv(pip: Sequence[str]) -> None:
 
 def _wheel_of_pip() -> Path:
     """Return the wheel of pip that Python has for new environments. Debian has it in a package of its own."""
-    folders = [Path(sysconfig.get_config_var("WHEEL_PKG_DIR") or "")]
+    configured = sysconfig.get_config_var("WHEEL_PKG_DIR")
+    folders = [Path(configured)] if configured else []
     if bundled := importlib.util.find_spec("ensurepip"):
         folders += [Path(place) / "_bundled" for place in bundled.submodule_search_locations or ()]
     wheels = [wheel for folder in folders for wheel in sorted(folder.glob("pip-*.whl"))]
