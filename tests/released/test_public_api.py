@@ -33,6 +33,8 @@ NOT_COMPARED = {
     "Metric": "replaced by the Sample of prometheus_client, which has the same fields",
     "State": "internal to the live panel",
 }
+# Records of results whose fields different releases had in different orders, so that only keywords can work for all.
+ORDER_DIFFERS_BETWEEN_RELEASES = ("ledger:Counts", "plan:Checked", "tap:TappedConnection")
 # Users create these through lab.workers and lab.publish, which pass their keywords on.
 CREATED_BY_USERS = ("Worker", "Producer")
 
@@ -49,10 +51,10 @@ def broken_calls(name, before, now):
         if current(keyword) not in now["keywords"]:
             yield f"{name}({keyword}=)"
     for position, parameter in enumerate(before["positional"]):
-        if current(parameter) in now["keywords"] and now["positional"][position:][:1] != [current(parameter)]:
+        moved = now["positional"][position : position + 1] != [current(parameter)]
+        if moved and current(parameter) in now["keywords"] and name not in ORDER_DIFFERS_BETWEEN_RELEASES:
             yield f"{name}(): {parameter} is no longer argument {position + 1}"
     always_given = {current(parameter) for parameter in before["required"]}
-    always_given.update(now["positional"][: len(set(before["required"]) & set(before["positional"]))])
     for parameter in now["required"]:
         if parameter not in always_given:
             yield f"{name}(): {parameter} is now required"
