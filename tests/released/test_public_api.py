@@ -77,8 +77,8 @@ def broken_exports(exports):
         except (ImportError, AttributeError):
             yield path
             continue
-        yield from broken_calls(path, before["parameters"], now["parameters"])
         if path.partition(":")[2] not in NOT_COMPARED:
+            yield from broken_calls(path, before["parameters"], now["parameters"])
             yield from broken_attributes(path, before["attributes"], now["attributes"])
 
 
