@@ -20,15 +20,30 @@ class LabError(Exception):
     def __str__(self) -> str:
         return f"{self.what}\n{self.do}" if self.do else self.what
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """Support pickle and copy, which would otherwise call the constructor with ``args``."""
+        return _restore, (type(self), self.what, self.do), vars(self)
+
     def _render_traceback_(self) -> list[str]:
         """Return what notebooks show instead of a traceback. IPython calls this method."""
         return [f"{type(self).__name__}: {self.what}", *([f"→ {self.do}"] if self.do else [])]
+
+
+def _restore(error_class: type[LabError], what: str, do: str) -> LabError:
+    """Create an error without calling its own constructor, since a subclass may take other arguments."""
+    error = error_class.__new__(error_class)
+    LabError.__init__(error, what, do=do)
+    return error
 
 
 class UsageError(LabError, ValueError):
     """An argument or a setting has an invalid value; ``field`` is its name."""
 
     field = ""
+
+
+class UnknownSettingError(UsageError, TypeError):
+    """No setting has the name ``field``. It is a TypeError too, like any unexpected keyword argument."""
 
 
 class SetupError(LabError):

@@ -7,7 +7,6 @@ moment ``published`` is the sum of all outcomes.
 from __future__ import annotations
 
 import copy
-import functools
 from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Any
@@ -38,8 +37,8 @@ _TASK_BEGINS = (int(Kind.PUBLISHED), int(Kind.STARTED))
     absent="left_before_first_task",
     away="downtime",
     busy="busy_seconds",
-    hold=lambda ledger: ledger.locked().__enter__,
-    let_go=lambda ledger: functools.partial(ledger.locked().__exit__, None, None, None),
+    hold=lambda ledger: lambda: ledger.locked().__enter__(),
+    let_go=lambda ledger: lambda: ledger.locked().__exit__(),
     nameless="message_ids",
     note=lambda ledger: lambda number: list(ledger.events())[number].note,
     of_the_past="from_events",
