@@ -7,15 +7,20 @@ name as its ``field``.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+import difflib
+import functools
+import inspect
+from collections.abc import Callable, Collection, Iterable, Mapping
 from numbers import Integral, Real
-from typing import Any
+from typing import Any, TypeVar, cast
 
-from labkit.errors import UsageError
+from labkit.errors import UnknownSettingError, UsageError
 from labkit.words import brief
 
 LONGEST_NAME = 255  # bytes: what AMQP allows for the name of a queue, a consumer or a connection
 MOST_WORKERS = 1000  # at the same time: each is a thread and a connection
+
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 def refused(what: str, value: object, do: str) -> UsageError:
@@ -121,3 +126,46 @@ def workers(value: Any) -> list[float]:
     if not isinstance(value, Collection) or isinstance(value, str | bytes | Mapping) or not len(value):
         raise refused("workers", value, "Say how many, or give a list of their speeds.")
     return [float(number("The speed of a worker", speed, above=0)) for speed in value]
+
+
+def setting_names(owner: str, names: Iterable[str], known: Collection[str], noun: str = "setting") -> None:
+    """Raise UnknownSettingError for the first name that ``owner`` does not know, and suggest the closest one."""
+    for name in names:
+        if name not in known:
+            closest = difflib.get_close_matches(name, known, n=1)
+            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of {', '.join(known)}."
+            raise UnknownSettingError(f"{owner} has no {noun} {name!r}.", do=do, field=name)
+
+
+def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Function]:
+    """Decorate a function or a class, so that a misspelled keyword argument raises UnknownSettingError.
+
+    ``passed_to`` are the functions and classes that receive its ``**settings``; their keywords are valid too.
+    """
+
+    def decorate(target: Any) -> Any:
+        if inspect.isclass(target):
+            target.__init__ = check_calls(target.__init__, target.__name__)
+            return target
+        return check_calls(target, target.__qualname__)
+
+    def check_calls(function: Function, owner: str) -> Function:
+        known = dict.fromkeys(name for source in (function, *passed_to) for name in _keywords(source))
+
+        @functools.wraps(function)
+        def call(*arguments: Any, **settings: Any) -> Any:
+            setting_names(owner, settings, known)
+            return function(*arguments, **settings)
+
+        return cast(Function, call)
+
+    return decorate
+
+
+def _keywords(function: Callable[..., object]) -> list[str]:
+    """Return the names of the arguments that can be passed by keyword."""
+    return [
+        name
+        for name, parameter in inspect.signature(function).parameters.items()
+        if name != "self" and parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
+    ]

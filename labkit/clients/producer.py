@@ -37,6 +37,7 @@ class NoLeaderError(BrokerError):
     """A quorum queue has lost its leader and has not elected another one yet."""
 
 
+@checks.known_settings()
 @earlier_names(check="raise_if_stuck")
 class Producer(ReconnectingClient):
     """Publishes the tasks of ``workload`` to ``queue``, in order, and records that in the ``ledger``.

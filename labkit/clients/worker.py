@@ -37,6 +37,7 @@ class State(str, Enum):
     __str__ = str.__str__
 
 
+@checks.known_settings()
 @earlier_names(dead_letters="settings.dead_letters")
 class Worker(TaskRunner):
     """Consumes from ``queue``, does the tasks one after the other, and records that in the ``ledger``.

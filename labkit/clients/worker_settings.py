@@ -66,6 +66,7 @@ class CheckedSettings:
                 object.__setattr__(self, one.name, check(one.name, getattr(self, one.name)))
 
 
+@checks.known_settings()
 @dataclass(frozen=True)
 class TeamSettings(CheckedSettings):
     """What all workers of a team have in common, as simple values.
@@ -113,6 +114,7 @@ class TeamSettings(CheckedSettings):
         return {one.name: getattr(self, one.name) for one in fields(TeamSettings)}
 
 
+@checks.known_settings()
 @dataclass(frozen=True, kw_only=True)
 class WorkerSettings(TeamSettings):
     """The settings of one worker: those of its team, and its own.

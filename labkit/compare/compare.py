@@ -39,6 +39,7 @@ class HasWorkers(Protocol):
     def finish(self, *, name: str, timeout: float) -> Run: ...
 
 
+@checks.known_settings()
 def compare(
     lab: HasWorkers,
     strategies: Iterable[Strategy],

@@ -30,6 +30,7 @@ def _workers(what: str, value: Any) -> int | None:
     return None if value is None else checks.whole(what, value, 1, checks.MOST_WORKERS)
 
 
+@checks.known_settings()
 @dataclass(frozen=True)
 class Strategy(TeamSettings):
     """How tasks are distributed. The defaults are those of a program that sets nothing.
@@ -104,11 +105,7 @@ class Strategy(TeamSettings):
         known, settings = {one.name: one.metadata for one in fields(cls)}, dict[str, Any]()
         for part in () if text.strip() in ("", "default") else text.split(","):
             name, _, value = (piece.strip() for piece in part.partition("="))
-            if name not in known:
-                raise UsageError(
-                    f"A strategy has no setting {name!r}.",
-                    do=f"Write name=value, with one of {', '.join(known)}; for example prefetch=1,ack=manual.",
-                )
+            checks.setting_names("A strategy", [name], known)
             if not value:
                 do = f"Write {name}={known[name]['example']}, for example."
                 raise UsageError(f"The setting {name!r} has no value.", do=do)

@@ -26,6 +26,7 @@ from labkit.setup.progress import say, waiting
 ARGUMENTS = "{name} {queue}"  # a program's arguments by default
 
 
+@checks.known_settings()
 def judge(
     command: str | Path | Sequence[object],
     trials: Sequence[str] | None = None,

@@ -25,6 +25,7 @@ from labkit.clients.producer import Producer
 from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import Comparison, Strategy, compare
 from labkit.earlier_names import earlier_names
 from labkit.errors import LabError, UsageError
@@ -46,6 +47,7 @@ WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
 
 
+@checks.known_settings()
 @earlier_names(
     check="_session.raise_if_cancelled",
     looking="_session.reuse_connections",
@@ -115,6 +117,7 @@ class Lab:
         version = self._session.overview.rabbitmq_version.split("-")[0]
         return tuple(int(part) for part in version.split(".") if part.isdigit())
 
+    @checks.known_settings(brokers.Broker.parameters, pika.ConnectionParameters)
     def parameters(self, name: str, **more: Any) -> pika.ConnectionParameters:
         """Return connection parameters for pika; the management page shows ``name``."""
         return self._session.parameters(name, **more)
@@ -155,6 +158,7 @@ class Lab:
     # --- queues -----------------------------------------------------------------------------
 
     @abandon_if_interrupted
+    @checks.known_settings()
     def queue(
         self,
         name: str,
@@ -193,6 +197,7 @@ class Lab:
         """Delete the queue. After a crash of the broker a quorum queue refuses it until it has a leader."""
         self._session.delete(queue)
 
+    @checks.known_settings()
     def retries(
         self, queue: str, *, delays: Sequence[float] = (0.2, 0.4, 0.8), limit: int | None = None
     ) -> Retries:
@@ -246,6 +251,7 @@ class Lab:
         return accounts.create_vhost(self._session, name)
 
     @abandon_if_interrupted
+    @checks.known_settings()
     def user(
         self,
         name: str,
@@ -269,6 +275,7 @@ class Lab:
     # --- who takes part ---------------------------------------------------------------------
 
     @abandon_if_interrupted
+    @checks.known_settings(Worker)
     def workers(
         self,
         count: int,
@@ -301,6 +308,7 @@ class Lab:
         )
 
     @abandon_if_interrupted
+    @checks.known_settings(WorkerSettings)
     def processes(
         self,
         n: int,
@@ -329,6 +337,7 @@ class Lab:
             )
 
     @abandon_if_interrupted
+    @checks.known_settings()
     def program(
         self,
         command: str | Path | Sequence[object],
@@ -363,6 +372,7 @@ class Lab:
             )
 
     @abandon_if_interrupted
+    @checks.known_settings(Producer)
     def publish(
         self,
         queue: str,
@@ -386,6 +396,7 @@ class Lab:
         return producer
 
     @abandon_if_interrupted
+    @checks.known_settings()
     def tap(
         self,
         *,
@@ -415,6 +426,7 @@ class Lab:
     # --- the experiment ---------------------------------------------------------------------
 
     @abandon_if_interrupted
+    @checks.known_settings(publish, Producer)
     def run(
         self, workload: Iterable[Task], queue: str, *, name: str = "", timeout: float = 60, **settings: Any
     ) -> Run:
@@ -426,6 +438,7 @@ class Lab:
         return self.finish(name=name, timeout=timeout)
 
     @abandon_if_interrupted
+    @checks.known_settings(compare)
     def compare(
         self,
         strategies: Iterable[Strategy],
@@ -442,6 +455,7 @@ class Lab:
         return compare(self, strategies, workload, workers, speeds=speeds, **settings)
 
     @abandon_if_interrupted
+    @checks.known_settings()
     def finish(self, *, name: str = "", timeout: float = 60) -> Run:
         """Wait until nothing more can happen to any task, stop the workers, and return the run.
 

@@ -30,6 +30,7 @@ MOST_AT_ONCE = 1000  # tasks that a consumer can be declared to do in parallel
 MOST_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
 
 
+@checks.known_settings()
 class Tap(TcpProxy):
     """A proxy that records what passes in the ``ledger``. The clients need no change but the address.
 

@@ -27,6 +27,7 @@ MOST_DELAY = 10.0  # seconds
 Result = TypeVar("Result")
 
 
+@checks.known_settings(ProxiedConnection)
 @earlier_names(ask="call", seconds=lambda proxy: proxy._options["delay"], wires="open_connections")
 class TcpProxy:
     """Forward connections to the broker of ``parameters``, with ``delay`` seconds more latency each way.

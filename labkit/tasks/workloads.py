@@ -9,7 +9,6 @@ from secrets import token_hex
 from statistics import median_low
 
 from labkit import checks
-from labkit.errors import UsageError
 from labkit.tasks.task import MAX_COUNT, Task, dots
 
 BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates bursts
@@ -121,13 +120,7 @@ class Recipe:
 
     def known(self, options: Mapping[str, float]) -> Mapping[str, float]:
         """Return the options if the workload has all of them; otherwise raise a UsageError that names the first one."""
-        for name in options:
-            if name not in self.example:
-                raise UsageError(
-                    f"The workload {self.name} has no option {name!r}.",
-                    do=f"Use some of {', '.join(self.example)}.",
-                    field=name,
-                )
+        checks.setting_names(f"The workload {self.name}", options, self.example, "option")
         return options
 
     def code(self, options: Mapping[str, float] | None = None) -> str:

@@ -30,6 +30,7 @@ LONG = 100.0
 SIMILAR = 1.5  # times: that much a duration may differ from the time between start and end
 
 
+@checks.known_settings()
 def read(
     source: str | Path | pd.DataFrame | Sequence[Mapping[str, Any]],
     *,
