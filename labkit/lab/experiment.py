@@ -34,6 +34,7 @@ class Experiment:
         self._session, self._taps = session, taps
         self.ledger = Ledger(session.message_ids)
         self.abandoned = False  # ended by ``Lab.begin``, perhaps while another thread waits for its end
+        self.stopped = False
         self.queues: list[str] = []  # in use
         self.delay_queues: list[
             str
@@ -220,6 +221,18 @@ class Experiment:
             raise CancelledError("This experiment was ended before it was done.")
 
     def stop(self) -> None:
+        """Stop everything that takes part, then run the ``at_end`` callbacks. No error skips a step."""
+        self.stopped = True
+        # An ExitStack runs these in reverse order.
+        with contextlib.ExitStack() as cleanup:
+            for proxy in self._latency_proxies.values():
+                cleanup.callback(proxy.close)
+            cleanup.callback(self.at_end.close)
+            if self.sampler is not None:
+                cleanup.callback(self.sampler.stop)
+            self._stop_clients()
+
+    def _stop_clients(self) -> None:
         """Stop all workers, producers and programs; a worker in a long task crashes after ``STOP_TIMEOUT``."""
         # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
         self._taps.record_in(Ledger(self._session.message_ids))
@@ -235,11 +248,6 @@ class Experiment:
             if worker.is_alive():
                 worker.crash()
                 worker.join(STOP_TIMEOUT)
-        if self.sampler is not None:
-            self.sampler.stop()
-        self.at_end.close()
-        for proxy in self._latency_proxies.values():
-            proxy.close()
 
     def cancel(self) -> None:
         """Ask the producers and the sampler to stop, and return immediately."""

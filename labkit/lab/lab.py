@@ -467,11 +467,15 @@ class Lab:
         empty queues.
         """
         experiment, dots = self._experiment, self.seconds_per_dot
-        run = completion.finish(
-            self._session, experiment, name, timeout, progress=self.progress, seconds_per_dot=dots
-        )
-        experiment.raise_if_ended()
-        self._experiment = Experiment(self._session, self._taps)
+        try:
+            run = completion.finish(
+                self._session, experiment, name, timeout, progress=self.progress, seconds_per_dot=dots
+            )
+            experiment.raise_if_ended()
+        finally:
+            # Also if an ``at_end`` callback raised: a stopped experiment cannot be continued.
+            if experiment.stopped and not experiment.abandoned:
+                self._experiment = Experiment(self._session, self._taps)
         return run
 
     @abandon_if_interrupted
@@ -494,8 +498,11 @@ class Lab:
                 self._experiment = Experiment(self._session, self._taps)
 
     def at_end(self, act: Callable[[], object]) -> None:
-        """Call this function when the present experiment ends, however that happens."""
-        self._experiment.at_end.callback(act)
+        """Call this function when the current experiment ends, however that happens.
+
+        If it raises, the lab finishes cleaning up, and the call that ended the experiment then raises that error.
+        """
+        self._experiment.at_end.callback(checks.function("The callback", act))
 
     @property
     def ledger(self) -> Ledger:
@@ -530,10 +537,12 @@ class Lab:
         # An interrupt is not answered with another error.
         with sigint_masked(), contextlib.suppress(LabError):
             queues = self._experiment.queues
-            self.begin()
-            if self.broker.can_restart and not self.broker.running():
-                self.broker.start(say=self._session.say)
-            self._session.purge(queues)
+            try:
+                self.begin()
+            finally:
+                if self.broker.can_restart and not self.broker.running():
+                    self.broker.start(say=self._session.say)
+                self._session.purge(queues)
 
     def cancel(self) -> None:
         """End what another thread does with this lab: that thread gets CancelledError, now or at its next step.
@@ -550,12 +559,18 @@ class Lab:
     def close(self) -> None:
         """Stop all workers and producers, and delete what the lab has declared. Harmless when repeated.
 
-        The nodes of a cluster that were up before the lab are started again.
+        The nodes of a cluster that were up before the lab are started again. If a step fails, such as an ``at_end``
+        callback, the other steps still run, and the error is raised afterward.
         """
         open_labs.discard(self)
-        for tap in list(self._taps):
-            tap.close()
-        self.begin()
+        # An ExitStack runs these in reverse order.
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(self._release_broker)
+            cleanup.callback(self.begin)
+            for tap in self._taps:
+                cleanup.callback(tap.close)
+
+    def _release_broker(self) -> None:
         self._session.close()  # before the nodes start, which takes longer than Jupyter waits for a kernel's end
         if start_found_nodes(self.broker):
             self._session.close()  # in case all of them were down

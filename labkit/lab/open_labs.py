@@ -54,15 +54,18 @@ def begin_all(keep: Sequence[object]) -> None:
     for tap in taps():
         if tap not in keep:
             tap.close()
-    for lab in labs():
-        lab.begin()
-        lab.delete_queues()
+    # An ExitStack runs these in reverse order, and runs all of them even if an ``at_end`` callback raises.
+    with contextlib.ExitStack() as cleanup:
+        for lab in labs():
+            cleanup.callback(lab.delete_queues)
+            cleanup.callback(lab.begin)
 
 
 @notebook.when_interrupted
 def abandon_all() -> None:
-    for lab in labs():
-        lab.abandon()
+    with contextlib.ExitStack() as cleanup:
+        for lab in labs():
+            cleanup.callback(lab.abandon)
 
 
 @atexit.register
