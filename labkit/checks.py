@@ -42,6 +42,22 @@ def text(what: str, value: object) -> str:
     return value
 
 
+def encodable(value: str) -> str:
+    """Return the string with its lone surrogates escaped, so that it can be printed, drawn and sent as UTF-8.
+
+    Use it for strings that cannot be refused: fields of other clients' JSON, file names, and error messages.
+    """
+    return value if value.isascii() else value.encode("utf-8", "backslashreplace").decode()
+
+
+def error_text(error: BaseException) -> str:
+    """Return an error's message as a string that can be encoded, even if the error's ``__str__`` fails."""
+    try:
+        return encodable(str(error))
+    except Exception:
+        return f"<unprintable {type(error).__name__}>"
+
+
 def is_number(value: Any) -> bool:
     """Return True for a finite number; True and False do not count."""
     number = isinstance(value, Real) and not isinstance(value, bool)

@@ -52,7 +52,8 @@ class Retries:
         """Return where a message is published after its task failed with this error."""
         tried = attempts(properties) + 1
         if isinstance(error, TaskError) or tried >= self.limit:
-            headers = {ERROR: f"{type(error).__name__}: {error}"[:MAX_ERROR_LENGTH], ATTEMPTS: tried}
+            reason = f"{type(error).__name__}: {checks.error_text(error)}"
+            headers = {ERROR: reason[:MAX_ERROR_LENGTH], ATTEMPTS: tried}
             return Step(self.parked, headers, Kind.DEAD_LETTERED)
         delay = self.delays[min(tried, len(self.delays)) - 1]
         return Step(self.waiting_room(delay), {ATTEMPT: tried}, Kind.DELAYED)

@@ -309,7 +309,7 @@ class TaskRunner(ConsumingClient):
             self._handler_running = False
             if self._crashed:
                 return
-            self._session.failed(delivery.task_id, delivery.tag, str(error))
+            self._session.failed(delivery.task_id, delivery.tag, checks.error_text(error))
         silent = self.ack != "manual" or self.ack_when == "before" or self._is_closed
         if self.ack == "manual" and self.ack_when == "after":
             self._remember_if_late(delivery, error)
@@ -346,5 +346,6 @@ class TaskRunner(ConsumingClient):
             if self._listener is not None:
                 getattr(self._listener, method)(*about)
         except BaseException as error:  # the listener is the learner's
-            self.error = LabError(f"{self._label}'s listener failed: {type(error).__name__}: {error}.")
+            reason = f"{type(error).__name__}: {checks.error_text(error)}"
+            self.error = LabError(f"{self._label}'s listener failed: {reason}.")
             self.error.__cause__ = error

@@ -10,6 +10,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, TextIO
 
+from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
 from labkit.ledger.ledger import Ledger
@@ -47,6 +48,8 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
         for number, line in enumerate(lines, 1):  # noqa: B007 (the error has it)
             _require(len(line) <= LONGEST_LINE, "it is too long")
             entry = json.loads(line)
+            if "\\ud" in line:
+                entry = _without_surrogates(entry)
             if isinstance(entry, list):
                 at, kind, task_id, worker, note, delivery = entry if file_format > 1 else (*entry, 0)
                 _require(task_id is None or task_id in tasks, f"task {task_id!r} is not listed")
@@ -77,6 +80,15 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
     found.started_at = started_at
     found.add(task for task in tasks.values() if task is not None)
     return found
+
+
+def _without_surrogates(entry: Any) -> Any:
+    """Return a line's content with lone surrogates escaped: JSON allows them, but they cannot be printed or drawn."""
+    if isinstance(entry, list):
+        return [_without_surrogates(value) for value in entry]
+    if isinstance(entry, dict):
+        return {key: _without_surrogates(value) for key, value in entry.items()}
+    return checks.encodable(entry) if isinstance(entry, str) else entry
 
 
 def _task(entry: dict[str, Any]) -> Task | None:

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeAlias
 
+from labkit import checks
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.management.api_objects import Queue
@@ -110,6 +111,7 @@ class TrafficRecorder:
 
     def add_connection(self, name: str, client: Client) -> str:
         """Add a connection; return its name, with a number if another connection has the same one."""
+        name = checks.encodable(name)  # it may come from a file name that is not UTF-8
         unique, number = name, 1
         while unique in self._connections:
             number += 1

@@ -56,7 +56,7 @@ def _parse_json(body: bytes, message_id: str | None) -> Task:
     cost = field(fields, "cost", float, JOB_COST if job else 0.0)
     if not 0 <= cost <= MAX_COST:
         raise TaskError(f"The field 'cost' must be from 0 to {MAX_COST} dots, not {cost}.", field="cost")
-    return Task(message_id or _job_id(fields) or fresh_id(), body, cost, kind, JSON)
+    return Task(message_id or _job_id(fields) or fresh_id(), body, cost, checks.encodable(kind), JSON)
 
 
 def job_id(body: bytes) -> str | None:
@@ -71,7 +71,7 @@ def job_id(body: bytes) -> str | None:
 
 def _job_id(fields: dict) -> str | None:
     found = fields.get("job_id")
-    return found if isinstance(found, str) else None
+    return checks.encodable(found) if isinstance(found, str) else None
 
 
 def _is_job(fields: dict) -> bool:
