@@ -24,6 +24,7 @@ def saved(tmp_path_factory):
             ledger.record(kind, task.id)
         for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED):
             ledger.record(kind, task.id, "ann")
+    ledger.record_depths({"work": 0})
     load = Load("ann", 6, 6)
     loads = Loads({"ann": load}, [Sample(0.1, (load,), 3, 1)], total=load)
     return Run("six", ledger, loads, {"rabbitmq": "4.3.6"}).save(
@@ -58,7 +59,12 @@ def other_value(lines, number, random):
 
 def check_run(path):
     run = Run.load(path)
-    assert run.counts.adds_up
+    # The workload is the tasks that the file lists: none of them may vanish unnoticed.
+    entries = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
+    listed = {entry["task"] for entry in entries if isinstance(entry, dict) and "cost" in entry}
+    if not listed <= set(run.ledger.task_ids()):
+        assert not run.counts.adds_up
+    assert listed <= {*run.ledger.task_ids(), *(task.id for task in run.ledger.unrecorded_tasks())}
     assert repr(run) and run.loads.reconcile(run.ledger).sentence
     assert run.ledger.spans() is not None
     assert all(math.isfinite(event.time) for event in run.ledger.events())

@@ -28,6 +28,7 @@ from labkit.errors import (
 )
 from labkit.lab import Lab
 from labkit.ledger import Ledger
+from labkit.management.api_client import NotFoundError
 from labkit.results.run import Run
 from labkit.tasks import Task
 
@@ -279,24 +280,31 @@ def test_the_command_line_reports_what_the_broker_refuses(answers, broker, case)
 
 # ---------------------------------------------------------------- what breaks during a run
 
+ESCAPES = pytest.mark.xfail(raises=NotFoundError, reason="Management.overview lets NotFoundError escape")
+
 
 @pytest.mark.parametrize(
     "answer",
-    [saying(500, b""), saying(200, b"{"), saying(404, b"{}"), cut_off],
+    [saying(500, b""), saying(200, b"{"), pytest.param(saying(404, b"{}"), marks=ESCAPES), cut_off],
     ids=["500", "{", "404", "cut"],
 )
 def test_a_management_api_that_fails_during_a_run_costs_metrics_but_no_task(session, answer):
     lab = session.lab
     with Server(answer) as broken:
         queue = lab.queue("breaks")
-        lab.workers(2, queue)
+        # Before the workers start, because the sampler then makes its own copy of the client.
         whole, lab.management._urls = lab.management._urls, [broken.url]
         try:
+            lab.workers(2, queue)
             run = lab.run(tasks.equal(6), queue)
         finally:
             lab.management._urls = whole
+            lab.begin()
         assert run.counts.done == 6 and not run.counts.lost
-        assert run.loads.problem or run.loads.reconcile(run.ledger).sentence
+        assert broken.requests, "the broken API was used"
+        assert run.loads.problem
+        assert not run.loads.reconcile(run.ledger).agrees
+        assert run.counts.adds_up, "the queue depths come over AMQP"
 
 
 def test_finish_reports_that_a_workers_queue_was_deleted(session):

@@ -52,6 +52,7 @@ class Producer(ReconnectingClient):
     ``mandatory``   have messages returned that reach no queue (only with confirms)
     ``reconnect``   True: continue after a lost connection
 
+    If it fails or is stopped early, the ledger records the rest of the workload as never published.
     https://www.rabbitmq.com/docs/confirms#publisher-confirms
     """
 
@@ -159,6 +160,14 @@ class Producer(ReconnectingClient):
     def _handle_disconnect(self, error: LabError) -> bool:
         self._failed = isinstance(error, UsageError | QueueMissingError | AccessRefusedError)
         return not self._failed
+
+    def _before_thread_ends(self) -> None:
+        reason = f"{self.name} was stopped before it had published all of its tasks"
+        if self.error is not None and not self._stopping:
+            reason = (
+                f"{self.name} failed before it had published all of its tasks ({self.error.what.rstrip('.')})"
+            )
+        self.ledger.record_unpublished(self.workload[self._next :], reason)
 
     def _apply_controls(self) -> None:
         if not self._unconfirmed:

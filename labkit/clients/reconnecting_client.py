@@ -7,6 +7,7 @@ answered. Each connection has a loop of its own.
 from __future__ import annotations
 
 import contextlib
+import logging
 import socket
 import threading
 from collections import deque
@@ -24,6 +25,8 @@ from labkit.errors import LabError, WaitTimeoutError
 MIN_RECONNECT_DELAY, MAX_RECONNECT_DELAY = 0.2, 2.0  # seconds between attempts, which double
 SEND_POLL_INTERVAL = 0.001  # seconds between two checks that everything was sent
 SILENCE_TIMEOUT = 2.0  # seconds without a byte after which a closing client no longer waits for the broker
+
+logger = logging.getLogger(__name__)
 
 
 class ReconnectingClient(threading.Thread):
@@ -45,6 +48,7 @@ class ReconnectingClient(threading.Thread):
         self.connections = 0
         self._nodes = deque(every_node(parameters))  # the first is the one that it talks to
         self._stopping = False
+        self._unexpected_error: Exception | None = None  # what ended its thread
         self._loop: EventLoop | None = None
         self._connection: LoopConnection | None = None
         self._channel: Channel | None = None
@@ -118,7 +122,8 @@ class ReconnectingClient(threading.Thread):
             self._connect_until_stopped()
         except Exception as error:  # a bug of ours, or of pika's, which would vanish with the thread
             self.error = LabError(f"{self.name} failed: {type(error).__name__}: {error}.")
-            self.error.__cause__ = error
+            self.error.__cause__ = self._unexpected_error = error
+            logger.exception("%s failed", self.name)
         finally:
             self._before_thread_ends()
 
@@ -161,6 +166,9 @@ class ReconnectingClient(threading.Thread):
             if not self.leaving:
                 raise
         finally:
+            if not self._is_closed:
+                # After an exception pika's own socket stays open, and the broker would keep delivering to it.
+                ReconnectingClient.cut(self)
             self._connection = self._channel = None
             if (open_socket := self._socket) is not None:
                 self._socket = None

@@ -192,6 +192,9 @@ class Worker(TaskRunner):
     def _before_thread_ends(self) -> None:
         self._forget_deliveries()
         with self._state_lock:
+            if self._unexpected_error is not None and not self._crashed:
+                self._crashed = True
+                self._session.closed(Kind.CRASHED, checks.error_text(self._unexpected_error))
             if not self._crashed:
                 self._session.closed(Kind.STOPPED)
             self._stopped = True

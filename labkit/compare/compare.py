@@ -182,6 +182,7 @@ def measure(
         spread=jain(busy) if busy else 1.0,
         throughput=counts.done / makespan if makespan else 0.0,
         published=counts.published,
+        unpublished=counts.unpublished,
         done=counts.done,
         redelivered=sum(1 for _ in ledger.events({Kind.REDELIVERED})),
         done_twice=counts.done_twice,

@@ -105,6 +105,11 @@ class Strategy(TeamSettings):
         known, settings = {one.name: one.metadata for one in fields(cls)}, dict[str, Any]()
         for part in () if text.strip() in ("", "default") else text.split(","):
             name, _, value = (piece.strip() for piece in part.partition("="))
+            if "=" not in part and name not in known:
+                raise UsageError(
+                    f"A strategy has no setting {name!r}.",
+                    do=f"Write name=value, with one of {', '.join(known)}; for example prefetch=1,ack=manual.",
+                )
             checks.setting_names("A strategy", [name], known)
             if not value:
                 do = f"Write {name}={known[name]['example']}, for example."

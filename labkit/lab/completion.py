@@ -44,6 +44,7 @@ def finish(
                 experiment.missing.others = True
         experiment.stop()
         experiment.missing.record()
+        experiment.depths.record()
     return run
 
 

@@ -15,6 +15,7 @@ from labkit.clients.producer import Producer
 from labkit.clients.program import Program
 from labkit.clients.worker import Worker
 from labkit.errors import CancelledError, UsageError, WaitTimeoutError
+from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
 from labkit.lab.missing_tasks import MissingTasks
@@ -23,6 +24,7 @@ from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
+from labkit.words import plural
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
 
@@ -44,6 +46,7 @@ class Experiment:
         self.programs = Programs(session, taps, self.ledger)
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
+        self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
         self._latency_proxies: dict[float, TcpProxy] = {}  # by latency in seconds
         taps.record_in(self.ledger)
@@ -53,6 +56,7 @@ class Experiment:
         """Count this queue's messages, too. A ``fresh`` queue never had any; ``delays``: see ``delay_queues``."""
         if queue not in self.queues:
             self.queues.append(queue)
+            self.depths.begin(queue, fresh=fresh)
             if delays:  # it has no consumers, and the messages that leave it are not lost
                 self.delay_queues.append(queue)
             else:
@@ -205,12 +209,18 @@ class Experiment:
         return producer
 
     def state(self) -> str:
-        """Return a sentence that says what each worker and program does."""
+        """Return a sentence that says what each worker and program is doing, and which producers have failed."""
         states = ", ".join(
             f"{worker.name} {worker.state}{f' ({worker.error.what})' if worker.error else ''}"
             for worker in self.workers
         )
-        return f"Workers: {states or 'none'}.{self.programs.state()}"
+        failures = "".join(
+            f" {producer.name} has published {producer.published:,} of {plural(len(producer.workload), 'task')}:"
+            f" {producer.error.what}"
+            for producer in self.producers
+            if producer.error is not None
+        )
+        return f"Workers: {states or 'none'}.{self.programs.state()}{failures}"
 
     # --- the end ----------------------------------------------------------------------------
 

@@ -462,7 +462,9 @@ class Lab:
         That is when every task is done, or when the workers that are left have nothing to do. The broker's
         metrics are taken before the workers leave. A task that neither the broker nor a worker has is lost, or was
         handed over to clients that the lab does not watch, or done there; ``labkit.ledger.fate`` has
-        the rule. WaitTimeoutError after ``timeout`` seconds; the workers then continue. CancelledError if another
+        the rule. If a producer failed, the rest of its workload is "never published". ``run.counts.adds_up`` says
+        whether the record agrees with the workload and the queue depths.
+        WaitTimeoutError after ``timeout`` seconds; the workers then continue. CancelledError if another
         thread ends the experiment, as an interrupted cell does. After an interrupt the next experiment starts with
         empty queues.
         """

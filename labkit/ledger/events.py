@@ -45,6 +45,7 @@ class Kind(IntEnum):
     IGNORED = 29  # the broker never read this acknowledgement: it had closed the channel
     CONSUMING = 30  # a connected worker has subscribed again, in another mode: see CONNECTED
     VANISHED = 31  # gone from its queue without a delivery: expired, dropped, or taken by an unknown client
+    UNPUBLISHED = 32  # its producer stopped before publishing it; the note says why
 
 
 INTO_ITSELF = (
@@ -65,6 +66,7 @@ class Outcome(Enum):
     HANDED_OVER = "handed over"
     DONE_ELSEWHERE = "done elsewhere"
     UNKNOWN = "unknown"
+    UNPUBLISHED = "never published"
 
     @property
     def counts_field(self) -> str:
@@ -85,7 +87,10 @@ class Event:
 
 @dataclass(frozen=True)
 class Counts:
-    """How many tasks have each outcome; those ``done_twice`` are also among the done or the unfinished ones."""
+    """How many tasks have each outcome; those ``done_twice`` are also among the done or the unfinished ones.
+
+    ``problems`` lists the reasons why these numbers are not the whole story; see ``adds_up``.
+    """
 
     published: int
     waiting: int  # from here on in the order of Outcome
@@ -98,11 +103,23 @@ class Counts:
     done_elsewhere: int = 0
     unknown: int = 0
     done_twice: int = 0
+    unpublished: int = 0  # tasks whose producer stopped before publishing them
+    problems: tuple[str, ...] = ()
+
+    @property
+    def total(self) -> int:
+        """The number of tasks, including those that were never published."""
+        return self.published + self.unpublished
 
     @property
     def adds_up(self) -> bool:
-        """Return True if the outcomes add up to the published tasks: none is missing, none is counted twice."""
-        return self.published == sum(number for _, number in self.by_outcome())
+        """Return True if the record agrees with the workload and with the broker; otherwise see ``problems``.
+
+        It is False if part of the workload has not been published, if a tap could not record a connection, or if the
+        queue depths that ``Lab.finish`` read contradict the number of waiting tasks. A lost task is accounted for, so
+        it does not make this False.
+        """
+        return not self.problems and self.total == sum(number for _, number in self.by_outcome())
 
     def by_outcome(self) -> list[tuple[Outcome, int]]:
         return [(outcome, getattr(self, outcome.counts_field)) for outcome in Outcome]

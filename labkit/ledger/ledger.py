@@ -1,13 +1,13 @@
 """Answer what happened to every task.
 
-Producers and workers only append events; what these mean is worked out when it is read (see ``task_states``). At any
-moment ``published`` is the sum of all outcomes.
+Producers and workers only append events; what these mean is worked out when it is read (see ``task_states``).
+``counts().adds_up`` checks the result against the workload and the broker's queue depths.
 """
 
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from itertools import islice
 from typing import Any
 
@@ -23,14 +23,18 @@ from labkit.ledger.connections import (
 )
 from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
+from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.session import Session
 from labkit.ledger.task_identity import MessageIds
 from labkit.ledger.task_states import TaskStates
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 from labkit.tasks import Task
+from labkit.words import plural
 
 _OUTCOMES = list(Outcome)
+_COUNTS_FIELDS = [outcome.counts_field for outcome in Outcome]
 _TASK_BEGINS = (int(Kind.PUBLISHED), int(Kind.STARTED))
+MAX_GAPS = 100  # a client that reconnects forever must not fill the memory
 
 
 @earlier_names(
@@ -50,6 +54,8 @@ class Ledger(EventLog):
     def __init__(self, message_ids: MessageIds | None = None) -> None:
         """``message_ids``: those of an earlier ledger, whose messages are still in the broker."""
         self.message_ids = MessageIds(message_ids, self._body)
+        self.gaps: tuple[str, ...] = ()  # see ``record_gap``
+        self.depths: QueueDepths | None = None  # see ``record_depths``
         self._states = TaskStates()
         super().__init__(self.message_ids.lock)
 
@@ -71,10 +77,50 @@ class Ledger(EventLog):
     # --- writing: see also EventLog ----------------------------------------------------------
 
     def add(self, tasks: Iterable[Task]) -> None:
-        """Add tasks, so that tables and charts can show their cost. Of two with the same id the first one stays."""
+        """Add tasks to the workload. The counts do not add up until each of them has an event.
+
+        Tables and charts can then show their cost. Of two tasks with the same id, the first one is kept.
+        """
         with self._lock:
             for task in tasks:
                 self._store.tasks.add(task)
+
+    def record_unpublished(self, tasks: Iterable[Task], reason: str) -> None:
+        """Record that a producer will never publish these tasks, except for those that another client has published."""
+        with self._reading() as store:
+            task_ids = [task.id for task in tasks if task.id not in store.tasks]
+        for task_id in task_ids:
+            self.record(Kind.UNPUBLISHED, task_id, note=reason)
+
+    def record_gap(self, description: str) -> None:
+        """Record that something could not be observed, so that the counts no longer add up. Repeats are ignored."""
+        with self._lock:
+            if description not in self.gaps and len(self.gaps) < MAX_GAPS:
+                self.gaps += (description,)
+
+    def record_depths(self, ready: Mapping[str, int], *, earlier: int = 0) -> None:
+        """Record how many messages are ready in each queue, which ``counts`` then checks against the waiting tasks.
+
+        Call it once the clients have stopped. ``earlier`` is how many messages the queues had before the ledger began.
+        """
+        self.depths = QueueDepths(dict(ready), earlier + self._max_copies())
+
+    def _max_copies(self) -> int:
+        """Return how many messages the broker may have that the ledger does not count as waiting tasks."""
+        counts = self.counts()
+        kinds = self.columns()[1].tobytes()
+        republished = max(0, kinds.count(Kind.PUBLISHED) - counts.published)
+        copies = republished + counts.dead_lettered + counts.unknown
+        # Acknowledgements can get lost with a connection or with the broker, and their messages are then requeued.
+        records = self.worker_records()
+        interrupted = [
+            records[name]
+            for name, times in self.connection_times().items()
+            if Kind.BROKER_DOWN in kinds or any(end.kind is not Kind.STOPPED for end in times.disconnects)
+        ]
+        if interrupted:
+            copies += kinds.count(Kind.DELAYED) + kinds.count(Kind.DEAD_LETTERED)
+        return copies + sum(max(worker.done, worker.acknowledged) for worker in interrupted)
 
     def session(self, worker: str, record: Callable[..., object] | None = None) -> Session:
         """Return the session of a worker, which records what it receives and answers.
@@ -113,11 +159,28 @@ class Ledger(EventLog):
     # --- tasks -------------------------------------------------------------------------------
 
     def counts(self) -> Counts:
-        """Return how many tasks have each outcome now."""
-        with self._reading():
+        """Return how many tasks have each outcome now, and any problems with these numbers."""
+        with self._reading() as store:
             states = self._states
-            numbers = len(states.state), *states.counts(), states.done_twice
-            return Counts(*numbers)
+            numbers = dict(zip(_COUNTS_FIELDS, states.counts(), strict=True))
+            problems = []
+            if numbers["unpublished"]:
+                problems += sorted(states.unpublished_reasons) or ["part of the workload was never published"]
+            if unrecorded := len(store.tasks.without_event):
+                problems.append(f"the record is missing {plural(unrecorded, 'task')} from the workload")
+            if self.depths is not None and (discrepancy := self.depths.discrepancy(numbers["waiting"])):
+                problems.append(discrepancy)
+            return Counts(
+                published=len(states.state) - numbers["unpublished"],
+                done_twice=states.done_twice,
+                problems=(*problems, *self.gaps),
+                **numbers,
+            )
+
+    def unrecorded_tasks(self) -> list[Task]:
+        """Return the tasks of the workload that have no event yet."""
+        with self._reading() as store:
+            return list(store.tasks.without_event.values())
 
     def outcome(self, task_id: str) -> Outcome:
         """Return where the task is now; KeyError if nothing was recorded of it."""

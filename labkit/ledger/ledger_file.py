@@ -6,6 +6,7 @@ import json
 import math
 import os
 from collections.abc import Iterable, Iterator
+from dataclasses import asdict
 from itertools import islice
 from pathlib import Path
 from typing import Any, TextIO
@@ -14,9 +15,11 @@ from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
 from labkit.ledger.ledger import Ledger
+from labkit.ledger.queue_depths import QueueDepths
 from labkit.tasks import Task
 
-FORMAT = 3  # 1 had no delivery numbers; 2 had fewer kinds of events
+# 1 had no delivery numbers, 2 had fewer kinds of events, and 3 had no unpublished tasks, gaps or queue depths.
+FORMAT = 4
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
 
 
@@ -26,8 +29,12 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
     Other threads may go on recording: later events are left out.
     """
     count = len(ledger)  # before the tasks are listed, so that every task of these events is among them
-    yield json.dumps({"ledger": FORMAT, "started_at": ledger.started_at})
-    for task_id in ledger.task_ids():
+    depths = None if ledger.depths is None else asdict(ledger.depths)
+    yield json.dumps(
+        {"ledger": FORMAT, "started_at": ledger.started_at, "gaps": ledger.gaps, "depths": depths}
+    )
+    unrecorded = [task.id for task in ledger.unrecorded_tasks()]
+    for task_id in dict.fromkeys([*ledger.task_ids(), *unrecorded]):
         task = ledger.task(task_id)
         known = {"cost": task.cost, "kind": task.kind, "delay": task.delay} if task else {}
         yield json.dumps({"task": task_id, **known})
@@ -41,9 +48,11 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
     """Return the ledger that ``to_lines()`` wrote; SavedRunError if it is something else or damaged."""
     number, started_at, complete, file_format = 0, None, False, FORMAT
     tasks: dict[str, Task | None] = {}
+    gaps: list[str] = []
+    depths: QueueDepths | None = None
 
     def events() -> Iterator[tuple[Any, ...]]:
-        nonlocal number, started_at, complete, file_format
+        nonlocal number, started_at, complete, file_format, gaps, depths
         count = 0
         for number, line in enumerate(lines, 1):  # noqa: B007 (the error has it)
             _require(len(line) <= LONGEST_LINE, "it is too long")
@@ -62,6 +71,8 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
                 file_format = entry["ledger"]
                 _require(file_format in range(1, FORMAT + 1), f"format {file_format} is not known")
                 started_at = _finite(entry["started_at"])
+                gaps = [str(gap) for gap in entry.get("gaps", ())]
+                depths = _depths(entry.get("depths"))
             elif "events" in entry:
                 complete = entry["events"] == count
             elif "task" in entry:
@@ -78,6 +89,8 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
     if not complete:
         raise SavedRunError(f"{name} ends too early: events are missing.", do="Save the run again.")
     found.started_at = started_at
+    found.gaps = tuple(gaps)
+    found.depths = depths
     found.add(task for task in tasks.values() if task is not None)
     return found
 
@@ -99,6 +112,14 @@ def _task(entry: dict[str, Any]) -> Task | None:
     _require(isinstance(entry["kind"], str), "a task without a kind")
     cost, delay = _finite(entry["cost"]), _finite(entry.get("delay", 0.0))
     return Task(entry["task"], b"", cost=cost, kind=entry["kind"], delay=delay)
+
+
+def _depths(saved: Any) -> QueueDepths | None:
+    """Return the queue depths of a header; None if it has none."""
+    if saved is None:
+        return None
+    ready = {queue: int(count) for queue, count in dict(saved["ready"]).items()}
+    return QueueDepths(ready, int(saved["max_extra"]))
 
 
 def _finite(value: Any) -> float:

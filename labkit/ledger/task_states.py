@@ -19,9 +19,18 @@ from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 
 # The outcomes as plain numbers: they are read and written for every event, and an Enum's attributes are slow.
-WAITING, IN_FLIGHT, DONE, DEAD_LETTERED, UNROUTABLE, LOST, HANDED_OVER, DONE_ELSEWHERE, UNKNOWN = range(
-    len(Outcome)
-)
+(
+    WAITING,
+    IN_FLIGHT,
+    DONE,
+    DEAD_LETTERED,
+    UNROUTABLE,
+    LOST,
+    HANDED_OVER,
+    DONE_ELSEWHERE,
+    UNKNOWN,
+    UNPUBLISHED,
+) = range(len(Outcome))
 _PUBLISHED, _CONFIRMED, _STARTED = int(Kind.PUBLISHED), int(Kind.CONFIRMED), int(Kind.STARTED)
 _IGNORED = int(Kind.IGNORED)
 _DELIVERED, _REDELIVERED = int(Kind.DELIVERED), int(Kind.REDELIVERED)
@@ -38,6 +47,7 @@ _STATE_OF_MESSAGE = {
     int(Kind.DEAD_LETTERED): DEAD_LETTERED,  # by the broker itself: expired, or too long in the queue
     int(Kind.REPLAYED): WAITING,
     int(Kind.VANISHED): UNKNOWN,
+    int(Kind.UNPUBLISHED): UNPUBLISHED,
 }
 # The state of a task after a worker's negative answer.
 _STATE_AFTER_NACK = {
@@ -65,6 +75,7 @@ class TaskStates:
         self.times_done = bytearray()  # by task
         self.workers: list[WorkerRecord] = []
         self.broker_down = False
+        self.unpublished_reasons: set[str] = set()
         self.deliveries: list[Delivery] = []  # those that were kept, oldest first
         self._keep_deliveries, self._costs = keep_deliveries, costs
         self._held_twice: set[int] = set()  # tasks of which workers held several deliveries at a time
@@ -87,7 +98,7 @@ class TaskStates:
                 if t < 0:
                     self._apply_to_worker_or_broker(kind, w, at, notes.get(event))
                 elif kind != _CONFIRMED and (kind != _PUBLISHED or state[t] > DONE):
-                    self._apply_to_message(kind, t)
+                    self._apply_to_message(kind, t, notes.get(event))
                 continue
             worker = records[w]
             key = number or -1 - t
@@ -254,8 +265,10 @@ class TaskStates:
             state = DONE  # only the acknowledgement is missing
         self.state[t] = state
 
-    def _apply_to_message(self, kind: int, t: int) -> None:
+    def _apply_to_message(self, kind: int, t: int, note: str | None) -> None:
         """Apply an event that no worker recorded; a task that is held or done stays so."""
+        if kind == Kind.UNPUBLISHED and note:
+            self.unpublished_reasons.add(note)
         if self.state[t] not in (IN_FLIGHT, DONE) and (state := _STATE_OF_MESSAGE.get(kind)) is not None:
             self.state[t] = DONE if state >= LOST and self.times_done[t] else state
 

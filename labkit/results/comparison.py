@@ -39,7 +39,7 @@ class _Metric(NamedTuple):
 
 _METRICS = (
     _Metric(
-        "done", "", lambda r: (r.done, r.published), lambda counts: "{:,} of {:,}".format(*counts),
+        "done", "", lambda r: (r.done, r.total), lambda counts: "{:,} of {:,}".format(*counts),
         "finished; or acknowledged, by a worker whose work is not seen",
     ),
     _Metric("", "done", lambda r: r.done),

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from statistics import median
 
+from labkit.results.run import warning
 from labkit.results.strategy_result import Result
 from labkit.words import plural, seconds
 
@@ -57,12 +58,13 @@ def sentence(results: Sequence[Result]) -> str:
     """Return which strategy was best, how far the others are behind, and what makes the numbers doubtful."""
     if not results:
         return "Nothing was compared."
-    complete = [one for one in results if one.done == one.published] or list(results)
+    complete = [one for one in results if one.done == one.total] or list(results)
     measure = measure_of(results)
     best, worst = (choose(complete, key=measure.value) for choose in (min, max))
     parts = [_by_makespan(best, worst) if measure.is_makespan else _by_waiting(measure, best, worst)]
-    if incomplete := [one.name for one in results if one.done < one.published]:
+    if incomplete := [one.name for one in results if one.done < one.total]:
         parts.append(f"Not all done: {'; '.join(incomplete)}.")
+    parts += [f"{result.name}: {caveat}" for result in results if (caveat := warning(result.run.counts))]
     downtimes = {one.name: one.run.ledger.downtime() for one in results}
     if not all(downtimes.values()):  # else all strategies had it
         parts += [
@@ -70,7 +72,7 @@ def sentence(results: Sequence[Result]) -> str:
         ]
     if short := max(one.too_short for one in results):
         parts.append(
-            f"{plural(short, 'task')} of {results[0].published:,} took less than 10 ms: that measures this machine"
+            f"{plural(short, 'task')} of {results[0].total:,} took less than 10 ms: that measures this machine"
             " and not the strategies. Give a dot more seconds."
         )
     speed_up = results[0].run.about.get("speed_up", 1)

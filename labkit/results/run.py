@@ -12,7 +12,9 @@ from labkit.ledger import Ledger, ledger_file
 from labkit.ledger.events import Counts, Outcome
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.loads import Loads
-from labkit.words import plural
+from labkit.words import plain, plural
+
+MAX_PROBLEMS_SHOWN = 3
 
 
 @dataclass
@@ -67,11 +69,22 @@ class Run:
     def __repr__(self) -> str:
         counts, done = self.counts, done_or_acknowledged(self.ledger.worker_records().values())
         known = f"{'known to be ' * bool(counts.handed_over)}{done}"
-        parts = [f"{counts.done} of {plural(counts.published, 'task')} {known}", *other_outcomes(counts)]
+        parts = [f"{counts.done} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
         parts += [f"{counts.done_twice} {done} twice"] if counts.done_twice else []
         workers = plural(len(self.workers), "worker")
         time = f", {makespan:.1f} s" if (makespan := self.makespan) or not counts.handed_over else ""
-        return f"<Run {self.name!r}: {', '.join(parts)}; {workers}{time}>"
+        caveat = f". {warning(counts)}" if counts.problems else ""
+        return f"<Run {self.name!r}: {', '.join(parts)}; {workers}{time}{caveat}>"
+
+
+def warning(counts: Counts) -> str:
+    """Return a sentence that says why the counts do not add up; "" if there is no problem."""
+    if not counts.problems:
+        return ""
+    shown = list(counts.problems[:MAX_PROBLEMS_SHOWN])
+    if hidden := len(counts.problems) - len(shown):
+        shown.append(f"and {plural(hidden, 'more problem')}")
+    return f"Warning: {plain('; '.join(shown))}."
 
 
 def other_outcomes(counts: Counts) -> list[str]:

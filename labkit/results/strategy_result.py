@@ -34,6 +34,12 @@ class Result:
     arrives: bool = False  # the tasks arrived over time, not all at once
     bursts: tuple[float, ...] = ()  # seconds from the first task of each burst to the end of its last
     too_short: int = 0  # tasks that are too short to be measured
+    unpublished: int = 0  # tasks that the producer never published
+
+    @property
+    def total(self) -> int:
+        """The number of tasks, including those that were never published."""
+        return self.published + self.unpublished
 
     @property
     def ratio(self) -> float | None:
@@ -47,6 +53,6 @@ class Result:
         None for tasks without cost, or if not all were done. None as well if the run took less than the bound: then a
         worker became faster during the run, and the bound is wrong.
         """
-        if not self.bound or self.done < self.published or self.makespan < self.bound * (1 - TIMING_ERROR):
+        if not self.bound or self.done < self.total or self.makespan < self.bound * (1 - TIMING_ERROR):
             return None
         return max(1.0, self.makespan / self.bound)

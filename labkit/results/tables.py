@@ -11,7 +11,7 @@ from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import done_or_acknowledged
-from labkit.results.run import Run, other_outcomes
+from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
 from labkit.results.task_history import passport, task_history
 from labkit.words import plural
@@ -27,6 +27,7 @@ _UNDELIVERED = _FINAL | {
     Outcome.UNROUTABLE: "returned",
     Outcome.DEAD_LETTERED: "dead-lettered",
     Outcome.UNKNOWN: "unknown",
+    Outcome.UNPUBLISHED: "never published",
 }
 
 # The result of one delivery: mark, meaning, colour (Okabe-Ito), style of the border.
@@ -45,6 +46,7 @@ _STYLES = {
     "returned": ("✕", "returned: no queue takes it", "#D55E00", "dashed"),
     "dead-lettered": ("⚑", "dead-lettered", "#8A8A8A", "dashed"),
     "unknown": ("?", "not known", "#8A8A8A", "dotted"),
+    "never published": ("∅", "never published", "#D55E00", "dotted"),
     # Of a foreign worker:
     "acked": ("✔", "acknowledged", "#009E73", "solid"),
     "reacked": ("↻", "redelivered and acknowledged", "#0072B2", "solid"),
@@ -182,10 +184,10 @@ def _sentence(ledger: Ledger) -> str:
     """Return how many tasks have each outcome, and which of them are worth a look."""
     counts, done = ledger.counts(), done_or_acknowledged(ledger.worker_records().values())
     parts = [f"{counts.done:,} {'known to be ' * bool(counts.handed_over)}{done}", *other_outcomes(counts)]
-    text = f"{plural(counts.published, 'task')}: {', '.join(parts)}."
+    text = f"{plural(counts.total, 'task')}: {', '.join(parts)}."
     named = [(outcome.value.capitalize(), ledger.task_ids(outcome)) for outcome in _FINAL]
     for name, task_ids in (*named, (f"{done.capitalize()} more than once", ledger.done_twice())):
         if task_ids:
             labels = ", ".join(ledger.label(task_id) for task_id in task_ids[:MOST_CELLS])
             text += f" {name}: {labels}{' …' if len(task_ids) > MOST_CELLS else '.'}"
-    return text
+    return f"{text} {warning(counts)}".rstrip()

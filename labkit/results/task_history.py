@@ -35,6 +35,7 @@ _EVENT_TEXT = {
     Kind.DONE_ELSEWHERE: "acknowledged by a client that the lab did not observe",
     Kind.IGNORED: "the broker had closed the channel before it read that: the task goes back to the queue",
     Kind.VANISHED: "gone from its queue without a delivery",
+    Kind.UNPUBLISHED: "never published",
 }
 _ANSWERS = {Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED, Kind.DELAYED}
 _DISCONNECT_TEXT = {

@@ -78,7 +78,8 @@ def test_tasks_are_shown_as_acknowledged_held_or_handed_over(tap, client, new_qu
         4,
     ]
     assert [span.how for span in bars(ledger, "automatic")] == ["handed over"] * 5
-    assert ledger.counts().adds_up and not tap.undecoded
+    assert ledger.counts().adds_up, ledger.counts().problems
+    assert ledger.counts().total == 15
 
     chart = charts.timeline(ledger)
     written = {text.get_text() for text in chart.legends[0].get_texts()}

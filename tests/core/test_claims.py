@@ -27,7 +27,8 @@ def test_a_crash_with_auto_ack_loses_exactly_what_the_worker_had(lab):
     run = lab.run(workload, queue)
     assert run.ledger.lost() == [task.id for task in workload[2::2]]
     assert lab.depth(queue) == (0, 0)
-    assert run.counts.adds_up
+    assert run.counts.adds_up, run
+    assert (run.counts.total, run.ledger.depths.ready) == (12, {queue: 0})
 
 
 def test_with_manual_acks_the_tasks_of_a_crashed_worker_are_redelivered_to_the_others(lab):

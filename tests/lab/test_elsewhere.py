@@ -87,7 +87,8 @@ def test_finish_waits_for_unmonitored_consumers_and_counts_their_tasks_as_done_e
         assert (len(one.did), len(other.did)) == (2, 2), "the run ended before the consumers had finished"
     counts = run.counts
     assert (counts.done_elsewhere, counts.lost, counts.done, counts.handed_over) == (4, 0, 0, 0)
-    assert counts.adds_up
+    assert counts.adds_up, run
+    assert (run.ledger.depths.ready[classic], run.ledger.depths.ready[quorum]) == (0, 0)
     assert "4 done elsewhere" in repr(run)
 
 
@@ -262,7 +263,8 @@ def test_a_reconnected_worker_is_not_an_unmonitored_consumer(lab, type):
         run = lab.finish()
         assert worker.connections == 2, "it was cut off, and is back"
         assert not run.counts.handed_over, run
-        assert run.counts.adds_up
+        assert run.counts.adds_up, run
+        assert run.counts.total == 30
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,8 @@ def test_a_temporary_error_is_retried_after_delays_and_a_permanent_one_is_parked
     by_label = {run.ledger.label(task): outcome for task, outcome in run.ledger.outcomes().items()}
     parked = {label for label, outcome in by_label.items() if outcome is Outcome.DEAD_LETTERED}
     assert parked == {"3", "4"}
-    assert run.counts.done == 3 and run.counts.adds_up
+    assert (run.counts.done, run.counts.total) == (3, 5)
+    assert run.counts.adds_up, run
     starts = [span.started for span in run.ledger.spans() if run.ledger.label(span.task_id) == "2"]
     gaps = [later - earlier for earlier, later in zip(starts, starts[1:], strict=False)]
     assert gaps[0] >= 0.28 and gaps[1] >= 0.58  # never early

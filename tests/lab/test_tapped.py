@@ -64,7 +64,8 @@ def test_a_program_behind_the_tap_has_the_same_name_in_the_ledger_and_in_the_met
         lab.workers(1, queue, names=["Ada"], prefetch=1)
         run = lab.run(tasks.equal(10), queue)
     assert run.counts.done == 10
-    assert run.counts.adds_up
+    assert run.counts.adds_up, run
+    assert run.ledger.depths.ready == {queue: 0}
     (other,) = (name for name in run.workers if name != "Ada")
     assert len(run.ledger.acknowledged_by(other)) >= 3
     assert run.loads.reconcile(run.ledger).agrees, run.loads.reconcile(run.ledger).sentence

@@ -100,7 +100,8 @@ def test_ledger_live_view_tables_spans_and_loads_agree_for_any_events(events, at
     state.read()
     counts, records = ledger.counts(), ledger.worker_records()
 
-    assert counts.adds_up
+    assert counts.total == len({event.task_id for event in ledger.events()} - {None})
+    assert counts.adds_up == (Outcome.UNPUBLISHED not in ledger.outcomes().values())
     assert state.counts() == [number for _, number in counts.by_outcome()]
     assert (state.state, state.done_twice) == (ledger._states.state, counts.done_twice)
     for shown in state.workers:

@@ -11,6 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from labkit import tasks
 from labkit.ledger import Kind, Ledger, Outcome, TaskStates, ledger_file
+from labkit.tasks import Task
 
 WORKERS = ["w1", "w2", "w3"]
 
@@ -120,8 +121,10 @@ class BrokerAndWorkers(RuleBasedStateMachine):
 
     @invariant()
     def the_counts_add_up(self):
+        waiting = sum(outcome is Outcome.WAITING for outcome in self.where.values())
+        self.ledger.record_depths({"work": waiting})
         counts = self.ledger.counts()
-        assert counts.adds_up
+        assert counts.adds_up, counts.problems
         assert counts.published == len(self.where)
 
     @invariant()
@@ -152,15 +155,20 @@ TestBrokerAndWorkers.settings = settings(max_examples=60, stateful_step_count=40
     )
 )
 @settings(deadline=None)
-def test_the_counts_add_up_even_for_impossible_events(events):
+def test_impossible_events_never_add_up_while_a_task_of_the_workload_has_none(events):
     ledger = Ledger()
+    ledger.add([Task("a-1", b""), Task("without events", b"")])
     for kind, task, worker in events:
         ledger.record(kind, task, worker)
-        assert ledger.counts().adds_up
+        counts = ledger.counts()
+        assert not counts.adds_up
+        assert counts.total == len({event.task_id for event in ledger.events()} - {None})
 
 
 def test_no_event_is_missed_when_many_threads_record_and_one_reads():
     ledger = Ledger()
+
+    ledger.add(Task(f"w{worker}-{number}", b"") for worker in range(6) for number in range(3000))
 
     def record(worker):
         ledger.record(Kind.CONNECTED, None, worker, "manual")
@@ -172,7 +180,10 @@ def test_no_event_is_missed_when_many_threads_record_and_one_reads():
     for thread in threads:
         thread.start()
     while any(thread.is_alive() for thread in threads):
-        assert ledger.counts().adds_up
+        counts = ledger.counts()
+        assert counts.in_flight <= len(threads), "each worker holds one task at a time"
+        assert counts.done + counts.in_flight == counts.published
+    assert ledger.counts().adds_up
     assert ledger.counts().done == 18_000
     assert len(ledger) == 6 * (1 + 4 * 3000)
 

@@ -43,8 +43,10 @@ def check(storm, lab, run, queue):
     counts, outcomes, ledger = run.counts, run.ledger.outcomes(), run.ledger
     published = Counter(event.task_id for event in ledger.events({Kind.PUBLISHED}))
     finished = Counter(event.task_id for event in ledger.events({Kind.FINISHED}))
-    assert counts.adds_up
-    assert published.keys() == outcomes.keys()
+    workload = {task.id for producer in storm.producers for task in producer.workload}
+    assert counts.adds_up, counts.problems
+    assert queue in ledger.depths.ready, "the record was checked against the broker"
+    assert published.keys() == outcomes.keys() == workload
     # Each time that a task's work was really done is in the ledger, and no other.
     assert finished == storm.executions
     assert set(ledger.done_twice()) == {task for task, times in storm.executions.items() if times > 1}

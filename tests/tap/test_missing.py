@@ -30,7 +30,13 @@ def test_expired_tasks_are_unknown_or_dead_lettered_and_others_stay_in_the_queue
         kept: Outcome.WAITING,
         f"{kept} (2)": Outcome.WAITING,
     }
-    assert ledger.counts().adds_up
+    ledger.record_depths(
+        {
+            queue: channel.queue_declare(queue, passive=True).method.message_count
+            for queue in (plain, moving, dead, kept)
+        }
+    )
+    assert ledger.counts().adds_up, ledger.counts().problems
     notes = {event.task_id: event.note for event in ledger.events({Kind.VANISHED, Kind.DEAD_LETTERED})}
     assert notes == {
         plain: "its time to live was over",

@@ -740,8 +740,9 @@ class Broker(RuleBasedStateMachine):
 
     @invariant()
     def the_ledger_adds_up_and_agrees_with_the_broker(self):
+        self.recorder.ledger.record_depths({"tasks": len(self.ready)})
         counts = self.recorder.ledger.counts()
-        assert counts.adds_up
+        assert counts.adds_up, counts.problems
         assert counts.published == self.published
         assert counts.waiting == len(self.ready)
         assert counts.in_flight == sum(map(len, self.held.values()))

@@ -1,0 +1,63 @@
+"""Read the depths of an experiment's queues when it ends, so that its ledger can be checked against the broker."""
+
+from __future__ import annotations
+
+import logging
+
+from labkit.errors import BrokerError, QueueMissingError
+from labkit.lab.lab_session import LabSession
+from labkit.ledger import Ledger
+from labkit.waiting import becomes_true
+
+REQUEUE_TIMEOUT = 5.0  # seconds for the broker to requeue the messages of channels that have just closed
+
+logger = logging.getLogger(__name__)
+
+
+class FinalDepths:
+    """The queues of one experiment, and how many messages were already in them."""
+
+    def __init__(self, session: LabSession, ledger: Ledger) -> None:
+        self._session = session
+        self._ledger = ledger
+        self._earlier: dict[str, int | None] = {}  # by queue; None: unknown
+
+    def begin(self, queue: str, *, fresh: bool) -> None:
+        """Count the messages that a queue has before the experiment uses it. A ``fresh`` queue has none."""
+        self._earlier[queue] = 0 if fresh else self._depth(queue)
+
+    def record(self) -> None:
+        """Record the depths in the ledger, or a gap if the broker does not report them. The workers must be gone."""
+        # Programs behind a tap may use queues that the experiment does not know.
+        queues = [*self._earlier, *self._ledger.message_ids.largest_counts()]
+        waiting = self._ledger.counts().waiting
+        ready: dict[str, int] = {}
+
+        def has_waiting_tasks() -> bool:
+            ready.clear()
+            for queue in dict.fromkeys(queues):
+                if (depth := self._depth(queue)) is not None:
+                    ready[queue] = depth
+            return sum(ready.values()) >= waiting
+
+        if not queues:
+            return
+        becomes_true(has_waiting_tasks, REQUEUE_TIMEOUT)
+        if unanswered := [queue for queue in queues if queue not in ready]:
+            self._ledger.record_gap(f"RabbitMQ did not report the depth of queue {unanswered[0]!r}")
+            return
+        earlier = 0
+        for queue, depth in ready.items():
+            known = self._earlier.get(queue)
+            earlier += depth if known is None else known
+        self._ledger.record_depths(ready, earlier=earlier)
+
+    def _depth(self, queue: str) -> int | None:
+        """Return the number of ready messages: 0 if the queue does not exist, None if the broker does not say."""
+        try:
+            return self._session.depth(queue)[0]
+        except QueueMissingError:
+            return 0
+        except BrokerError:
+            logger.debug("Could not read the depth of queue %r", queue, exc_info=True)
+            return None
