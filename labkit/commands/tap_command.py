@@ -183,10 +183,13 @@ def _checked_path(save: Path | None) -> Path:
 
 
 def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
-    """Save the run, then draw its chart; return the exit status."""
-    from labkit.results.run import Run
+    """Save the run, then draw its chart; return the exit status, which is 1 if the record is incomplete."""
+    from labkit.results.run import Run, warning
     from labkit.words import some
 
+    if ledger.gaps and not len(ledger):
+        say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")
+        return 1
     if not len(ledger):
         where = f", except in queues that do not count: {some(list(left_out), 5)}" if left_out else ""
         say_if_possible(f" [*] Nothing was published or consumed through the tap{where}")
@@ -202,4 +205,4 @@ def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str
     picture = path.with_suffix(".png")
     picture.write_bytes(charts.timeline(done).png())
     say_if_possible(f"     and drawn in {picture}")
-    return 0
+    return 1 if ledger.gaps else 0

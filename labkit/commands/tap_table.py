@@ -31,6 +31,7 @@ class TapTable:
         self._event_count = 0  # of the ledger, when closures were printed last
         self._reasons_printed: set[str] = set()  # why queues are left out
         self._circular_queues: set[str] = set()  # that were printed
+        self._problems_printed: set[str] = set()
 
     def show(self) -> None:
         """Show what has changed; and once what the broker closed, and which queues are left out."""
@@ -49,7 +50,9 @@ class TapTable:
     def _notices(self) -> list[str]:
         ledger, since = self._tap.ledger, self._event_count
         self._event_count = len(ledger)
-        lines = [one.sentence for one in ledger.closures(since=since)]
+        lines = [problem for problem in self._tap.problems if problem not in self._problems_printed]
+        self._problems_printed.update(lines)
+        lines += [one.sentence for one in ledger.closures(since=since)]
         lost = Counter(event.note for event in ledger.events({Kind.LOST}, since=since) if event.note)
         lines += [f"{plural(count, 'task')} lost: {note}" for note, count in lost.items()]
         for queue in set(ledger.circular_queues(since=since)) - self._circular_queues:
@@ -101,7 +104,8 @@ class TapTable:
             for outcome, count in counts.by_outcome()
             if count
         ]
-        return f"{plural(counts.published, 'task')}{': ' if parts else ''}{listed(parts)}"
+        caveat = " (incomplete: some traffic could not be recorded)" if ledger.gaps else ""
+        return f"{plural(counts.published, 'task')}{': ' if parts else ''}{listed(parts)}{caveat}"
 
 
 def _row(one: TappedConnection) -> list[str]:

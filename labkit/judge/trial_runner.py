@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.errors import CancelledError
+from labkit.errors import CancelledError, LabError
 from labkit.judge.advice import advice
 from labkit.judge.sample_tasks import SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
@@ -28,6 +28,13 @@ CANCEL_DELAY = 0.5
 OTHER_QUEUE_DELAY = 1.5  # seconds in which a program with several consumers subscribes to all of its queues
 NOT_FOUND = 404  # reply code for a queue that does not exist
 TAKE_THE_QUEUE = "Have it take the queue from its arguments, or use a broker where that queue does not exist."
+USE_PLAIN_AMQP = (
+    "Make sure that it connects with AMQP 0-9-1 and without TLS. If it does, report this as a bug in the lab."
+)
+
+
+class IncompleteEvidenceError(LabError):
+    """Raised if a tap could not record everything, so that a trial shows nothing about the program."""
 
 
 class NothingTriedError(Exception):
@@ -64,14 +71,25 @@ class TrialRunner:
         self.programs: list[TappedProgram] = []
         self._settings: dict[str, Any] = {}  # with which the programs were started
         self._declared: set[str] = set()  # queues, by programs that were removed
+        self._problems: list[str] = []  # of the taps of programs that were removed
 
     def __enter__(self) -> TrialRunner:
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         while self.programs:
             self.remove(self.programs[-1])
         self.queue.close(self._declared)
+        if error_type is None:
+            self._raise_if_evidence_is_incomplete()
+
+    def _raise_if_evidence_is_incomplete(self) -> None:
+        problems = [
+            *self._problems,
+            *(problem for program in self.programs for problem in program.tap.problems),
+        ]
+        if problems:
+            raise IncompleteEvidenceError(f"the evidence is incomplete: {problems[0]}", do=USE_PLAIN_AMQP)
 
     # --- programs ----------------------------------------------------------------------------
 
@@ -94,6 +112,7 @@ class TrialRunner:
         program.close()
         self.programs.remove(program)
         self._declared |= program.shared_queues
+        self._problems += program.tap.problems
 
     def restart(self, program: TappedProgram) -> TappedProgram:
         """Start a program again that has ended, as systemd or Kubernetes would."""
@@ -170,11 +189,15 @@ class TrialRunner:
     def wait_until(
         self, condition: Callable[[], object], timeout: float = float("inf"), *, supervise: bool = True
     ) -> bool:
-        """Return True once the condition holds, False after ``timeout`` seconds. CancelledError if cancelled."""
+        """Return True once the condition holds, False after ``timeout`` seconds.
+
+        Raises CancelledError if cancelled, and IncompleteEvidenceError if a tap could not record something.
+        """
 
         def holds() -> object:
             if self._cancelled.is_set():
                 raise CancelledError("The judge was interrupted.")
+            self._raise_if_evidence_is_incomplete()
             for program in self.programs if supervise and self.supervised else ():
                 if program.ended and time.monotonic() - program.wire.ended > RESTART_DELAY:
                     self.restart(program)

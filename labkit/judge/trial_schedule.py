@@ -12,7 +12,7 @@ from labkit.judge.ack_timing import AckTiming, measure_ack_timing, result_given_
 from labkit.judge.evidence import acknowledged_undone, counts
 from labkit.judge.judgement import Finding
 from labkit.judge.task_log import TriedTask
-from labkit.judge.trial_runner import NothingTriedError, TrialRunner
+from labkit.judge.trial_runner import IncompleteEvidenceError, NothingTriedError, TrialRunner
 from labkit.judge.trials import TIMING, TRIALS
 from labkit.judge.unfinished import DecidedError
 from labkit.judge.verdicts import TrialResult, not_shown
@@ -79,6 +79,8 @@ def _measure(
     try:
         with make_runner(TIMING) as runner:
             return measure_ack_timing(runner, on_time), counts(runner.log.tasks), runner.queue.is_only_one
+    except IncompleteEvidenceError as error:  # no other trial can pass without this one
+        return AckTiming(not_shown(error.what, error.do), decides_all=True), {}, False
     except LabError as error:  # of the broker: it says nothing of the program
         return AckTiming(not_shown(error.what, error.do)), {}, False
 
@@ -103,6 +105,8 @@ def _run_trial(name: str, make_runner: MakeRunner) -> TrialRecord:
                 # In this trial a program may know a task, and acknowledge it without work: that is its own result.
                 undone = [] if name == "repeated" else acknowledged_undone(runner.log.tasks)
                 return name, result, evidence, undone
+        except IncompleteEvidenceError as error:
+            return name, not_shown(error.what, error.do), {}, []
         except (NothingTriedError, LabError) as error:
             result = not_shown(error.what, error.do)
             if isinstance(error, LabError):  # of the broker: it says nothing of the program

@@ -220,7 +220,8 @@ class Experiment:
             for producer in self.producers
             if producer.error is not None
         )
-        return f"Workers: {states or 'none'}.{self.programs.state()}{failures}"
+        gaps = f" Warning: {self.ledger.gaps[0]}." if self.ledger.gaps else ""
+        return f"Workers: {states or 'none'}.{self.programs.state()}{failures}{gaps}"
 
     # --- the end ----------------------------------------------------------------------------
 

@@ -413,7 +413,7 @@ class Lab:
         ``at_once`` is how many tasks such a client works on in parallel, if that is known. With ``loads`` the broker's
         metrics are taken for all consumers behind it (default: if a ``port`` is given, for programs that are started
         outside the lab). With a ``certificate`` clients must use TLS; ``hears`` is called with all bytes between them
-        and the tap, encrypted or not.
+        and the tap, encrypted or not. ``problems`` lists what the tap could not record, and errors of ``hears``.
         Its faults strike a client by name: ``cut``, ``disconnect``, ``silence`` and ``release``, ``delay``, ``limit``,
         ``swallow_ack`` and ``swallow_confirm``. PortTakenError if the port is not free.
         """

@@ -237,3 +237,4 @@ class Undecoded(NamedTuple):
     """A frame could not be decoded, for this reason; it was forwarded all the same."""
 
     reason: str
+    missed: bool = True  # False if only a message's properties were unreadable, so the message still counts

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable
 from typing import Any
 
@@ -18,7 +17,10 @@ MOST_UNDECODED = 100  # reasons that are kept
 
 
 class ConnectionObserver:
-    """What a tap knows of one connection; without a ``recorder`` all bytes pass unseen."""
+    """What a tap knows of one connection; without a ``recorder`` all bytes pass unseen.
+
+    Whatever it cannot record becomes a gap in the ledger, and never interrupts the forwarding.
+    """
 
     def __init__(
         self,
@@ -73,26 +75,52 @@ class ConnectionObserver:
         """Record the end of the connection, once; the ledger gets it as this kind of event."""
         if not self.ended:
             self.ended = True
-            self._notify(Disconnected(by))
-            if self.client is not None:
-                self.client.disconnected(kind, reason)
+            try:
+                self._notify(Disconnected(by))
+                if self.client is not None:
+                    self.client.disconnected(kind, reason)
+            except Exception as error:
+                self._report_failure(error)
+
+    def report_if_opaque(self) -> None:
+        """Record a gap in the current ledger if this connection's bytes pass unseen."""
+        if self.opaque:
+            self._report_gap(f"it only understands AMQP 0-9-1, not {self.opaque}")
+
+    def _report_gap(self, reason: str) -> None:
+        if self._recorder is not None:
+            self._recorder.record_gap(self._name, reason)
+
+    def _report_failure(self, error: Exception) -> None:
+        if self._recorder is not None:
+            self._recorder.record_failure(self._name, error)
+
+    @property
+    def _name(self) -> str:
+        return "a connection" if self.client is None else self.client.name
 
     def _frames(self, data: bytes, client: bool) -> list[Frame]:
         try:
             return self._splitters[client].feed(data)
         except NotAmqpError as error:
             self.opaque = str(error)
+            self.report_if_opaque()
             return []
 
     def _record(self, frames: list[Frame], client: bool) -> None:
         for event in self.protocol.feed(frames, client=client):
-            self._notify(event)
-            if self.ended:
-                return
-            if self.client is None or (handler := HANDLERS.get(type(event))) is None:
-                self._record_here(event)
-            else:
-                handler(self.client, event)
+            try:
+                self._notify(event)
+                if self.ended:
+                    return
+                if (handler := HANDLERS.get(type(event))) is None:
+                    self._record_here(event)
+                elif self.client is None:
+                    self._report_gap("it did not see the client log in")
+                else:
+                    handler(self.client, event)
+            except Exception as error:
+                self._report_failure(error)
 
     def _record_here(self, event: Any) -> None:
         """Take an event that is not about a queue or a message."""
@@ -105,9 +133,9 @@ class ConnectionObserver:
         elif isinstance(event, Undecoded) and self._recorder is not None:
             self._recorder.undecoded += 1
             self.undecoded = [*self.undecoded, event.reason][:MOST_UNDECODED]
+            if event.missed:
+                self._report_gap(f"a frame could not be decoded: {event.reason}")
 
     def _notify(self, event: Any) -> None:
-        """Call the listener; its errors must not stop the forwarding."""
         if self._on_event is not None:
-            with contextlib.suppress(Exception):
-                self._on_event(event)
+            self._on_event(event)

@@ -100,7 +100,7 @@ class ProtocolState:
             properties = decode_properties(message.header)
         except Exception as error:  # it is a task all the same
             properties = _NO_PROPERTIES
-            events.append(_undecoded(error))
+            events.append(_undecoded(error)._replace(missed=False))
         known = amqp_events.Message.of(properties, b"".join(message.body))
         return message.handler(channel, message.method, known)
 

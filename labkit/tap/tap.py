@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import ssl
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -28,6 +29,8 @@ from labkit.tap.traffic_recorder import TrafficRecorder
 TOPOLOGY_INTERVAL = 1.0  # seconds between two requests for the broker's bindings, at least
 MOST_AT_ONCE = 1000  # tasks that a consumer can be declared to do in parallel
 MOST_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
+
+logger = logging.getLogger(__name__)
 
 
 @checks.known_settings()
@@ -105,6 +108,8 @@ class Tap(TcpProxy):
         def follow() -> None:
             self.ledger = ledger
             self._recorder.continue_in(ledger)
+            for connection in self.open_connections:
+                connection.observer.report_if_opaque()
 
         self.call(follow)
 
@@ -124,6 +129,14 @@ class Tap(TcpProxy):
         return next(
             (one.name for one in connections if wanted & {each.tag for each in one.subscriptions}), None
         )
+
+    @property
+    def problems(self) -> list[str]:
+        """What the tap could not record since it was opened, and the first error of each callback.
+
+        Unless this is empty, the ledger or the events passed to ``on_event`` may be incomplete.
+        """
+        return [*self._recorder.gaps, *super().problems]
 
     @property
     def undecoded(self) -> int:
@@ -249,13 +262,20 @@ class Tap(TcpProxy):
         async def update() -> None:
             await asyncio.sleep(self._topology_read + TOPOLOGY_INTERVAL - self._loop.time())
             self._topology_request, self._topology_read = None, self._loop.time()
-            self._recorder.update_topology(await self._loop.run_in_executor(None, self._read_topology))
+            try:
+                self._recorder.update_topology(await self._loop.run_in_executor(None, self._read_topology))
+            except Exception as error:
+                self._recorder.record_failure("the broker's queues and bindings", error)
 
         if self._topology_request is None:
             self._topology_request = self._loop.create_task(update())
 
     async def _find_program(self, port: int) -> ClientProgram:
-        return await self._loop.run_in_executor(None, program_on_port, port, self.port)
+        try:
+            return await self._loop.run_in_executor(None, program_on_port, port, self.port)
+        except Exception:  # the client waits for this, and can be recorded under another name
+            logger.warning("Could not look up the program on port %d", port, exc_info=True)
+            return ClientProgram()
 
     def __enter__(self) -> Tap:
         return self

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import copy
+import logging
 import ssl
 import threading
+import warnings
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, wait
 from functools import partial
@@ -23,6 +25,8 @@ from labkit.tap.proxied_connection import ProxiedConnection
 
 START_TIMEOUT = 5.0  # seconds that the thread may take to listen, and to end
 MOST_DELAY = 10.0  # seconds
+
+logger = logging.getLogger(__name__)
 
 Result = TypeVar("Result")
 
@@ -52,6 +56,7 @@ class TcpProxy:
 
         With a ``certificate`` clients must use TLS, as with a load balancer in front of the broker. ``hears`` is called
         in the proxy's thread with all bytes on the clients' side: it gets what a listener on the network would get.
+        If it raises, the connection continues, and the error is reported as a RuntimeWarning and in ``problems``.
         A client that asks for one of the ``vhosts`` gets the one that this is mapped to, unless it uses TLS with the
         broker. ``options`` are more of ``ProxiedConnection``.
         """
@@ -61,6 +66,9 @@ class TcpProxy:
             )
         self._target = check_parameters(parameters)
         self.port = checks.whole("port", port, 0, 65535)
+        self._callback_errors: dict[str, str] = {}  # the first one of each callback, by its name
+        hears = self._guarded("hears", hears)
+        options["on_event"] = self._guarded("on_event", options.get("on_event"))
         self._certificate, self._on_bytes = certificate, hears
         # With a certificate the listener gets the bytes before they are decrypted: see ``_accept_encrypted``.
         on_bytes = hears if certificate is None else None
@@ -81,6 +89,32 @@ class TcpProxy:
                     f"Port {port} is taken by another program.", do=do
                 ) from self._listen_error
             raise BrokerDownError(f"The {self._thread.name} to the broker could not listen on {LOOPBACK}.")
+
+    @property
+    def problems(self) -> list[str]:
+        """What has gone wrong since it was opened: the first error of each callback."""
+        return list(self._callback_errors.values())
+
+    def _guarded(self, name: str, callback: Callable[..., object] | None) -> Callable[..., None] | None:
+        """Wrap a callback so that its errors are reported, and do not break the client's connection."""
+        if callback is None:
+            return None
+        checks.function(name, callback)
+
+        def call(*arguments: object) -> None:
+            try:
+                callback(*arguments)
+            except Exception as error:
+                if name not in self._callback_errors:
+                    problem = (
+                        f"the {name}= callback raised {type(error).__name__}: {checks.error_text(error)}"
+                    )
+                    self._callback_errors[name] = problem
+                    logger.warning("%s", problem, exc_info=error)
+                    # Not here: the warning raises if the user has turned warnings into errors.
+                    self._loop.call_soon(warnings.warn, problem, RuntimeWarning)
+
+        return call
 
     def parameters_to(self, parameters: pika.ConnectionParameters) -> pika.ConnectionParameters:
         """Return these connection parameters, but through the proxy; TLS still expects the broker's certificate."""

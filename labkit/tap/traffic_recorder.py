@@ -6,6 +6,7 @@ It has no socket and no thread; ``connection_recorder`` does the same for a sing
 from __future__ import annotations
 
 import contextlib
+import logging
 import math
 import time
 from collections.abc import Callable, Collection, Iterable
@@ -15,6 +16,7 @@ from typing import Any, NamedTuple, TypeAlias
 from labkit import checks
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger.ledger import MAX_GAPS
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
 from labkit.tap import amqp_events
@@ -27,6 +29,8 @@ MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with
 
 QUEUE_DELETED = "its queue {} was deleted"
 DONE = (Outcome.DONE, Outcome.DONE_ELSEWHERE, Outcome.HANDED_OVER)
+
+logger = logging.getLogger(__name__)
 
 
 class HeldDelivery(NamedTuple):
@@ -67,6 +71,7 @@ class TrafficRecorder:
         self._unexplained: list[tuple[Client, amqp_events.ConsumerCancelled]] = []
         self.added: set[str] = set()  # tasks that the ledger knows
         self.undecoded = 0  # frames
+        self.gaps: list[str] = []  # what could not be recorded, in this ledger or an earlier one
         self._expires: dict[str, float] = {}  # by task, if its message has a time to live of its own
         self.unseen_messages: dict[str, int] = {}  # by queue: messages in it that did not pass the tap
         # Tasks whose consumer the broker has cancelled, with the connection that held them.
@@ -85,6 +90,18 @@ class TrafficRecorder:
     def topology(self) -> Topology:
         """The queues, exchanges and bindings that are known."""
         return self.queues.topology
+
+    def record_gap(self, what: str, reason: str, error: Exception | None = None) -> None:
+        """Report that ``what``, such as a connection, is not fully in the ledger. Each gap is logged once."""
+        gap = f"the tap could not fully record {what} ({reason})"
+        self.ledger.record_gap(gap)
+        if gap not in self.gaps and len(self.gaps) < MAX_GAPS:
+            self.gaps.append(gap)
+            logger.warning("%s", gap, exc_info=error)
+
+    def record_failure(self, what: str, error: Exception) -> None:
+        """Report a gap that an exception caused."""
+        self.record_gap(what, f"{type(error).__name__}: {checks.error_text(error)}", error)
 
     def record_closure(self, client: Client, what: str, code: int, reason: str, channel: int = 0) -> None:
         """Record what the broker closed, with its code and reason."""

@@ -41,7 +41,7 @@ def node_modules(tmp_path_factory):
 
 @pytest.fixture
 def ledger():
-    """A ledger whose counts must add up at every moment: a thread checks them all the time."""
+    """A ledger whose counts must add up at every moment: the tap leaves no gap, and no task without an event."""
     watched, over, broken = Ledger(), threading.Event(), []
 
     def watch():

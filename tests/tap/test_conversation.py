@@ -137,7 +137,8 @@ def test_garbage_never_stops_the_forwarding(loop, reads, first):
     wire.talk([(CLIENT, first), *reads])
     assert wire.to_broker.written == first + b"".join(read for client, read in reads if client)
     assert wire.to_client.written == b"".join(read for client, read in reads if not client)
-    assert wire.ledger.counts().adds_up
+    observer = wire.tap.observer
+    assert wire.ledger.counts().adds_up == (not observer.opaque and not observer.undecoded)
 
 
 @settings(max_examples=200, deadline=None)
@@ -154,16 +155,22 @@ def test_garbage_never_stops_the_forwarding(loop, reads, first):
 )
 def test_frames_that_cannot_be_decoded_are_reported_and_forwarded(loop, nonsense):
     wire, sent = Wire(loop), {CLIENT: b"", BROKER: b""}
+    said = []
     wire.say(CLIENT, hello())
     for client, number, kind, payload in nonsense:
         payload = number.to_bytes(4, "big") + payload
         data = bytes([kind]) + (1).to_bytes(2, "big") + len(payload).to_bytes(4, "big") + payload + b"\xce"
         sent[client] += data
+        said.append((client, data))
         wire.say(client, data)
     assert wire.to_broker.written == hello() + sent[CLIENT]
     assert wire.to_client.written == sent[BROKER]
     assert not wire.tap.observer.opaque
-    assert wire.ledger.counts().adds_up
+    events = heard([(CLIENT, hello()), *said])
+    missed = any(isinstance(event, amqp_events.Undecoded) and event.missed for event in events)
+    counts = wire.ledger.counts()
+    assert counts.adds_up == (not missed), counts.problems
+    assert all("could not be decoded" in problem for problem in counts.problems), "the recorder never raised"
 
 
 def test_a_body_may_have_several_frames_or_none():
