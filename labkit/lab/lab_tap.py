@@ -101,3 +101,8 @@ def port_taken(port: int, broker: Broker) -> PortTakenError:
         f"Port {port} is taken by another program.",
         do="Close it, or leave the port out and give your program the tap's address.",
     )
+
+
+def bindings_of(broker: Broker) -> Callable[[], list[Topology]]:
+    """Return a function for ``Tap(bindings=…)`` that asks the broker. New code passes ``topology=`` instead."""
+    return lambda: [Topology.of(broker)]

@@ -22,6 +22,7 @@ from labkit.tap.fault_steps import Struck, check_rate, checked_step
 from labkit.tap.missing_tasks import DepthCheck
 from labkit.tap.names import ClientProgram, program_on_port
 from labkit.tap.proxied_connection import EventListener, ProxiedConnection
+from labkit.tap.released import with_bindings
 from labkit.tap.tapped_connection import TapParameters, TappedConnection
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tap.traffic_recorder import TrafficRecorder
@@ -46,6 +47,8 @@ class Tap(TcpProxy):
     ``heartbeat``    seconds that are proposed to clients instead of what the broker proposes
     ``vhosts``       other virtual hosts that clients get, by the one that they ask for
     ``topology``     returns the broker's queues, exchanges and bindings: some were declared elsewhere, or have a policy
+    ``bindings``     the earlier form of ``topology``: returns the same as events (see ``released``)
+    ``dead_letters`` ``dead_letters(queue)`` is True if a queue has a dead-letter exchange that ``topology`` omits
 
     Faults strike the connections of one ``name``, or all, and return how many that were; UsageError if no connection
     has that name. ``struck`` lists them. https://www.rabbitmq.com/docs/connections
@@ -62,6 +65,8 @@ class Tap(TcpProxy):
         at_once: int | None = None,
         queues: Iterable[str] = (),
         topology: Callable[[], Topology] = Topology,
+        bindings: Callable[[], Iterable[Any]] = tuple,
+        dead_letters: Callable[[str], bool] = lambda _: False,
         certificate: ssl.SSLContext | None = None,
         hears: Callable[[bytes], object] | None = None,
         on_event: EventListener | None = None,
@@ -78,7 +83,8 @@ class Tap(TcpProxy):
         self._recorder = TrafficRecorder(
             ledger, parallel=at_once, queues=self.only, request_topology=self._request_topology
         )
-        self._read_topology = topology
+        self._recorder.queues.has_dead_letter_policy = dead_letters
+        self._read_topology = lambda: with_bindings(topology(), bindings())
         self._topology_read = 0.0  # when it was read last, by the loop's clock
         self._topology_request: asyncio.Task[None] | None = None
         self.update_topology()

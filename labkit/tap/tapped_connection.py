@@ -44,11 +44,14 @@ class TappedConnection:
     delivered: int = 0
     acknowledged: int = 0
     redelivered: int = 0
+    consumers: tuple[
+        str, ...
+    ] = ()  # the queues that it consumes from; by default, those of its subscriptions
 
-    @property
-    def consumers(self) -> tuple[str, ...]:
-        """The queues that it consumes from."""
-        return tuple(one.queue for one in self.subscriptions)
+    def __post_init__(self) -> None:
+        if not self.consumers:
+            queues = tuple(subscription.queue for subscription in self.subscriptions)
+            object.__setattr__(self, "consumers", queues)
 
     @classmethod
     def of(cls, connection: ProxiedConnection, pid: int | None = None) -> TappedConnection:
