@@ -160,13 +160,15 @@ def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Fu
     """
 
     def decorate(target: Any) -> Any:
-        if inspect.isclass(target):
-            target.__init__ = check_calls(target.__init__, target.__name__)
-            return target
-        return check_calls(target, target.__qualname__)
+        if inspect.isfunction(target):
+            return check_calls(target, target.__qualname__)
+        target.__init__ = check_calls(target.__init__, target.__name__)
+        return target
 
     def check_calls(function: Function, owner: str) -> Function:
-        known = dict.fromkeys(name for source in (function, *passed_to) for name in _keywords(source))
+        known = dict.fromkeys(_keywords(function))
+        for receiver in passed_to:
+            known |= dict.fromkeys(_keywords(receiver))
 
         @functools.wraps(function)
         def call(*arguments: Any, **settings: Any) -> Any:

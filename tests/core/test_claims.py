@@ -45,6 +45,9 @@ def test_with_manual_acks_the_tasks_of_a_crashed_worker_are_redelivered_to_the_o
 
 def test_fair_dispatch_gives_the_faster_worker_more_tasks(lab):
     queue = lab.queue("fast-and-slow")
-    fast, slow = lab.workers(2, queue, prefetch=1, speed=[6, 1])
-    run = lab.run(tasks.equal(14, 10), queue)  # much longer than a delivery takes on a busy machine
-    assert len(run.ledger.finished_by(fast.name)) > 2 * len(run.ledger.finished_by(slow.name))
+    fast, slow = lab.workers(2, queue, prefetch=1, speed=[6, 1e-6])
+    lab.publish(queue, tasks.equal(14))
+    lab.wait(lambda: len(lab.ledger.finished_by(fast.name)) == 13, "the fast worker to do all other tasks")
+    slow.speed = 6
+    run = lab.finish()
+    assert [len(run.ledger.finished_by(worker.name)) for worker in (fast, slow)] == [13, 1]

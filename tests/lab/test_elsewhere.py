@@ -1,17 +1,19 @@
 """Consumers that the lab does not monitor: it waits for them, and only reports what it can know about their tasks."""
 
 import threading
-import time
 from types import SimpleNamespace
 
 import pika
 import pytest
+from waiting import until
 
 from labkit import tasks
 from labkit.errors import WaitTimeoutError
+from labkit.lab import missing_tasks
 from labkit.lab.missing_tasks import MissingTasks
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.fate import Clues
+from labkit.management.api_objects import FRESH_AGE
 
 TIMEOUT = 60
 
@@ -42,7 +44,7 @@ class PikaConsumer(threading.Thread):
             if self._dies_in is not None and len(self.did) + 1 == self._dies_in:
                 connection._impl._transport._sock.close()
                 return
-            connection.sleep(self._seconds)
+            self._ended.wait(self._seconds)  # the work
             self.did.append(properties.message_id)
             if not self._auto_ack:
                 channel.basic_ack(method.delivery_tag)
@@ -93,12 +95,14 @@ def test_finish_waits_for_unmonitored_consumers_and_counts_their_tasks_as_done_e
 
 
 @pytest.mark.parametrize("quorum", [False, True])
-def test_finish_waits_five_seconds_for_the_metrics_of_a_quorum_queue(lab, monkeypatch, quorum):
+def test_finish_waits_five_seconds_for_the_metrics_of_a_quorum_queue(monkeypatch, quorum):
     """Only these metrics show that the workers of a dead node still hold their tasks."""
-    missing, began = lab._experiment.missing, time.monotonic()
+    session = SimpleNamespace(overview=SimpleNamespace(statistics_age=FRESH_AGE))
+    missing = MissingTasks(session, Ledger(), [], [])
+    clock = iter([100, 105, 110])  # seconds
+    monkeypatch.setattr(missing_tasks, "time", SimpleNamespace(monotonic=lambda: next(clock)))
     monkeypatch.setattr(missing, "clues", lambda: Clues(counted_late=quorum))
-    lab.wait(lambda: missing.settled(1), "the metrics to be believed")
-    assert (time.monotonic() - began > 5) == quorum
+    assert [missing.settled(1) for _ in range(3)] == [False, not quorum, True]
 
 
 def test_tasks_sent_to_an_unmonitored_consumer_with_automatic_acks_are_handed_over(lab_and_queue):
@@ -173,12 +177,12 @@ def test_a_crash_with_automatic_acks_loses_only_the_tasks_of_the_crashed_worker(
 
 def test_finish_times_out_while_an_unmonitored_consumer_is_working(lab):
     queue = lab.queue("shared")
-    with PikaConsumer(lab, queue, seconds=6):
+    with PikaConsumer(lab, queue, seconds=3600) as consumer:
         lab.publish(queue, tasks.equal(1))
-        began = time.monotonic()
+        until(lambda: lab.management.queue(queue).unacknowledged, "the broker to count the delivery")
         with pytest.raises(WaitTimeoutError, match="1 task waits and 0 are in flight"):
             lab.finish(timeout=3)
-        assert time.monotonic() - began < 6
+        assert not consumer.did, "it is still working"
 
 
 def queue_with(lab, settings, *, by_policy):
@@ -256,6 +260,7 @@ def test_a_reconnected_worker_is_not_an_unmonitored_consumer(lab, type):
     for attempt in range(6):  # the broker may show its old consumer beside the new one for a moment
         queue = lab.queue(f"back-{attempt}", type=type)
         (worker,) = lab.workers(1, queue, ack="automatic", loads=False)
+        worker.speed = 1e-6  # so that it is still in its first task when it is cut off
         lab.publish(queue, tasks.equal(30, cost=1), wait=False, rate=100)
         lab.wait(lambda worker=worker: worker.state == "working", "it to work")
         assert worker.cut()

@@ -67,7 +67,7 @@ def test_a_program_behind_the_tap_has_the_same_name_in_the_ledger_and_in_the_met
     assert run.counts.adds_up, run
     assert run.ledger.depths.ready == {queue: 0}
     (other,) = (name for name in run.workers if name != "Ada")
-    assert len(run.ledger.acknowledged_by(other)) >= 3
+    assert run.ledger.acknowledged_by(other), "it subscribed first, so it gets the first task"
     assert run.loads.reconcile(run.ledger).agrees, run.loads.reconcile(run.ledger).sentence
     assert isinstance(run.loads.final[other], Load)
 
@@ -230,7 +230,8 @@ def test_a_closed_lab_closes_its_taps_and_leaves_no_thread(lab_to_close):
 def test_the_task_of_a_killed_process_is_redelivered_and_both_processes_are_in_the_ledger(lab):
     queue = lab.queue("killed")
     with lab.tap():
-        ada, ben = lab.processes(2, queue, names=["Ada", "Ben"], prefetch=1, seconds_per_dot=0.2)
+        (ada,) = lab.processes(1, queue, names=["Ada"], prefetch=1)
+        (ben,) = lab.processes(1, queue, names=["Ben"], prefetch=1, seconds_per_dot=3600)  # never finishes
         lab.publish(queue, tasks.equal(6, cost=2))
         held = lab.ledger.seats
         lab.wait(lambda: "Ben" in held() and held()["Ben"].held, "Ben to have a task")

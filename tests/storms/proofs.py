@@ -13,6 +13,7 @@ from labkit.lab import Lab
 from labkit.ledger import Event, Kind, Ledger
 
 LEFT = {Kind.STOPPED, Kind.CRASHED}
+UPTIME_ROUNDING = 1.0  # seconds: Docker's start times and Linux's boot time are read as whole seconds
 
 
 def events_of(ledger: Ledger, worker: str, kinds: set[Kind], since: int = 0) -> list[Event]:
@@ -82,11 +83,14 @@ def talks_to(client: ReconnectingClient, broker: Broker, node: str) -> bool:
     return f"{now.host}:{now.port}" == broker.address(node)
 
 
-def started_at(broker: Broker) -> float:
-    """Return when the broker was started, in seconds since the epoch."""
+def broker_started_after(broker: Broker, moment: float) -> bool:
+    """Return True if the broker was started after this moment of ``time.monotonic()``.
+
+    The uptime is read first, so a slow machine cannot make a broker that did restart look too old.
+    """
     uptime = broker.uptime()
     assert uptime is not None, "a broker that can be restarted knows since when it runs"
-    return time.time() - uptime
+    return uptime <= time.monotonic() - moment + UPTIME_ROUNDING
 
 
 def outage_is_in_the_ledger(ledger: Ledger, since: int) -> bool:

@@ -27,7 +27,6 @@ DOT = 0.01  # seconds
 STEPS = 25
 SURE = 0.2  # seconds of publishing that a producer must have left, so that a cut is sure to hit it
 PROVEN = 30.0  # seconds within which a fault must be proven
-CLOCK = 1.0  # seconds by which the start time of a running broker may seem to change; a restart takes longer
 HASTE = 8.0  # the speed at which the rest is done
 
 # What may happen at each step, and its relative frequency.
@@ -213,18 +212,20 @@ class Storm:
             return "no producer to cut"
         producer = self.random.choice(able)
         connections = self.broken[producer.name] = producer.connections
-        producer.cut()
+        if not producer.cut() or producer.leaving:  # on a slow machine, it may have finished in the meantime
+            return "no producer to cut"
         self._inject("cut producer", producer.name, lambda: producer.connections > connections)
         return f"cut {producer.name}"
 
     def _outage(self, step: str, lab: Lab) -> None:
-        since, before = len(lab.ledger), proofs.started_at(lab.broker)
+        since = len(lab.ledger)
+        before = time.monotonic()
         for producer in self.producers:
             self.broken[producer.name] = producer.connections
         for worker in lab.active:
             self.broken[worker.name] = since
         lab.restart_broker() if step == "restart" else lab.kill_broker()
-        assert proofs.started_at(lab.broker) > before + CLOCK, f"the broker went on through a {step}"
+        assert proofs.broker_started_after(lab.broker, before), f"the broker went on through a {step}"
         self._inject(step, "the broker", proofs.outage_is_in_the_ledger, lab.ledger, since)
 
     def publish(self, lab: Lab, queue: str) -> None:

@@ -6,16 +6,16 @@ import shutil
 import subprocess
 import sys
 import threading
-import time
 from pathlib import Path
 
 import pika
 import pytest
 from terminal import Program
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit import management
 from labkit.ledger import Kind, Ledger
+from labkit.tap.amqp_frames import CONTENT
 from labkit.tap.connection_observer import ConnectionObserver
 
 PROGRAMS = Path(__file__).parent / "programs"
@@ -125,27 +125,22 @@ def all_done(ledger, outcome="done"):
 def test_a_publish_is_recorded_before_a_worker_without_tap_gets_the_task(
     ledger, connect, queue, channel, monkeypatch
 ):
-    understanding, understand = threading.Event(), ConnectionObserver._record
+    delivered = threading.Event()
+    record = ConnectionObserver._record
 
-    def slowly(*arguments):
-        understanding.set()
-        time.sleep(0.05)
-        understanding.clear()
-        return understand(*arguments)
+    def record_after_the_delivery(observer, frames, client):
+        if any(frame_type == CONTENT for frame_type, _, _ in frames):
+            delivered.wait(PATIENCE)
+        record(observer, frames, client)
 
     channel.queue_declare(queue)
-    publisher, early = connect("publisher").channel(), 0
-    monkeypatch.setattr(ConnectionObserver, "_record", slowly)
-    for number in range(10):
-        publisher.basic_publish("", queue, b"", pika.BasicProperties(message_id=str(number)))
-        until(lambda: channel.basic_get(queue, auto_ack=True)[0], "the message")
-        early += understanding.is_set()
-        ledger.record(Kind.DELIVERED, str(number), "past the tap")
-        assert [event.kind for event in ledger.events() if event.task_id == str(number)] == [
-            Kind.PUBLISHED,
-            Kind.DELIVERED,
-        ]
-    assert early, "the broker was quicker than the tap"
+    publisher = connect("publisher").channel()
+    monkeypatch.setattr(ConnectionObserver, "_record", record_after_the_delivery)
+    publisher.basic_publish("", queue, b"", pika.BasicProperties(message_id="task"))
+    until(lambda: channel.basic_get(queue, auto_ack=True)[0], "the message", PATIENCE / 2)
+    ledger.record(Kind.DELIVERED, "task", "past the tap")
+    delivered.set()
+    assert [event.kind for event in ledger.events()] == [Kind.PUBLISHED, Kind.DELIVERED]
 
 
 def test_automatic_acknowledgements_of_pika_are_counted_as_by_the_broker(broker, queue, tap, ledger, program):

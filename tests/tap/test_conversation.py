@@ -2,7 +2,7 @@
 
 import asyncio
 import itertools
-import time
+from types import SimpleNamespace
 
 import pika
 import pytest
@@ -27,7 +27,7 @@ from talk import (
 
 from labkit.ledger import Ledger
 from labkit.management.api_objects import Queue
-from labkit.tap import Tap, amqp_events
+from labkit.tap import Tap, amqp_events, amqp_frames
 from labkit.tap.amqp_frames import HEADER, HEADERS
 
 
@@ -334,20 +334,34 @@ def test_confirms_are_numbered_from_confirm_select_and_may_arrive_in_any_order()
     assert events[5:] == [amqp_events.Confirmed(1, n, n < 4) for n in (2, 1, 3, 4)]
 
 
-def test_answers_stay_fast_with_many_unanswered_deliveries():
-    """Each answer is looked up by its number instead of in a list of all deliveries."""
-    many = 20_000
+def test_an_answer_does_not_search_all_unanswered_deliveries(monkeypatch):
+    """Each answer is looked up by its number: the comparisons with it grow in proportion to the deliveries."""
+    many = 500
+    comparisons = []
+
+    def counting(name):
+        def compare(number, other):
+            comparisons.append(name)
+            return getattr(int, name)(number, other)
+
+        return compare
+
+    operators = ("__eq__", "__ne__", "__lt__", "__le__", "__gt__", "__ge__")
+    counted = type(
+        "Counted", (int,), {"__hash__": int.__hash__, **{name: counting(name) for name in operators}}
+    )
+
+    def unpack_counted(payload, offset, unpack=amqp_frames._TAG_AND_FLAG.unpack_from):
+        tag, flag = unpack(payload, offset)
+        return counted(tag), flag
+
+    monkeypatch.setattr(amqp_frames, "_TAG_AND_FLAG", SimpleNamespace(unpack_from=unpack_counted))
     talk = [(CLIENT, hello() + method(spec.Confirm.Select())), *subscribe()]
     talk += [(CLIENT, publish() * many), (BROKER, b"".join(deliver(n) for n in range(1, many + 1)))]
     backwards = b"".join(ack(n) for n in range(many, 0, -1))
-    took = _seconds(lambda: heard(talk))
-    assert _seconds(lambda: heard([*talk, (CLIENT, backwards), (BROKER, backwards)])) < 3 * took + 1
-
-
-def _seconds(what):
-    began = time.process_time()
-    what()
-    return time.process_time() - began
+    kinds = [type(event) for event in heard([*talk, (CLIENT, backwards), (BROKER, backwards)])]
+    assert kinds.count(amqp_events.Answered) == kinds.count(amqp_events.Confirmed) == many
+    assert many <= len(comparisons) <= 10 * many  # a search through a list takes hundreds per answer
 
 
 def test_undecodable_properties_do_not_change_the_count():
