@@ -28,6 +28,7 @@ from labkit.errors import (
 )
 from labkit.lab import Lab
 from labkit.ledger import Ledger
+from labkit.management import http_client
 from labkit.management.api_client import NotFoundError
 from labkit.results.run import Run
 from labkit.tasks import Task
@@ -288,7 +289,8 @@ ESCAPES = pytest.mark.xfail(raises=NotFoundError, reason="Management.overview le
     [saying(500, b""), saying(200, b"{"), pytest.param(saying(404, b"{}"), marks=ESCAPES), cut_off],
     ids=["500", "{", "404", "cut"],
 )
-def test_a_management_api_that_fails_during_a_run_costs_metrics_but_no_task(session, answer):
+def test_a_management_api_that_fails_during_a_run_costs_metrics_but_no_task(session, answer, monkeypatch):
+    monkeypatch.setattr(http_client.RETRIES, "backoff_factor", 0)
     lab = session.lab
     with Server(answer) as broken:
         queue = lab.queue("breaks")

@@ -16,6 +16,7 @@ from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL, ReconnectingC
 from labkit.earlier_names import earlier_names
 from labkit.errors import (
     AccessRefusedError,
+    BrokerDownError,
     BrokerError,
     LabError,
     QueueMissingError,
@@ -162,11 +163,13 @@ class Producer(ReconnectingClient):
         return not self._failed
 
     def _before_thread_ends(self) -> None:
-        reason = f"{self.name} was stopped before it had published all of its tasks"
-        if self.error is not None and not self._stopping:
-            reason = (
-                f"{self.name} failed before it had published all of its tasks ({self.error.what.rstrip('.')})"
-            )
+        early = "before it had published all of its tasks"
+        if self._stopping or self.error is None:
+            reason = f"{self.name} was stopped {early}"
+        elif self.connections and isinstance(self.error, BrokerDownError):
+            reason = f"{self.name} lost its connection {early}"
+        else:
+            reason = f"{self.name} failed {early} ({self.error.what.rstrip('.')})"
         self.ledger.record_unpublished(self.workload[self._next :], reason)
 
     def _apply_controls(self) -> None:

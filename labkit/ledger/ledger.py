@@ -108,7 +108,8 @@ class Ledger(EventLog):
     def _max_copies(self) -> int:
         """Return how many messages the broker may have that the ledger does not count as waiting tasks."""
         counts = self.counts()
-        kinds = self.columns()[1].tobytes()
+        with self._reading() as store:
+            kinds = store.columns[1].tobytes()
         republished = max(0, kinds.count(Kind.PUBLISHED) - counts.published)
         copies = republished + counts.dead_lettered + counts.unknown
         # Acknowledgements can get lost with a connection or with the broker, and their messages are then requeued.

@@ -6,6 +6,7 @@ import pytest
 from waiting import until
 
 from labkit import charts, live, tasks
+from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.compare import Strategy
 from labkit.compare.compare import measure
@@ -30,7 +31,9 @@ def stalled_producer(lab, queue):
     return producer
 
 
-@pytest.mark.parametrize(("fault", "reason"), [("cut", "producer failed"), ("stop", "producer was stopped")])
+@pytest.mark.parametrize(
+    ("fault", "reason"), [("cut", "producer lost its connection"), ("stop", "producer was stopped")]
+)
 def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fault, reason):
     queue = lab.queue("work")
     lab.workers(1, queue, loads=False)
@@ -53,6 +56,13 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
     assert reason in " ".join(repr(comparison).split())
     assert charts.timeline(finished).png()
     assert "43 never published" in live.export(finished, tmp_path / "run.html").read_text(encoding="utf-8")
+
+
+def test_a_producer_whose_thread_fails_reports_the_error(lab, monkeypatch):
+    monkeypatch.setattr(Producer, "_serve_connection", lambda _: 1 / 0)
+    run = lab.run(tasks.equal(3), lab.queue("work"))
+    assert "0 of 3 tasks done, 3 never published" in repr(run)
+    assert "ZeroDivisionError" in run.counts.problems[0]
 
 
 def test_a_second_producer_can_publish_what_the_first_one_left(lab):
