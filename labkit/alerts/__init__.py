@@ -11,3 +11,5 @@ from labkit.alerts.rules import RULES, Rule, named
 from labkit.alerts.watcher import Alert, Detection, Watcher
 
 __all__ = ["RULES", "Alert", "Detection", "MetricsReader", "Rule", "Snapshot", "Watcher", "named"]
+
+Camera = MetricsReader  # its name in an earlier release

@@ -56,7 +56,7 @@ class Status:
     uptime: float | None = None  # seconds; None if it is down, or not known from here
 
 
-@earlier_names(answers="is_up")
+@earlier_names(answers="is_up", named="select_nodes", throw_away="delete")
 class Broker(ABC):
     """A RabbitMQ: one node, or a cluster of several. ``find()`` returns one.
 

@@ -331,3 +331,8 @@ class _Publisher(threading.Thread):
                 slow = self._slow_from is not None and self.rounds > self._slow_from
                 connection.process_data_events(SLOW_PUBLISH_INTERVAL if slow else PUBLISH_INTERVAL)
             connection.close()
+
+
+# Names from an earlier release.
+Fate = SurvivalResult
+Matrix = SurvivalMatrix

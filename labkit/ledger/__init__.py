@@ -24,3 +24,7 @@ __all__ = [
     "TaskStates",
     "WorkerRecord",
 ]
+
+# Names from an earlier release.
+Account = TaskStates
+Seat = WorkerRecord

@@ -6,7 +6,7 @@ import heapq
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence
 
-from labkit.earlier_names import earlier_names
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.ledger.events import Kind, Span
 from labkit.ledger.evidence import Evidence, Mode, mode_of
 
@@ -23,6 +23,7 @@ _FOREIGN_ENDS = {
     int(Kind.DELAYED): "delayed",
     int(Kind.REQUEUED): "back",
 }
+_DEFAULT_MODE = Mode()
 
 
 @earlier_names(again="redelivered", begun="started", how="status", settled="acked_early", work="result")
@@ -43,8 +44,15 @@ class Delivery:
         "worker",
     )
 
+    @earlier_arguments(again="redelivered", settled="acked_early")
     def __init__(
-        self, task: int, worker: int, delivered: float, redelivered: bool, acked_early: bool, mode: Mode
+        self,
+        task: int,
+        worker: int,
+        delivered: float,
+        redelivered: bool,
+        acked_early: bool,
+        mode: Mode = _DEFAULT_MODE,
     ) -> None:
         self.task, self.worker = task, worker  # their numbers
         self.delivered = delivered

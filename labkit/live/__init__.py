@@ -14,3 +14,4 @@ from labkit.live.playback import Playback, playback
 __all__ = ["Playback", "Watch", "playback", "export", "watch"]
 
 replay = playback  # as notebooks of the first release call it
+Replay = Playback

@@ -9,3 +9,5 @@ __all__ = [
     "COUNTED", "Load", "LoadSampler", "Loads", "Reconciliation", "RunningTotal", "Sample", "expected_loads",
     "reconcile", "total",
 ]  # fmt: skip
+
+Meter = RunningTotal  # its name in an earlier release

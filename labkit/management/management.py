@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any, Protocol
 from urllib.parse import quote
 
+from labkit.earlier_names import earlier_names
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
 from labkit.management.api_client import ApiClient, NotFoundError
 from labkit.management.api_objects import (
@@ -58,6 +59,7 @@ def of(broker: HasManagement) -> Management:
     return Management(broker.management_urls, *broker.management_credentials, broker.vhost)
 
 
+@earlier_names(no_figures="no_metrics")
 class Management(ApiClient):
     """The management API at ``url`` for one user and one virtual host. Each thread needs its own: see ``copy``."""
 

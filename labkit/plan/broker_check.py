@@ -47,16 +47,17 @@ class Checked:
     workers: int
     prefetch: int | None
     tasks: int
-    all_tasks: int
-    speed_up: float
-    longer: float  # by which share the tasks took longer than planned: 0.6 is 60 %
-    all_95: float
-    planned_median: float
-    planned_95: float
-    model_median: float
-    model_95: float
-    broker_median: float
-    broker_95: float
+    # The defaults are for programs from an earlier release, which had no ``all_tasks`` and ``all_95``.
+    all_tasks: int = 0
+    speed_up: float = 0.0
+    longer: float = 0.0  # by which share the tasks took longer than planned: 0.6 is 60 %
+    all_95: float = 0.0
+    planned_median: float = 0.0
+    planned_95: float = 0.0
+    model_median: float = 0.0
+    model_95: float = 0.0
+    broker_median: float = 0.0
+    broker_95: float = 0.0
 
     @property
     def shown(self) -> bool:

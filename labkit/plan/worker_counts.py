@@ -36,8 +36,8 @@ class Setting:
     busy: float
     burst_median: float | None  # None without bursts
     burst_longest: float | None
-    on_time: bool  # True if the target is met, or if there is none
-    held: float
+    on_time: bool = True  # True if the target is met, or if there is none
+    held: float = 0.0
 
 
 class TriedSettings:
@@ -56,6 +56,12 @@ class TriedSettings:
         self.bursts = bursts(workload.arrivals)
         self.numbers: list[int] = []  # of workers, in the table
         self._tried: dict[tuple[int, int | None], Setting] = {}
+
+    @property
+    def load(self) -> float:
+        """The number of workers that the work would keep busy all the time."""
+        span = float(self.workload.arrivals[-1]) or float(self.workload.seconds.max())
+        return float(self.workload.seconds.sum()) / (span or 1.0) / float(np.mean(self.speeds))
 
     @property
     def settings(self) -> list[Setting]:

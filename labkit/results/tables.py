@@ -191,3 +191,6 @@ def _sentence(ledger: Ledger) -> str:
             labels = ", ".join(ledger.label(task_id) for task_id in task_ids[:MOST_CELLS])
             text += f" {name}: {labels}{' …' if len(task_ids) > MOST_CELLS else '.'}"
     return f"{text} {warning(counts)}".rstrip()
+
+
+Table = DeliveryTable  # its name in an earlier release

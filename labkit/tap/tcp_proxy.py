@@ -18,7 +18,7 @@ import pika
 
 from labkit import checks
 from labkit.brokers.connection import NodeParameters, check_parameters, every_node
-from labkit.earlier_names import earlier_names
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import BrokerDownError, PortTakenError, UsageError, WaitTimeoutError
 from labkit.setup.ports import LOOPBACK
 from labkit.tap.proxied_connection import ProxiedConnection
@@ -41,6 +41,7 @@ class TcpProxy:
 
     _decodes = False  # True: it decodes what passes, and so speaks TLS with a broker that wants that
 
+    @earlier_arguments(seconds="delay")
     def __init__(
         self,
         parameters: pika.connection.Parameters,
@@ -126,6 +127,7 @@ class TcpProxy:
             found.ssl_options = pika.SSLOptions(tls.context, tls.server_hostname or parameters.host)
         return found
 
+    @earlier_arguments(question="function")
     def call(self, function: Callable[[], Result], timeout: float = START_TIMEOUT) -> Result:
         """Call the function in the proxy's thread and return its result; WaitTimeoutError after ``timeout`` seconds."""
         future: Future[Result] = Future()
