@@ -4,6 +4,7 @@ Each part imports only from those above it:
 
 =====================  ==================================================================================
 ``errors`` ``checks``  errors that say what to do; validation of arguments
+``log``                the ``labkit`` logger; ``LABKIT_DEBUG=1`` prints its messages
 ``words`` ``notebook`` text helpers; output for notebooks and terminals
 ``waiting``            wait for a condition, with a time limit
 ``earlier_names``      the names that earlier releases had for attributes and arguments

@@ -1,0 +1,49 @@
+"""The ``labkit`` logger, which shows the exceptions that the lab deliberately ignores. Standard library only.
+
+Set ``LABKIT_DEBUG=1`` to print its messages to stderr, or configure it like any other logger.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import re
+from types import TracebackType
+
+SWITCH = "LABKIT_DEBUG"  # the environment variable
+_FORMAT = "%(asctime)s %(name)s %(levelname)s [%(threadName)s] %(message)s"
+_PASSWORD_IN_URL = re.compile(r"(://[^/\s:@]*:)\S*@")
+
+logger = logging.getLogger("labkit")
+
+
+class ignoring(contextlib.suppress):
+    """Like ``contextlib.suppress``, but log the exception and its traceback at debug level."""
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> bool:
+        ignored = super().__exit__(kind, error, traceback)
+        if ignored:
+            logger.debug("Ignored %s", type(error).__name__, exc_info=error)
+        return ignored
+
+
+class _PasswordHidingFormatter(logging.Formatter):
+    """Hides the passwords in URLs, which other packages' exceptions may quote."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return _PASSWORD_IN_URL.sub(r"\1***@", super().format(record))
+
+
+def _print_debug_messages() -> None:
+    handler = logging.StreamHandler()
+    handler.setFormatter(_PasswordHidingFormatter(_FORMAT))
+    logger.addHandler(handler)
+    logger.setLevel(logging.DEBUG)
+    logger.propagate = False  # a handler on the root logger would print everything again, passwords included
+
+
+if os.environ.get(SWITCH, "0") not in ("", "0"):
+    _print_debug_messages()
