@@ -544,7 +544,9 @@ class Lab:
             finally:
                 if self.broker.can_restart and not self.broker.running():
                     self.broker.start(say=self._session.say)
-                self._session.purge(queues)
+                # Purging while another thread closes the lab would re-create its virtual host.
+                with self._begin_lock:
+                    self._session.purge(queues)
 
     def cancel(self) -> None:
         """End what another thread does with this lab: that thread gets CancelledError, now or at its next step.
@@ -573,7 +575,9 @@ class Lab:
                 cleanup.callback(tap.close)
 
     def _release_broker(self) -> None:
-        self._session.close()  # before the nodes start, which takes longer than Jupyter waits for a kernel's end
+        # Before the nodes start, which takes longer than Jupyter waits for a kernel to exit.
+        with self._begin_lock:
+            self._session.close()
         if start_found_nodes(self.broker):
             self._session.close()  # in case all of them were down
 

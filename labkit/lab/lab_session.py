@@ -244,6 +244,7 @@ class LabSession:
         self._cancelled.clear()
         with contextlib.suppress(BrokerError, ManagementError):
             self._vhost.close(self.delete_all)
+            self.declared.clear()
         self.management.close()
 
 

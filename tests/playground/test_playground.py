@@ -168,6 +168,22 @@ def test_an_interrupt_ends_the_whole_comparison(playground, in_background):
     assert playground.message == "Stopped." and not playground.results
 
 
+def test_abandoning_a_lab_that_another_thread_closes_leaves_no_virtual_host(playground, broker, monkeypatch):
+    playground.start(LONG)
+    wait_until_tasks_are_done(playground)
+    lab = playground._lab
+    running = lab.broker.running
+
+    def running_after_the_close():
+        until(lambda: not playground.running, "the playground to close its lab")
+        return running()
+
+    monkeypatch.setattr(lab.broker, "running", running_after_the_close)
+    lab.abandon()
+    with management.of(broker) as api:
+        assert lab.broker.vhost not in api.vhosts()
+
+
 def test_a_restart_of_the_broker_is_shown_and_no_task_is_lost(playground, broker, screen):
     playground.start(replace(LONG, options={"count": 12, "cost": 8}, strategies=(Strategy(prefetch=1),)))
     wait_until_tasks_are_done(playground)
