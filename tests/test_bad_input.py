@@ -29,7 +29,6 @@ from labkit.errors import (
 from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.management import http_client
-from labkit.management.api_client import NotFoundError
 from labkit.results.run import Run
 from labkit.tasks import Task
 
@@ -281,12 +280,10 @@ def test_the_command_line_reports_what_the_broker_refuses(answers, broker, case)
 
 # ---------------------------------------------------------------- what breaks during a run
 
-ESCAPES = pytest.mark.xfail(raises=NotFoundError, reason="Management.overview lets NotFoundError escape")
-
 
 @pytest.mark.parametrize(
     "answer",
-    [saying(500, b""), saying(200, b"{"), pytest.param(saying(404, b"{}"), marks=ESCAPES), cut_off],
+    [saying(500, b""), saying(200, b"{"), saying(404, b"{}"), cut_off],
     ids=["500", "{", "404", "cut"],
 )
 def test_a_management_api_that_fails_during_a_run_costs_metrics_but_no_task(session, answer, monkeypatch):

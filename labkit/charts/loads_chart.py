@@ -69,10 +69,7 @@ def _titled_chart(runs: list[ChartInput], series: list[LoadSeries]) -> Chart:
 
 def _caveat(runs: list[ChartInput], series: list[LoadSeries]) -> str:
     """Return why the load over time is missing or unreliable, naming the runs if only some are affected."""
-    caveats = [
-        loads_findings.caveat(course) if run.loads.samples else ""
-        for run, course in zip(runs, series, strict=True)
-    ]
+    caveats = [loads_findings.caveat(run, course) for run, course in zip(runs, series, strict=True)]
     if len(set(caveats)) == 1:
         return caveats[0]
     affected: dict[str, list[str]] = {}

@@ -24,8 +24,12 @@ def _known_seconds(series: LoadSeries) -> float:
     return max((curve.known_seconds for curve in series.workers.values()), default=0.0)
 
 
-def caveat(series: LoadSeries) -> str:
+def caveat(run: ChartInput, series: LoadSeries) -> str:
     """Return why the API's statistics cannot do justice to this run, and what to do; "" if they can."""
+    if not run.loads.samples:
+        return ""
+    if run.loads.problem:
+        return f"The management API stopped answering before the run ended. {run.loads.problem}"
     if series.slow_statistics and series.duration < MIN_RUN_IF_SLOW:
         return (
             "This broker's statistics are too slow for this run: they refresh about every 5 s."
@@ -111,7 +115,8 @@ def _automatic_acks(run: ChartInput, series: LoadSeries) -> str:
 
 def _redelivery(run: ChartInput, series: LoadSeries) -> str:
     loads = [run.loads.final[name] for name in run.in_order(run.loads.final)]
-    gone = [load for load in loads if series.workers[load.worker].gone_at is not None]
+    unfinished = [load for load in loads if load.late or load.delivered > load.acknowledged + load.automatic]
+    gone = [load for load in unfinished if series.workers[load.worker].gone_at is not None]
     heirs = [load for load in loads if load.redelivered and load not in gone]
     if not gone or not heirs:
         return ""

@@ -55,6 +55,7 @@ class _Scale:
     worker_top: int  # messages
     ready_top: int  # messages
     lane_height: float  # inches
+    name_width: float  # inches
     plot_width: float  # inches, at least
 
     def fits(self, text: str, seconds: float) -> bool:
@@ -86,7 +87,7 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
         panel.tick_params(labelbottom=panel is panels[-1])
         if len(runs) > 1:
             panel.head(loads_findings.heading(name, course), scale.plot_width)
-    panels[-1].foot(_source(series, scale), WIDTH - NAME_WIDTH)
+    panels[-1].foot(_source(series, scale), WIDTH - scale.name_width - 2 * COLUMN_GAP)
     chart.key([READY, UNACKED, NO_DATA])
     return scale.lane_height * sum(lane_counts)
 
@@ -103,6 +104,7 @@ def _scale(series: Sequence[LoadSeries], lanes: int, columns: Mapping[str, float
         worker_top=worker_top,
         ready_top=ready_top,
         lane_height=min(max(ALL_LANES_HEIGHT / lanes, MIN_LANE_HEIGHT), MAX_LANE_HEIGHT),
+        name_width=name_width,
         plot_width=WIDTH - name_width - sum(columns.values()) - 2 * COLUMN_GAP,
     )
 

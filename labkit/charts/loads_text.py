@@ -22,6 +22,12 @@ def is_unknown(run: ChartInput, load: Load) -> bool:
     return load.late and not accounted_for
 
 
+def is_gone(run: ChartInput, load: Load) -> bool:
+    """Return True if this worker disconnected and, according to the last sample, did not come back."""
+    last_loads = run.loads.samples[-1].loads if run.loads.samples else ()
+    return load.stale and not any(last.worker == load.worker and not last.stale for last in last_loads)
+
+
 def _unknown(run: ChartInput) -> list[str]:
     return [called(load.worker) for load in loads_of(run) if is_unknown(run, load)]
 
@@ -72,7 +78,7 @@ def sentence(run: ChartInput) -> str:
     if held := [load for load in rows if load.unacknowledged]:
         parts = [f"{called(load.worker)} holds {load.unacknowledged:,}" for load in held]
         text += f"; {some(parts, MOST_NAMED)} unacknowledged"
-    if gone := [called(load.worker) for load in rows if load.stale]:
+    if gone := [called(load.worker) for load in rows if is_gone(run, load)]:
         text += f"; gone before the end: {some(gone, MOST_NAMED)}"
     if unknown := _unknown(run):
         text += f"; no data for {some(unknown, MOST_NAMED)}"

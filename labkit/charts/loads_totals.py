@@ -10,7 +10,7 @@ from labkit.charts import loads_text
 from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names, with_names
 from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
-from labkit.charts.loads_text import is_unknown, loads_of
+from labkit.charts.loads_text import is_gone, is_unknown, loads_of
 from labkit.charts.text_metrics import LARGE, fit
 from labkit.loads import Load
 from labkit.words import listed
@@ -48,10 +48,10 @@ def draw(given: list[ChartInput]) -> tuple[Chart, float]:
     width = min(NAME_WIDTH, WIDTH / columns * (0.5 if low else 0.4))
     room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
     for at, (panel, rows) in enumerate(zip(panels, parts, strict=False)):
-        names = [f"{load.worker}{' (gone)' * load.stale}" for load in rows]
+        run = given[min(at, len(given) - 1)]  # a single run may fill several panels
+        names = [f"{load.worker} (gone)" if is_gone(run, load) else load.worker for load in rows]
         panel.rows(names, most, width=width)
         panel.set_ylim(lines[at // columns] - 0.5, -0.5)
-        run = given[min(at, len(given) - 1)]  # a single run may fill several panels
         known = {row: load for row, load in enumerate(rows) if not is_unknown(run, load)}
         (_draw_low if low else _draw_all)(panel, known, used)
         for row in set(range(len(rows) or 1)) - known.keys():

@@ -44,6 +44,7 @@ class Experiment:
         self.workers: list[Worker] = []  # the dead ones, too
         self.producers: list[Producer] = []
         self.programs = Programs(session, taps, self.ledger)
+        self.process_queues: dict[Program, str] = {}  # what each worker process consumes from
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
@@ -67,12 +68,13 @@ class Experiment:
     # --- the broker's metrics ---------------------------------------------------------------
 
     def _prepare_sampler(self) -> LoadSampler:
-        """Read the broker's metrics once, so that what the queues counted before can be subtracted."""
+        """Read the broker's metrics once, so that what queues and channels counted before can be subtracted."""
         if self.sampler is None:
             session = self._session
             self.sampler = LoadSampler(
                 session.management, self.queues, self.ledger, depth=session.depth, raft=session.broker.raft
             )
+            self.sampler.take_baseline()
             self.sampler.sample()
         return self.sampler
 
@@ -167,6 +169,7 @@ class Experiment:
         started = self.programs.start_workers(
             count, queue, reserved=self._worker_names(), parameters=parameters, **settings
         )
+        self.process_queues.update(dict.fromkeys(started, queue))
         if parameters is None and not self._taps:
             self.missing.others = True
         self._start_sampler()
@@ -179,10 +182,11 @@ class Experiment:
     ) -> list[Program]:
         self._session.raise_if_cancelled()
         reserved = self._worker_names()
+        if consumers is not None:
+            self._prepare_sampler()
         started = self.programs.start(command, count, consumers=consumers, reserved=reserved, **settings)
         if consumers is not None:
             self.use(consumers)
-            self._prepare_sampler()
             self._start_sampler()
         return started
 

@@ -59,7 +59,9 @@ class RunningTotal:
 
     def __init__(self, zero: Load) -> None:
         self.present = True
-        self._before = Load(zero.worker, -zero.delivered, -zero.acknowledged, -zero.redelivered)
+        self._before = Load(
+            zero.worker, -zero.delivered, -zero.acknowledged, -zero.redelivered, automatic=-zero.automatic
+        )
         self._now = Load(zero.worker)
         self._updated_at = time.monotonic()
 

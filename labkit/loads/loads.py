@@ -47,7 +47,7 @@ class Loads:
 
     ``final`` has the last counts of every worker that consumed; a worker that the broker had not shown yet is marked
     ``late``. ``total`` is the queues' own count, which outlives channels. ``settled`` means that the counts did not
-    change any more, or were as expected, before the timeout. ``problem`` says why there are no counts, if so.
+    change any more, or were as expected, before the timeout. ``problem`` says why the last sample failed, if so.
     ``statistics_age`` is how many seconds old this broker's numbers can be. It is None in runs that were saved without
     it, whose samples also lack ``api_depth``.
     """

@@ -9,8 +9,6 @@ channels, and waits at the end until the counts have settled.
 
 from __future__ import annotations
 
-import contextlib
-import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -21,6 +19,7 @@ from labkit.ledger import Ledger
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Depth, Loads, Sample
 from labkit.loads.reconcile import certain_deliveries, expected_loads
+from labkit.log import ignoring, logger
 from labkit.management import Management
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.prometheus import Raft
@@ -30,8 +29,6 @@ SAMPLE_INTERVAL = 0.5  # seconds
 SETTLE_INTERVAL = 0.1  # seconds between samples while the final counts settle
 MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have restarted
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
-
-logger = logging.getLogger(__name__)
 
 
 class LoadSampler(threading.Thread):
@@ -65,6 +62,7 @@ class LoadSampler(threading.Thread):
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
         self._channel_totals: dict[str, RunningTotal] = {}
+        self._channel_baselines: dict[str, Load] = {}
         self._queue_totals: dict[str, RunningTotal] = {}
 
     def run(self) -> None:
@@ -78,6 +76,12 @@ class LoadSampler(threading.Thread):
         with self._lock:
             if queue not in self._queues:
                 self._queues.append(queue)
+
+    def take_baseline(self) -> None:
+        """Leave what the open channels have counted so far out of the totals: it belongs to earlier runs."""
+        with self._lock, ignoring(LabError):  # the next sample reports the problem
+            channels = self._management.channels()
+            self._channel_baselines = {channel.name: Load.of(channel.worker, channel) for channel in channels}
 
     def sample(self) -> Sample | None:
         """Take a sample now and add it to ``samples``; None if the broker gave no counts (see ``problem``).
@@ -201,9 +205,14 @@ class LoadSampler(threading.Thread):
 
     def _read_channels(self) -> None:
         channels = {channel.name: channel for channel in self._management.channels()}
+        # A channel that opens later may reuse the name of one that has closed.
+        self._channel_baselines = {
+            name: baseline for name, baseline in self._channel_baselines.items() if name in channels
+        }
         for name, channel in channels.items():
             if name in self._channel_totals or not set(self._queues).isdisjoint(channel.queues):
-                running = self._channel_totals.setdefault(name, RunningTotal(Load(channel.worker)))
+                baseline = replace(self._channel_baselines.get(name, Load("")), worker=channel.worker)
+                running = self._channel_totals.setdefault(name, RunningTotal(baseline))
                 load = Load.of(channel.worker, channel, channel.prefetch)
                 running.update(replace(load, late=not channel.reported))
         for name, running in self._channel_totals.items():
@@ -211,7 +220,7 @@ class LoadSampler(threading.Thread):
 
     def _ready(self, queues: Mapping[str, Queue]) -> int:
         if self._depth is not None:
-            with contextlib.suppress(BrokerError):  # else the API's count has to do
+            with ignoring(BrokerError):  # else the API's count has to do
                 return sum(self._depth(name)[0] for name in queues)
         return sum(queue.ready for queue in queues.values())
 
@@ -272,9 +281,8 @@ class LoadSampler(threading.Thread):
             )
             if len(closed) == 1 and queues is not None and not late:
                 final[closed[0].worker] = _remainder(closed[0], queues, final.values())
-            problem = self.problem if not self.samples else ""
             ordered = {name: final[name] for name in sorted(final, key=natural)}
-            return Loads(ordered, list(self.samples), queues, settled, problem, statistics_age)
+            return Loads(ordered, list(self.samples), queues, settled, self.problem, statistics_age)
 
 
 def _worker_load(channels: list[Load]) -> Load:

@@ -94,7 +94,10 @@ class Management(ApiClient):
 
     def overview(self) -> Overview:
         """Return versions, names and the age of the statistics."""
-        answer = self.get("overview")
+        try:
+            answer = self.get("overview")
+        except NotFoundError as error:
+            raise self.not_rabbitmq() from error
         if not isinstance(answer, dict) or "rabbitmq_version" not in answer:
             raise self.not_rabbitmq()
         if answer.get("disable_stats"):

@@ -13,10 +13,10 @@ from urllib.parse import quote
 
 import pytest
 import requests
-from waiting import PATIENCE, until
+from waiting import FOREVER, PATIENCE, until
 
 import labkit.loads.sampler
-from labkit import brokers, management, tasks
+from labkit import brokers, charts, management, tasks
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.errors import ManagementError, QueueMissingError, SavedRunError
@@ -112,7 +112,7 @@ def test_final_returns_the_counts_as_soon_as_they_are_as_the_ledger_has_them(sys
     system.shown("a")
     system.publish(tasks.equal(5))
     until(lambda: len(system.ledger.finished_by("a")) == 5, "the work")
-    sampler._age = lambda: 10 * PATIENCE  # waiting for the counts to stop changing would outlast the timeout
+    sampler._age = lambda: FOREVER  # waiting for the counts to stop changing would outlast the timeout
     loads = sampler.final(timeout=PATIENCE)
     assert loads.settled
     assert loads.final["a"] == load and loads.samples[-1].unacknowledged == load.unacknowledged
@@ -175,6 +175,7 @@ def test_a_worker_that_reconnects_is_counted_over_all_its_connections(system):
     system.done(7)
     loads = sampler.final()
     assert loads.final["phoenix"].acknowledged == 7
+    assert not loads.samples[-1].loads[0].stale, "it is connected again"
     assert loads.reconcile(system.ledger).agrees
 
 
@@ -344,6 +345,20 @@ def test_a_queue_that_gives_no_depth_is_not_sampled_as_empty(answer, depth):
     broker.queue = queue
     sampler = LoadSampler(broker, ["q"], Ledger(), depth=lambda _: (99, 0))
     assert sampler.sample().api_depth == depth
+
+
+def test_an_api_that_stops_answering_during_a_run_is_reported():
+    def fail():
+        raise ManagementError("It timed out.", do="Try again.")
+
+    broker = Scripted()
+    sampler = LoadSampler(broker, ["q"], Ledger())
+    broker.shows("a", 5, 2, 3)
+    sampler.sample()
+    broker.channels = fail
+    loads = sampler.final(timeout=0)
+    assert loads.final["a"].delivered == 5 and loads.problem == "It timed out."
+    assert "stopped answering before the run ended" in charts.loads(loads).sentence
 
 
 def test_counts_from_before_the_run_are_subtracted():

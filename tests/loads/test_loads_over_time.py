@@ -2,6 +2,7 @@
 
 from urllib.parse import quote
 
+import pika
 import requests
 from waiting import PATIENCE, until
 
@@ -65,3 +66,18 @@ def test_the_chart_shows_what_an_independent_loop_sees_of_a_learners_programs(la
     sentence = charts.loads(run).sentence
     assert "Ada, up to 3 " in sentence and "Ben, up to 5 " in sentence
     assert "The broker delivered 3 to Ada and 5 to Ben" in sentence
+
+
+def test_a_worker_that_stays_connected_does_not_carry_its_totals_into_the_next_run(lab):
+    lab.queue("tasks")
+    with lab.tap(loads=True) as parameters, pika.Connection(parameters) as connection:
+        channel = connection.channel()
+        channel.basic_consume("tasks", lambda _, method, *rest: channel.basic_ack(method.delivery_tag))
+        for count, so_far in ((5, 5), (3, 8)):
+            lab.publish("tasks", tasks.equal(count))
+            until(
+                lambda so_far=so_far: sum(each.acknowledged for each in lab.management.channels()) == so_far,
+                "the broker to count the acknowledgements",
+            )
+            (load,) = lab.finish().loads.final.values()
+            assert (load.delivered, load.acknowledged) == (count, count)
