@@ -155,7 +155,7 @@ def _wrong_server(parameters: pika.connection.Parameters, where: str, facts: dic
             do="Check the port (AMQP is 5672, 15672 is the management page), or close that program.",
             **facts,
         )
-    what = f"The broker at {where} closed the connection before it was open."
+    what = f"The connection to the broker at {where} was lost, or closed during the handshake."
     return BrokerDownError(what, do=_how_to_start(), address=where)
 
 

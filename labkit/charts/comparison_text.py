@@ -13,6 +13,7 @@ from labkit.ledger import Counts
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.comparison_headline import EQUAL_FACTOR, MAKESPAN, TimeMeasure, about_equal, measure_of
+from labkit.results.run import warning
 from labkit.results.strategy_result import TIMING_ERROR
 from labkit.words import called, listed, seconds
 
@@ -41,7 +42,7 @@ class ComparedRun:
     @property
     def complete(self) -> bool:
         """True if all tasks were done."""
-        return self.counts.done == self.counts.published
+        return self.counts.done == self.counts.total
 
 
 def compared_runs(runs: Any, ideal: Any) -> list[ComparedRun]:
@@ -137,6 +138,7 @@ def sentence(runs: Sequence[ComparedRun], measure: TimeMeasure = MAKESPAN) -> st
         counts = [(getattr(run.counts, field), called(run.name)) for run in runs]
         if any(count for count, _ in counts):
             parts.append(f"{what}: {listed([f'{count:,} with {name}' for count, name in counts if count])}.")
+    parts += [f"{called(run.name)}: {warning(run.counts)}" for run in runs if run.counts.problems]
     return " ".join([*parts, *nothing_lost_text(runs)])
 
 
@@ -146,14 +148,16 @@ def time_labels(run: ComparedRun) -> list[str]:
     first = seconds(run.time) if run.time else "not known" if counts.handed_over else f"not {run.done_word}"
     if run.complete:
         return [first] if run.ratio is None else [first, f"{run.ratio:.1f} × ideal"]
-    if counts.done + counts.handed_over == counts.published:
+    if counts.done + counts.handed_over == counts.total:
         return [first, f"{counts.handed_over:,} handed over"]
-    return [first, f"{counts.done:,} of {counts.published:,} {run.done_word}"]
+    return [first, f"{counts.done:,} of {counts.total:,} {run.done_word}"]
 
 
 def nothing_lost_text(runs: Sequence[ComparedRun]) -> list[str]:
     """Return the sentence that no task was lost or done twice, if that is so."""
     if any(run.counts.lost or run.counts.done_twice or run.counts.handed_over for run in runs):
+        return []
+    if any(run.counts.problems for run in runs):
         return []
     word = common_done_word(runs)
     if word == "done":

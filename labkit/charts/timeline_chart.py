@@ -36,6 +36,8 @@ def timeline(runs: Any) -> Chart:
     histories = [RunHistory(run) for run in given]
     if not any(each.rows for each in histories):
         elsewhere = " ".join(text for each in histories for text in timeline_text.unobserved(each))
+        if warnings := " ".join(text for each in histories for text in timeline_text.warnings(each)):
+            return empty_chart("The record of this run is incomplete", f"{elsewhere} {warnings}".lstrip())
         title = "No worker of the lab took part" if elsewhere else "Nothing happened yet"
         return empty_chart(title, elsewhere or "No worker was connected and no task was started in this run.")
     titles, heads = [timeline_text.title(each) for each in histories], [""]

@@ -11,6 +11,7 @@ from labkit.charts.run_history import RunHistory
 from labkit.ledger import Kind, Outcome, Span
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import done_or_acknowledged
+from labkit.results.run import warning
 from labkit.words import called, listed, natural, plural, seconds, some
 
 MOST_NAMED = 4  # workers, or events, that a sentence names one by one
@@ -29,10 +30,13 @@ def title(history: RunHistory) -> str:
     who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
     who += f" {history.crash_word(crashed[0])}" if crashed else ""
     if counts.lost:
-        lost = f"{counts.lost:,} of {plural(counts.published, 'task')} lost"
+        lost = f"{counts.lost:,} of {plural(counts.total, 'task')} lost"
         if foreign_crash:  # that alone loses nothing
             return f"{lost}, and {who}"
         return f"{who}: {lost}" if crashed else lost
+    if counts.unpublished:
+        verb = "was" if counts.unpublished == 1 else "were"
+        return f"{counts.unpublished:,} of {plural(counts.total, 'task')} {verb} never published"
     if history.downtimes:
         down = sum(end - start for start, end in history.downtimes)
         return f"The broker was down for {seconds(down)}, and {_elsewhere(history) or _nothing_lost(history)}"
@@ -122,9 +126,18 @@ def _idle(history: RunHistory) -> str:
 def sentence(history: RunHistory) -> str:
     """Return everything that the timeline shows."""
     if not history.workers:
-        return " ".join(["No worker was connected.", *_closures(history), *unobserved(history)])
+        return " ".join(
+            ["No worker was connected.", *_closures(history), *unobserved(history), *warnings(history)]
+        )
     parts = [f"In {seconds(history.end)}: {'; '.join(_work(history))}."]
-    return " ".join([*parts, *_parallel_tasks(history), *_trouble(history), *_outcomes(history)])
+    parts += [*_parallel_tasks(history), *_trouble(history), *_outcomes(history), *warnings(history)]
+    return " ".join(parts)
+
+
+def warnings(history: RunHistory) -> Iterator[str]:
+    """Yield why the record is not the whole story, if it isn't."""
+    if text := warning(history.ledger.counts()):
+        yield text
 
 
 def _work(history: RunHistory) -> Iterator[str]:

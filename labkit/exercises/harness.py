@@ -21,7 +21,7 @@ from labkit.brokers.connection import quiet_pika
 from labkit.errors import ResourceAlarmError
 from labkit.exercises.call_answer import ANSWER_TIMEOUT, Call, call_function
 from labkit.exercises.channels import is_for_blocking
-from labkit.exercises.exercise import Function, Wrong, expect
+from labkit.exercises.exercise import CheckError, Function, Wrong, expect
 from labkit.exercises.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
 from labkit.tap import amqp_events
@@ -88,6 +88,7 @@ class Trial:
             self.end_program()
             if is_about_the_answer(error):
                 self._raise_if_broker_failed()
+                self._raise_if_unrecorded()
             if isinstance(error, ChannelClosedByBroker) and error.reply_code == pika.spec.NOT_FOUND:
                 raise Wrong("Your code deleted a queue that the check still needs.") from error
         finally:
@@ -106,6 +107,13 @@ class Trial:
                 do="Run the cell again when the alarm has cleared. `python3 -m labkit doctor` shows its cause.",
             )
         raise_after_outage(self._queues)
+
+    def _raise_if_unrecorded(self) -> None:
+        if problems := self.tap.problems:
+            raise CheckError(
+                f"The check itself failed, because {problems[0]}. Your answer hasn't been marked.",
+                do="Run the cell again. If the check keeps failing, compare your answer with the solution.",
+            )
 
     def accept_restart(self) -> None:
         """Note that the check has restarted the broker on purpose, so that this doesn't count as an outage."""

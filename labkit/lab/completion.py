@@ -12,6 +12,7 @@ from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.loads import Loads
+from labkit.log import ignoring
 from labkit.results.run import Run
 from labkit.setup.progress import waiting
 from labkit.waiting import POLL_INTERVAL
@@ -87,7 +88,7 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             state, now = (working, len(ledger), ready), time.monotonic()
             if working or state != last:
                 last, since = state, now
-            elif now - since >= IDLE_TIME and not missing.without_leader():
+            elif now - since >= IDLE_TIME and not _consumer_expected(session, experiment):
                 if missing.settled(counts.waiting - ready):
                     return
                 time.sleep(METRICS_POLL_INTERVAL)
@@ -121,6 +122,20 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
         )
         for worker in experiment.workers
     )
+
+
+def _consumer_expected(session: LabSession, experiment: Experiment) -> bool:
+    """Return True if the quiet is temporary: a queue has no leader, or its worker processes are reconnecting."""
+    if experiment.missing.without_leader():
+        return True
+    for queue in {
+        queue for process, queue in experiment.process_queues.items() if process.state == "running"
+    }:
+        with ignoring(BrokerError):
+            ready, consumers = session.depth(queue)
+            if ready and not consumers:
+                return True
+    return False
 
 
 def _has_messages(session: LabSession, queue: str) -> bool:

@@ -144,3 +144,10 @@ def test_an_unexpected_result_of_the_learners_function_is_explained(checked, ans
     result = checked.check(answer or park_garbage)
     assert result.mark is Mark.WRONG
     assert "Error" not in result.message
+
+
+def test_an_answer_is_not_marked_when_the_tap_could_not_record_it(broker, reported, monkeypatch):
+    monkeypatch.setattr(Tap, "problems", ["the tap could not fully record exercise"])
+    with pytest.raises(LabError, match="could not fully record.*hasn't been marked"):
+        lesson_03.keep.check(variant(lesson_03.keep, {}))
+    assert reported == []

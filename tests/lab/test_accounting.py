@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+import psutil
 import pytest
 from waiting import until
 
@@ -10,7 +11,7 @@ from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.compare import Strategy
 from labkit.compare.compare import measure
-from labkit.errors import BrokerDownError
+from labkit.errors import BrokerDownError, WaitTimeoutError
 from labkit.lab import final_depths
 from labkit.ledger import Kind, Outcome
 from labkit.results import tables
@@ -54,7 +55,10 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
     comparison = Comparison((measure(finished, Strategy(), producer.workload, 1, 0),))
     assert "7 of 50" in repr(comparison)
     assert reason in " ".join(repr(comparison).split())
-    assert charts.timeline(finished).png()
+    timeline = charts.timeline(finished)
+    assert timeline.title == "43 of 50 tasks were never published" and reason in timeline.sentence
+    assert "7 of 50 done" in charts.comparison([finished]).sentence
+    assert "before it was open" not in repr(finished)
     assert "43 never published" in live.export(finished, tmp_path / "run.html").read_text(encoding="utf-8")
 
 
@@ -72,6 +76,23 @@ def test_a_second_producer_can_publish_what_the_first_one_left(lab):
     first.stop()
     run = lab.run([replace(task, delay=0) for task in first.workload[7:]], queue)
     assert (run.counts.done, run.counts.total, run.counts.problems) == (50, 50, ())
+
+
+def test_a_run_is_not_over_while_a_worker_process_is_reconnecting(lab, monkeypatch):
+    queue = lab.queue("work")
+    tap = lab.tap()
+    (worker,) = lab.processes(1, queue, loads=False)
+    # Suspended behind the lab's back, the process takes as long to reconnect as it would on a very slow machine.
+    monkeypatch.setattr(type(worker), "state", "running")
+    process = psutil.Process(worker.pid)
+    process.suspend()
+    tap.disconnect()
+    until(lambda: lab.depth(queue)[1] == 0, "the broker to lose the consumer")
+    lab.publish(queue, tasks.equal(3))
+    with pytest.raises(WaitTimeoutError):
+        lab.finish(timeout=2)
+    process.resume()
+    assert lab.finish().counts.done == 3
 
 
 def test_a_worker_whose_thread_fails_is_recorded_as_crashed(lab, monkeypatch):

@@ -11,6 +11,7 @@ from talk import BROKER, CLIENT, B, Wire, hello, method, publish
 from terminal import Program
 from waiting import until
 
+from labkit import charts
 from labkit.ledger import Ledger
 from labkit.management.topology import Topology
 from labkit.results.run import Run
@@ -52,6 +53,8 @@ def test_a_failing_recorder_is_reported_and_the_connection_survives(lab, monkeyp
     for run in (finished, Run.load(finished.save(tmp_path / "run.jsonl"))):
         assert not run.counts.adds_up
         assert f"Warning: {problem}." in repr(run)
+    assert problem in charts.timeline(finished).sentence
+    assert "Nothing was lost" not in charts.comparison([finished]).sentence
     assert lab.finish().counts.adds_up, "the connection is gone, so the next run is complete"
 
 
