@@ -6,7 +6,6 @@ default up to 5 s. So the queues themselves are asked for ready messages and con
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
@@ -16,6 +15,7 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 from labkit.brokers import Broker, connect
 from labkit.brokers.connection import explain
 from labkit.earlier_names import earlier_names
+from labkit.log import ignoring
 from labkit.management import metrics_of
 from labkit.management.prometheus import GLOBAL
 
@@ -133,5 +133,5 @@ class MetricsReader:
     def close(self) -> None:
         """Close its connections. Harmless when repeated."""
         self._metrics.close()
-        with contextlib.suppress(AMQPError):
+        with ignoring(AMQPError):
             self._connection.close()

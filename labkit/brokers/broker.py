@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import time
 import zlib
@@ -20,6 +19,7 @@ from labkit.brokers import connection, greeting
 from labkit.brokers.certificates import Certificates
 from labkit.earlier_names import earlier_names
 from labkit.errors import BrokerDownError, NotOurBrokerError, UsageError, WaitTimeoutError
+from labkit.log import ignoring
 from labkit.management.prometheus import Raft, raft
 
 START_TIMEOUT = 90.0  # seconds; a boot takes 5-8 on two free cores
@@ -311,7 +311,7 @@ class Broker(ABC):
             try:
                 opened = connection.connect(parameters)
                 connection.check_publishing(opened)
-                with contextlib.suppress(pika.exceptions.AMQPError):
+                with ignoring(pika.exceptions.AMQPError):
                     opened.close()
                 return
             except BrokerDownError:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
 import hashlib
 import json
@@ -18,6 +17,7 @@ from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, prefix, unclaimed, variable
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerStartError, EngineError, ImageMissingError, PortTakenError
+from labkit.log import ignoring, logger
 from labkit.setup.docker_cli import ENGINE_TIMEOUT, docker, engine_version, last_line
 from labkit.setup.paths import FILES, state_directory
 
@@ -148,7 +148,7 @@ class ComposeBroker(LocalBroker):
 
     def fetch_image(self, *, timeout: float = PULL_TIMEOUT, say: Say = print) -> None:
         """Download the image unless the engine has it. Raises ImageMissingError if it cannot be downloaded."""
-        with contextlib.suppress(EngineError):
+        with ignoring(EngineError):
             docker("image", "inspect", "--format", "{{.Id}}", self.image)
             return
         say(f"Downloading the image {self.image} (about 100 MB, once) ...")
@@ -227,6 +227,7 @@ class ComposeBroker(LocalBroker):
         try:
             return self.logs(LOG_LINES, node=node)
         except EngineError:
+            logger.debug("Docker Compose did not answer", exc_info=True)
             return ""
 
     def _services(self, nodes: Collection[str]) -> list[str]:

@@ -18,6 +18,7 @@ from labkit import checks
 from labkit.brokers.connection_errors import explain as explain
 from labkit.brokers.greeting import first_bytes as first_bytes
 from labkit.errors import BrokerDownError
+from labkit.log import ignoring
 
 # The lab keeps using it behind ``connect``; learners shall not see the warning in their own cells.
 warnings.filterwarnings("ignore", "BlockingConnection is deprecated", DeprecationWarning, r"labkit\.")
@@ -61,7 +62,7 @@ def cut(connection: pika.BlockingConnection) -> None:
     The interrupt may have stopped pika in the middle of a frame. The broker would never answer a close that follows.
     """
     # The broker has closed it already; or a later version of pika has no such names, and it stays open a while.
-    with contextlib.suppress(OSError, AttributeError):
+    with ignoring(OSError, AttributeError):
         if connection.is_open:
             connection._impl._transport._sock.shutdown(socket.SHUT_RDWR)  # type: ignore[attr-defined]
 
@@ -76,7 +77,7 @@ def closing(connection: pika.BlockingConnection) -> Iterator[None]:
         close = cut
         raise
     finally:
-        with contextlib.suppress(pika.exceptions.AMQPError):  # it may be closed already
+        with ignoring(pika.exceptions.AMQPError):  # it may be closed already
             close(connection)
 
 
@@ -117,7 +118,7 @@ def wait_until_closed(parameters: pika.connection.Parameters, deadline: float) -
             connection.process_data_events(time_limit=0.2)
     except pika.exceptions.AMQPError:
         return True
-    with contextlib.suppress(pika.exceptions.AMQPError):
+    with ignoring(pika.exceptions.AMQPError):
         connection.close()
     return False
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from labkit.errors import (
     ImageMissingError,
     UsageError,
 )
+from labkit.log import ignoring
 
 KINDS = ("node", "compose", "remote")
 NODE_COUNTS = (1, 3)  # a single node, or a cluster of three
@@ -100,7 +100,7 @@ def _available(node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, say:
     try:
         compose.require_engine()
         if node.exists() and not compose.exists():
-            with contextlib.suppress(BrokerNotInstalledError, BrokerTooOldError):
+            with ignoring(BrokerNotInstalledError, BrokerTooOldError):
                 node.require_program()
                 return node
         if fetch:

@@ -11,6 +11,8 @@ import pika.exceptions
 import pika.frame
 import pika.spec
 
+from labkit.log import logger
+
 AMQP_HEADER = b"AMQP\x00\x00\x09\x01"
 GREETING_TIMEOUT = 3.0  # seconds for a server's answer
 
@@ -23,6 +25,7 @@ def first_bytes(
     try:
         plain = socket.create_connection((parameters.host, parameters.port), timeout=timeout)
     except (OSError, UnicodeError):
+        logger.debug("Could not connect to read the broker's greeting", exc_info=True)
         return None
     answer = b""
     try:
@@ -38,7 +41,7 @@ def first_bytes(
                     break
                 answer += more
     except OSError:
-        pass
+        logger.debug("The broker's greeting was cut off", exc_info=True)
     finally:
         plain.close()
     return answer
@@ -57,6 +60,7 @@ def greeting(
     try:
         _, frame = pika.frame.decode_frame(answer)
     except pika.exceptions.AMQPError:
+        logger.debug("Could not decode the broker's greeting", exc_info=True)
         return None
     method = getattr(frame, "method", None)
     if not isinstance(method, pika.spec.Connection.Start):

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import secrets
 from collections.abc import Sequence
@@ -15,6 +14,7 @@ from labkit.brokers.certificates import Certificates
 from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.ports import SINGLE_NODE, prefix
 from labkit.brokers.ports import free_port as free_port
+from labkit.log import ignoring
 from labkit.setup.ascii_path import plain_path
 from labkit.setup.find_programs import search_path
 from labkit.setup.ports import LOOPBACK
@@ -130,7 +130,7 @@ def write_files(directory: Path, ports: dict[str, int], nodes: Sequence[str] = (
     (directory / "enabled_plugins").write_text(PLUGINS, encoding="utf-8")
     (directory / "home" / ".erlang").write_text(DOT_ERLANG, encoding="utf-8")
     cookie = directory / "home" / ".erlang.cookie"
-    with contextlib.suppress(FileExistsError):  # nodes that boot at the same time would each make another one
+    with ignoring(FileExistsError):  # nodes that boot at the same time would each make another one
         descriptor = os.open(cookie, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o400)
         with os.fdopen(descriptor, "w", encoding="ascii") as file:
             file.write(secrets.token_hex(16))

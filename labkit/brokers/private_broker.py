@@ -6,7 +6,6 @@ for a moment. Other labs see that its port is taken, and choose other ports.
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import signal
@@ -26,6 +25,7 @@ from labkit.brokers.ports import CLUSTER as CLUSTER
 from labkit.brokers.ports import FIRST_PORTS, SINGLE_NODE, ports_at, prefix
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerError
+from labkit.log import ignoring
 from labkit.setup import processes
 from labkit.setup.ascii_path import plain_path, remove_link
 from labkit.setup.find_programs import RabbitMQ, find_of_erlang, find_rabbitmq
@@ -224,7 +224,7 @@ class PrivateBroker(LocalBroker):
                 self.ctl("shutdown", node=node, timeout=timeout)
             else:
                 if find_of_erlang("erl_call"):
-                    with contextlib.suppress(BrokerError):
+                    with ignoring(BrokerError):
                         self.ctl("eval", STOP_STATISTICS, node=node, timeout=ERL_CALL_TIMEOUT)
                 process.send_signal(signal.SIGTERM)
         deadline = time.monotonic() + timeout
@@ -254,7 +254,7 @@ class PrivateBroker(LocalBroker):
         self._state.update(restarting=restarting, started=None)
 
     def _output(self, node: str) -> str:
-        with contextlib.suppress(OSError):
+        with ignoring(OSError):
             return self._printed(node).read_text(encoding="utf-8", errors="replace")
         return ""
 

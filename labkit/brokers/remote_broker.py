@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import os
 import re
@@ -11,6 +10,7 @@ from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, Say, endpoint
 from labkit.errors import BrokerDownError, LabError, ManagementError, UsageError
+from labkit.log import ignoring
 from labkit.management import Management
 from labkit.management.api_client import NotFoundError
 from labkit.setup.ca_file import authority, trusting
@@ -102,7 +102,7 @@ class RemoteBroker(Broker):
             self.wait_ready(min(timeout, READY_TIMEOUT))
         except BrokerDownError as error:
             raise self._not_ours("start", because=f" ({error.what})", do=error.do) from error
-        with contextlib.suppress(ManagementError):  # the first request to the API raises it again
+        with ignoring(ManagementError):  # the first request to the API raises it again
             self.locate_management()
 
     def locate_management(self) -> None:
@@ -136,7 +136,7 @@ class RemoteBroker(Broker):
         """Return True if the management API at ``page`` is that of this node's cluster, and not another broker's."""
         greeting = self.greeting(node) or {}
         api = Management(page, *self.management_credentials, self.vhost, LOCATE_TIMEOUT)
-        with api, contextlib.suppress(LabError, NotFoundError):
+        with api, ignoring(LabError, NotFoundError):
             return api.overview().cluster_name == greeting.get("cluster_name")
         return False
 

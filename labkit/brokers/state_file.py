@@ -12,6 +12,7 @@ from typing import Any
 import filelock
 
 from labkit.errors import WaitTimeoutError
+from labkit.log import logger
 from labkit.setup.paths import not_writable
 
 
@@ -38,6 +39,7 @@ class StateFile:
             ports = state.get("ports") or self._ports
             return state if inode == now[1] and same_device and ports.keys() == self._ports.keys() else {}
         except (OSError, ValueError, TypeError, KeyError, AttributeError):
+            logger.debug("Could not read the broker's state file", exc_info=True)
             return {}
 
     def update(self, **changes: object) -> None:

@@ -32,6 +32,7 @@ from labkit.classroom.roster import CLASS, Member, Roster
 from labkit.classroom.tls_proxy import TlsProxy
 from labkit.errors import SetupError
 from labkit.lesson import votes
+from labkit.log import SWITCH, ignoring
 from labkit.setup import processes
 from labkit.setup.ca_file import authority
 from labkit.setup.ports import LOOPBACK, port_free
@@ -63,6 +64,7 @@ def environment(member: Member, roster: Roster, broker: Broker, *, alone: str = 
         "LABKIT_NAME": member.name,  # on the pages of ``labkit report``
         "LABKIT_HOME": folder,
         "LABKIT_MINE": folder,
+        SWITCH: os.environ.get(SWITCH, ""),
         "AMQP_URL": url,
         **({"LABKIT_CA": file} if (file := authority()) else {}),
         **({"PROMETHEUS_URL": prometheus} if prometheus else {}),
@@ -201,7 +203,7 @@ class HubApi:
 
     def is_running(self) -> bool:
         """Return True if the hub answers."""
-        with contextlib.suppress(urllib3.exceptions.HTTPError):
+        with ignoring(urllib3.exceptions.HTTPError):
             return self._request("GET", "").status == 200
         return False
 
@@ -212,7 +214,7 @@ class HubApi:
         """
         deadline, starts = time.monotonic() + timeout, 0
         while time.monotonic() < deadline and not give_up():
-            with contextlib.suppress(urllib3.exceptions.HTTPError):  # a busy hub answers late
+            with ignoring(urllib3.exceptions.HTTPError):  # a busy hub answers late
                 servers = self._request("GET", f"users/{user}").json().get("servers")
                 if servers and servers[""]["ready"]:
                     return True

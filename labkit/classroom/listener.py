@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import logging
 import secrets
 import threading
 from collections.abc import Callable
@@ -15,8 +14,7 @@ from pika.exceptions import AMQPError
 from labkit.brokers.connection import connect
 from labkit.errors import LabError
 from labkit.lesson.votes import CHECK, EXCHANGE
-
-log = logging.getLogger(__name__)
+from labkit.log import logger
 
 RECONNECT_DELAY = 2.0  # seconds
 POLL_INTERVAL = 0.2  # seconds between two checks whether the listener has been closed
@@ -52,7 +50,7 @@ class VoteListener:
                 with connect(self._parameters) as connection:
                     self._consume(connection)
             except (LabError, AMQPError):  # the broker is restarting, or the class has ended
-                log.debug("Lost the connection to the class's broker.", exc_info=True)
+                logger.debug("Lost the connection to the class's broker.", exc_info=True)
                 self._ended.wait(RECONNECT_DELAY)
 
     def _consume(self, connection: pika.BlockingConnection) -> None:
@@ -84,10 +82,10 @@ class VoteListener:
             message = json.loads(body)
             self._receive(kind, message | {"who": _sender(message, properties)})
         except OSError as error:
-            log.warning("An answer from the class couldn't be saved (%s). Trying again.", error)
+            logger.warning("An answer from the class couldn't be saved (%s). Trying again.", error)
             return False
         except Exception:  # every learner can publish anything
-            log.debug("Ignored a malformed message from the class.", exc_info=True)
+            logger.debug("Ignored a malformed message from the class.", exc_info=True)
         if properties.message_id:
             self._seen.add((properties.user_id, properties.message_id))
         return True

@@ -6,7 +6,6 @@ A class has one for the hub's page, because JupyterHub's proxy in Python has no 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import socket
 import ssl
 import threading
@@ -18,6 +17,7 @@ import psutil
 
 from labkit.brokers.certificates import NAMES, Certificates
 from labkit.errors import PortTakenError, SetupError
+from labkit.log import ignoring
 from labkit.setup.ca_file import authority
 
 ALL_INTERFACES = "0.0.0.0"
@@ -64,7 +64,7 @@ class TlsProxy:
         server.close()
 
     async def _enter(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.suppress(OSError):  # a client has disconnected, or the hub has ended
+        with ignoring(OSError):  # a client has disconnected, or the hub has ended
             inside, to_inside = await asyncio.open_connection(*self._server, ssl=self._server_tls)
             await asyncio.gather(_forward(reader, to_inside), _forward(inside, writer))
         writer.close()
@@ -86,7 +86,7 @@ async def _forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -
 
 def own_address() -> str:
     """Return this machine's address in its network. Raises SetupError if it has no network."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, contextlib.suppress(OSError):
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe, ignoring(OSError):
         probe.connect(("203.0.113.1", 9))  # an address for documentation; a UDP socket sends nothing here
         return str(probe.getsockname()[0])
     stats = psutil.net_if_stats()  # a hotspot or a switch has no route to elsewhere

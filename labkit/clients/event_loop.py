@@ -6,7 +6,6 @@ loops as well. https://pika.readthedocs.io/en/stable/modules/adapters/select.htm
 
 from __future__ import annotations
 
-import contextlib
 import socket
 import time
 from collections.abc import Callable
@@ -14,6 +13,8 @@ from typing import Any
 
 import pika
 from pika.adapters.select_connection import IOLoop
+
+from labkit.log import ignoring
 
 
 class EventLoop(IOLoop):
@@ -57,7 +58,7 @@ class LoopConnection(pika.SelectConnection):
 
         def send(data: bytes) -> None:
             if not loop.unsent:
-                with contextlib.suppress(OSError):  # its buffer is full, or it is closed: pika finds out
+                with ignoring(OSError):  # its buffer is full, or it is closed: pika finds out
                     data = data[broker.send(data) :]
             if data:
                 buffered(data)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import signal
@@ -20,6 +19,7 @@ from labkit import checks
 from labkit.clients import program_guard
 from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
+from labkit.log import ignoring
 from labkit.setup import processes
 from labkit.setup.ca_file import authority, trusting
 from labkit.waiting import wait_until
@@ -119,7 +119,7 @@ class Program:
         """Its state according to the operating system: other programs can kill or freeze it, too."""
         if (status := self.exit_code) is not None:
             return "killed" if status == program_guard.KILLED else "ended"
-        with contextlib.suppress(psutil.Error):
+        with ignoring(psutil.Error):
             if psutil.Process(self.pid).status() == psutil.STATUS_STOPPED:
                 return "frozen"
         return "running"
@@ -233,7 +233,7 @@ class Program:
 
     def _send(self, name: str) -> None:
         # An error means that the guard has ended, and so has the program.
-        with contextlib.suppress(OSError, ValueError):
+        with ignoring(OSError, ValueError):
             self._commands.write(f"{name}\n".encode())
 
     def ask_to_end(self) -> None:
@@ -243,7 +243,7 @@ class Program:
     @earlier_arguments(grace="timeout")
     def close(self, timeout: float = 0.0) -> None:
         """Wait until it ends, and kill it after ``timeout`` seconds. Harmless when repeated."""
-        with contextlib.suppress(WaitTimeoutError):
+        with ignoring(WaitTimeoutError):
             self.wait(timeout)
             return
         self.kill()
@@ -252,7 +252,7 @@ class Program:
         """Return the exit status once the guard has ended, and close its pipes."""
         status = self.exit_code
         self._reader.join(OUTPUT_TIMEOUT)
-        with contextlib.suppress(OSError):
+        with ignoring(OSError):
             self._commands.close()
         return program_guard.KILLED if status is None else status
 

@@ -6,8 +6,6 @@ answered. Each connection has a loop of its own.
 
 from __future__ import annotations
 
-import contextlib
-import logging
 import socket
 import threading
 from collections import deque
@@ -21,12 +19,11 @@ from pika.exceptions import AMQPError
 from labkit.brokers.connection import check_parameters, every_node, explain, quiet_pika
 from labkit.clients.event_loop import EventLoop, LoopConnection
 from labkit.errors import LabError, WaitTimeoutError
+from labkit.log import ignoring, logger
 
 MIN_RECONNECT_DELAY, MAX_RECONNECT_DELAY = 0.2, 2.0  # seconds between attempts, which double
 SEND_POLL_INTERVAL = 0.001  # seconds between two checks that everything was sent
 SILENCE_TIMEOUT = 2.0  # seconds without a byte after which a closing client no longer waits for the broker
-
-logger = logging.getLogger(__name__)
 
 
 class ReconnectingClient(threading.Thread):
@@ -89,7 +86,7 @@ class ReconnectingClient(threading.Thread):
         """
         if (broken := self._socket) is None:
             return False
-        with contextlib.suppress(OSError):  # the other side was faster
+        with ignoring(OSError):  # the other side was faster
             broken.shutdown(socket.SHUT_RDWR)
             return True
         return False

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, UsageError
+from labkit.log import ignoring
 from labkit.setup import bootstrap, system_packages
 from labkit.setup.docker_cli import engine_answers
 from labkit.setup.find_programs import find_rabbitmq
@@ -172,7 +173,7 @@ def _number(kind: Callable[[str], N], what: str, is_valid: Callable[[N], bool]) 
     """Return a function that reads a valid number (for argparse); ``what`` says which numbers are."""
 
     def read(text: str) -> N:
-        with contextlib.suppress(ValueError):
+        with ignoring(ValueError):
             if is_valid(number := kind(text)):
                 return number
         raise argparse.ArgumentTypeError(f"{text!r} is not {what}")

@@ -6,13 +6,13 @@ deletes them: then the broker keeps running.
 
 from __future__ import annotations
 
-import contextlib
 import json
 import os
 import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from labkit.log import ignoring
 from labkit.setup import processes
 from labkit.setup.paths import state_directory
 from labkit.setup.progress import say_if_possible
@@ -47,7 +47,7 @@ def release(broker: Broker) -> None:
 
 def forget(broker: Broker) -> None:
     """Let the broker run, whoever has started it and whatever ends."""
-    with contextlib.suppress(OSError):
+    with ignoring(OSError):
         shutil.rmtree(_folder(broker))
 
 

@@ -6,7 +6,6 @@ Nothing heavy is imported before a subcommand runs, so that ``--help`` answers a
 from __future__ import annotations
 
 import argparse
-import contextlib
 import importlib.util
 import io
 import itertools
@@ -18,6 +17,7 @@ from pathlib import Path
 
 from labkit import __version__
 from labkit.errors import LabError, SetupError
+from labkit.log import ignoring
 from labkit.setup.paths import INSTALLED, as_typed
 from labkit.words import plain
 
@@ -94,7 +94,7 @@ def _make_absolute(*names: str) -> None:
     """Replace relative paths in these environment variables: programs that inherit them run in other folders."""
     for name in names:
         if path := os.environ.get(name):
-            with contextlib.suppress(RuntimeError):  # ~name of an unknown user
+            with ignoring(RuntimeError):  # ~name of an unknown user
                 os.environ[name] = str(Path(path).expanduser().absolute())
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from labkit.errors import EngineError, LabError
+from labkit.log import logger
 from labkit.setup import bootstrap, docker_cli
 from labkit.setup.find_programs import COUNTS_DEAD_LETTERS, find_rabbitmq
 from labkit.setup.jupyter_settings import FIRST_PORT
@@ -200,6 +201,7 @@ def _find_broker():
 
         return brokers.find(fetch=False)
     except (ImportError, LabError):
+        logger.debug("Skipped a diagnosis", exc_info=True)
         return None
 
 

@@ -18,6 +18,7 @@ import psutil
 
 from labkit.commands import presentation
 from labkit.errors import SetupError
+from labkit.log import ignoring
 from labkit.setup import bootstrap, jupyter_settings, lesson_copies, processes
 from labkit.setup.jupyter_settings import FIRST_PAGE, FIRST_PORT
 from labkit.setup.paths import state_directory
@@ -46,7 +47,7 @@ class JupyterServer:
     @property
     def ports(self) -> set[int]:
         """The ports that it listens on."""
-        with contextlib.suppress(psutil.Error):
+        with ignoring(psutil.Error):
             entries = self.process.net_connections(kind="inet")
             return {entry.laddr.port for entry in entries if entry.status == psutil.CONN_LISTEN}
         return set()
@@ -60,7 +61,7 @@ def launcher() -> str:
 def running() -> Iterator[JupyterServer]:
     """Yield the lab's servers that run now."""
     for process in psutil.process_iter():
-        with contextlib.suppress(psutil.Error, ValueError):
+        with ignoring(psutil.Error, ValueError):
             if OPTION in process.cmdline() and process.status() != psutil.STATUS_ZOMBIE:
                 given = process.environ()
                 if given.get("JUPYTER_RUNTIME_DIR") == str(RUNTIME):
@@ -72,7 +73,7 @@ def end_orphans() -> None:
     for server in running():
         if server.launcher is None:
             say(f"Ending a JupyterLab of this lab whose start was killed (process {server.process.pid})…")
-            with contextlib.suppress(psutil.NoSuchProcess):
+            with ignoring(psutil.NoSuchProcess):
                 server.process.terminate()
                 try:
                     server.process.wait(END_TIMEOUT)
@@ -89,7 +90,7 @@ def new_log() -> Path:
     """Return ``log()`` for a server that is about to start, and delete old logs."""
     logs = sorted(HOME.glob("server-*.log"), key=lambda path: path.stat().st_mtime)
     for old in logs[: 1 - LOGS_KEPT]:
-        with contextlib.suppress(OSError):  # Windows: it is being written
+        with ignoring(OSError):  # Windows: it is being written
             old.unlink()
     return log()
 

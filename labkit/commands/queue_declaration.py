@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from pika.adapters.blocking_connection import BlockingConnection
 from pika.exceptions import ChannelClosedByBroker
 
 from labkit import management
 from labkit.brokers import Broker
 from labkit.errors import LabError
+from labkit.log import ignoring
 from labkit.management.api_objects import Queue
 from labkit.setup.progress import say
 
@@ -50,7 +49,7 @@ def look_up(broker: Broker, name: str) -> tuple[Queue, bool] | None:
 
     It may not answer, or be another broker's.
     """
-    with contextlib.suppress(LabError), management.of(broker) as api:
+    with ignoring(LabError), management.of(broker) as api:
         api.timeout = LOOK_UP_TIMEOUT
         if api.overview().cluster_name == (broker.greeting() or {}).get("cluster_name"):
             queue = api.queue(name)

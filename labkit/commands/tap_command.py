@@ -8,7 +8,6 @@ limit BYTES NAME.
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import queue
 import sys
@@ -22,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
 from labkit.errors import LabError, PortTakenError, UsageError
+from labkit.log import ignoring
 from labkit.setup import bootstrap
 from labkit.setup.paths import state_directory
 from labkit.setup.progress import say, say_if_possible
@@ -86,7 +86,7 @@ def run(args: argparse.Namespace) -> int:
         raise port_taken(args.port, broker) from error
     with tap:
         table = TapTable(tap)
-        with contextlib.suppress(KeyboardInterrupt, OSError):  # OSError: the terminal was closed
+        with ignoring(KeyboardInterrupt, OSError):  # OSError: the terminal was closed
             say(f" [*] Programs that connect to {address(tap.parameters)} are watched. To leave press Ctrl-C")
             if HIDDEN_PASSWORD in address(tap.parameters):
                 where = f"from {broker.password_file}" if broker.password_file else "as in LABKIT_AMQP_URL"
@@ -96,7 +96,7 @@ def run(args: argparse.Namespace) -> int:
                 _run_typed_commands(tap, lines, table)
                 table.show()
                 time.sleep(REFRESH_INTERVAL)
-        with contextlib.suppress(KeyboardInterrupt, OSError):
+        with ignoring(KeyboardInterrupt, OSError):
             tap.find_missing()
             table.show()
     return _save(ledger, broker, path, tap.left_out)
@@ -116,7 +116,7 @@ def address(parameters: pika.ConnectionParameters) -> str:
 def _read_typed_lines() -> queue.SimpleQueue[str]:
     """Return a queue of the lines that are typed; in the background none are read, as that would stop the program."""
     lines: queue.SimpleQueue[str] = queue.SimpleQueue()
-    with contextlib.suppress(OSError, AttributeError, ValueError):  # AttributeError: Windows
+    with ignoring(OSError, AttributeError, ValueError):  # AttributeError: Windows
         if sys.stdin.isatty() and os.tcgetpgrp(sys.stdin.fileno()) != os.getpgrp():
             return lines
 

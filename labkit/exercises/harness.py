@@ -24,6 +24,7 @@ from labkit.exercises.channels import is_for_blocking
 from labkit.exercises.exercise import CheckError, Function, Wrong, expect
 from labkit.exercises.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
+from labkit.log import ignoring
 from labkit.tap import amqp_events
 from labkit.trial import TrialQueues, WireLog, start_tap
 from labkit.waiting import becomes_true
@@ -137,7 +138,7 @@ class Trial:
             program.call.end(tries=1, wait=0)
         for connection in program.connections:
             # After an interrupt or a fault pika may raise any error.
-            with contextlib.suppress(Exception):
+            with ignoring(Exception):
                 connection.close()
         self.program = FunctionRun()
 
@@ -249,7 +250,7 @@ class Trial:
             time.sleep(SETTLING_TIME)  # only the thread that uses a BlockingConnection may ask
             return
         for channel in self.program.channels:
-            with contextlib.suppress(AMQPError, TimeoutError):
+            with ignoring(AMQPError, TimeoutError):
                 channel.exchange_declare("amq.fanout", "fanout", passive=True)
 
     def _expect_no_refusal(self) -> None:

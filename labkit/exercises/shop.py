@@ -22,6 +22,7 @@ from PIL import Image, ImageOps
 
 from labkit.lab import Lab
 from labkit.lesson import card
+from labkit.log import ignoring, logger
 from labkit.setup.ports import LOOPBACK
 from labkit.tasks import JSON, Task
 
@@ -57,7 +58,7 @@ class Shop:
         self.folder.mkdir(exist_ok=True)
         for file in self.folder.iterdir():
             if EFFECT.fullmatch(file.name):  # others are the learner's
-                with contextlib.suppress(PermissionError):  # Windows keeps what another program has open
+                with ignoring(PermissionError):  # Windows keeps what another program has open
                     file.unlink()
         photo = Image.effect_mandelbrot(PHOTO_SIZE, (-2.2, -1.2, 1, 1.2), 60)
         ImageOps.colorize(photo, "#0b2a4a", "#ffffff", "#e69f00").save(self.folder / "photo.jpg")
@@ -131,6 +132,7 @@ class Shop:
             try:
                 return books.execute("select * from sales").fetchall()
             except sqlite3.OperationalError:  # no table yet
+                logger.debug("Could not read the shop's database", exc_info=True)
                 return []
 
     def __repr__(self) -> str:

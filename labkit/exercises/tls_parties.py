@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
 import ssl
 import time
@@ -15,6 +14,7 @@ from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 
 from labkit.lab import Lab
 from labkit.ledger import Closure
+from labkit.log import ignoring
 from labkit.tap import TcpProxy
 
 ORDER = b'{"cake": 1, "card": "4000 1234"}'
@@ -98,7 +98,7 @@ def try_rights(
     for what, method in ATTEMPTS.items():
         for name, login in logins.items():
             parameters, before = tap.parameters_to(login), len(lab.ledger.closures())
-            with contextlib.suppress(pika.exceptions.AMQPChannelError):
+            with ignoring(pika.exceptions.AMQPChannelError):
                 if method is None:
                     order(lab, parameters)
                 else:

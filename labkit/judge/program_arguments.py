@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Sequence
 from pathlib import Path
 
 from labkit.clients import program
 from labkit.errors import UsageError
+from labkit.log import ignoring
 from labkit.tap.names import name_of_command
 from labkit.words import split_words
 
@@ -43,7 +43,7 @@ def split_command(command: object, arguments: str) -> list[str]:
     if isinstance(command, str | Path) and (file := Path(command)).suffix in INTERPRETERS and file.is_file():
         command = [*INTERPRETERS[file.suffix].split(), str(file)]
     elif isinstance(command, str) and not Path(command).is_file():
-        with contextlib.suppress(ValueError):
+        with ignoring(ValueError):
             if len(words := split_words(command)) > 1:
                 command = words
     return program.command_line(command, argument_words)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import json
 import re
 from pathlib import Path
@@ -13,6 +12,7 @@ import pika
 from labkit.checks import is_number
 from labkit.errors import UsageError
 from labkit.judge.sample_tasks import PERSISTENT, SampleTask
+from labkit.log import ignoring
 from labkit.tasks import JSON
 from labkit.words import brief
 
@@ -43,7 +43,7 @@ def read_tasks(path: str | Path) -> list[SampleTask]:
     lines = [(number, line) for number, line in enumerate(re.split(r"\r\n|\n|\r", text), 1) if line.strip()]
     if not lines:
         raise _refused(f"{name} contains no task", EXAMPLE)
-    with contextlib.suppress(json.JSONDecodeError):
+    with ignoring(json.JSONDecodeError):
         found = json.loads(text)
         elements = [found] if isinstance(found, dict) and len(lines) > 1 else found
         if isinstance(elements, list) and elements:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -15,6 +14,7 @@ from labkit.brokers import Broker
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.judge.sample_tasks import SampleTask
 from labkit.lab import virtual_host
+from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
 from labkit.tasks import fresh_id
 from labkit.trial import TrialQueues
@@ -37,7 +37,7 @@ class KnownQueue:
 
     def delete_created(self, broker: Broker) -> None:
         if self.created:
-            with contextlib.suppress(LabError), TrialQueues(broker.parameters("judge")) as queues:
+            with ignoring(LabError), TrialQueues(broker.parameters("judge")) as queues:
                 queues.names += self.created
 
 
@@ -54,7 +54,7 @@ class TrialQueue:
         self.known, self._vhost = known, _open_vhost(broker, trial)
         self.broker, self.in_own_vhost = self._vhost.broker, self._vhost.is_own
         if not self.in_own_vhost and known.others is None:
-            with contextlib.suppress(LabError), management.of(broker) as api:
+            with ignoring(LabError), management.of(broker) as api:
                 known.others = {queue.name for queue in api.queues()}
         self.parameters = self.broker.parameters("judge")
         self._queues = TrialQueues(self.parameters)
@@ -78,7 +78,7 @@ class TrialQueue:
         if not self.in_own_vhost:  # other trials may still use them
             self.known.created.update(filter(self.is_free, declared))
         self._queues.__exit__(None)
-        with contextlib.suppress(ManagementError):
+        with ignoring(ManagementError):
             self._vhost.close()
 
     def use(self, name: str) -> None:
@@ -100,12 +100,12 @@ class TrialQueue:
 
     def publish(self, tasks: Sequence[SampleTask]) -> None:
         """Publish the tasks. If the queue does not exist, they are lost, as any client's would be."""
-        with contextlib.suppress(UnroutableError):
+        with ignoring(UnroutableError):
             self._queues.publish(self.name, [(task.body, task.properties) for task in tasks])
 
     def ready_count(self) -> int:
         """Return how many tasks wait in the queue; none if RabbitMQ has deleted it."""
-        with contextlib.suppress(AMQPError):
+        with ignoring(AMQPError):
             return self._queues.ready_count(self.name)
         return 0
 
@@ -117,6 +117,7 @@ def _open_vhost(broker: Broker, trial: str) -> virtual_host.SharedVirtualHost:
         try:
             return virtual_host.open_vhost(broker, f"judge-{trial}", like_ordinary=True)
         except ManagementError:  # the API is off
+            logger.debug("Falling back to a shared virtual host", exc_info=True)
             return virtual_host.SharedVirtualHost(broker)
         except UsageError:
             if time.monotonic() > deadline:

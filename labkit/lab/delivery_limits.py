@@ -23,6 +23,7 @@ from labkit.errors import EngineError, LabError, WaitTimeoutError
 from labkit.lab import stale_resources
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
+from labkit.log import ignoring
 from labkit.setup.docker_cli import docker
 from labkit.tap import Tap
 
@@ -78,7 +79,7 @@ def _number(version: str) -> tuple[int, ...]:
 def image(version: str) -> str:
     """Return the name of this version's Docker image; "" if no Docker engine has it."""
     name = f"rabbitmq:{version}-management"
-    with contextlib.suppress(EngineError):
+    with ignoring(EngineError):
         docker("image", "inspect", name)
         return name
     return ""
@@ -170,7 +171,7 @@ def _return_once(tap: Tap, queue: str, how: str) -> bool:
             channel.basic_reject(tag, requeue=True)
         else:
             channel.basic_nack(tag, requeue=True)
-    with contextlib.suppress(AMQPError):  # pika trips over a consumer that the broker has cancelled
+    with ignoring(AMQPError):  # pika trips over a consumer that the broker has cancelled
         connection.close()
     return ready
 
@@ -179,6 +180,6 @@ def _hold_until_timeout(channel: BlockingChannel, queue: str) -> None:
     """Receive the message without acknowledging it, until the broker closes the channel or cancels the consumer."""
     channel.basic_consume(queue, lambda *_: None)
     deadline = time.monotonic() + TRIAL_TIMEOUT
-    with contextlib.suppress(ChannelClosedByBroker):  # expected: the timeout
+    with ignoring(ChannelClosedByBroker):  # expected: the timeout
         while channel.is_open and channel.consumer_tags and time.monotonic() < deadline:
             channel.connection.process_data_events(POLL_INTERVAL)

@@ -22,6 +22,7 @@ from labkit.lab.missing_tasks import MissingTasks
 from labkit.lab.program_launcher import Programs
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
+from labkit.log import ignoring
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
 from labkit.words import plural
@@ -269,7 +270,7 @@ class Experiment:
         for producer in self.producers:
             producer.stop(timeout=None)
         if (sampler := self.sampler) is not None:
-            with contextlib.suppress(WaitTimeoutError):
+            with ignoring(WaitTimeoutError):
                 sampler.stop(timeout=0)
 
 

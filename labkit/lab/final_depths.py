@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import logging
-
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
+from labkit.log import logger
 from labkit.waiting import becomes_true
 
 REQUEUE_TIMEOUT = 5.0  # seconds for the broker to requeue the messages of channels that have just closed
-
-logger = logging.getLogger(__name__)
 
 
 class FinalDepths:

@@ -38,6 +38,7 @@ from labkit.lab.program_launcher import CONSUMERS_TIMEOUT
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
 from labkit.ledger import Ledger
 from labkit.loads import Sample
+from labkit.log import ignoring
 from labkit.management.api_objects import Queue
 from labkit.results.run import Run
 from labkit.setup.progress import say, waiting
@@ -537,7 +538,7 @@ class Lab:
     def abandon(self) -> None:
         """End the experiment and empty its queues, as an interrupt does; start the broker if the lab has killed it."""
         # An interrupt is not answered with another error.
-        with sigint_masked(), contextlib.suppress(LabError):
+        with sigint_masked(), ignoring(LabError):
             queues = self._experiment.queues
             try:
                 self.begin()

@@ -28,6 +28,7 @@ from labkit.errors import (
 )
 from labkit.lab import virtual_host
 from labkit.ledger.task_identity import MessageIds
+from labkit.log import ignoring
 from labkit.waiting import wait_until
 
 DELETE_TIMEOUT = 15.0  # seconds that a queue without a leader has for electing one
@@ -163,7 +164,7 @@ class LabSession:
         """Raise ForeignQueueError if the queue exists and the lab has not declared it."""
         if queue in self.declared:
             return
-        with contextlib.suppress(QueueMissingError):
+        with ignoring(QueueMissingError):
             self.depth(queue)
             raise ForeignQueueError(
                 f"There is already a queue {queue!r}, which this lab did not declare.",
@@ -196,7 +197,7 @@ class LabSession:
         with self.reuse_connections():
             for queue in self.declared.keys() & queues:
                 # A channel for each: the broker closes it if the queue is missing.
-                with contextlib.suppress(QueueMissingError), self.channel() as channel:
+                with ignoring(QueueMissingError), self.channel() as channel:
                     channel.queue_purge(queue)
                 self.message_ids.emptied(queue)
 
@@ -224,7 +225,7 @@ class LabSession:
         if self._vhost.is_own:
             self.declared |= {queue.name: 0.0 for queue in self.management.queues()}
             exchanges = {name for name in self.management.exchanges() if name and not name.startswith("amq.")}
-            with contextlib.suppress(AccessRefusedError):  # this user can have made none
+            with ignoring(AccessRefusedError):  # this user can have made none
                 policies = {*self.management.policies()}
         with self.reuse_connections():
             for queue in list(self.declared):
@@ -242,7 +243,7 @@ class LabSession:
         If the broker is down, the next lab deletes the virtual host.
         """
         self._cancelled.clear()
-        with contextlib.suppress(BrokerError, ManagementError):
+        with ignoring(BrokerError, ManagementError):
             self._vhost.close(self.delete_all)
             self.declared.clear()
         self.management.close()
@@ -250,13 +251,13 @@ class LabSession:
 
 def _channel_of(connection: pika.BlockingConnection | None) -> BlockingChannel | None:
     """Open another channel on a kept connection; None if there is none or the broker has closed it."""
-    with contextlib.suppress(AMQPError):
+    with ignoring(AMQPError):
         return None if connection is None else connection.channel()
     return None
 
 
 def _close(closable: pika.BlockingConnection | BlockingChannel | None) -> None:
-    with contextlib.suppress(AMQPError):
+    with ignoring(AMQPError):
         if closable is not None:
             closable.close()
 

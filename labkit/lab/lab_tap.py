@@ -16,6 +16,7 @@ from labkit.earlier_names import earlier_names
 from labkit.errors import PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
+from labkit.log import logger
 from labkit.management.topology import Topology
 from labkit.tap import Tap, TapParameters, TappedConnection
 
@@ -36,6 +37,7 @@ class LabTap(Tap):
         try:
             return self.connections
         except (TimeoutError, futures.TimeoutError, futures.CancelledError, RuntimeError):
+            logger.debug("Could not list the tap's connections", exc_info=True)
             return []
 
     def consuming(self, program: Program) -> list[TappedConnection]:

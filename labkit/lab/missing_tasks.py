@@ -6,7 +6,6 @@ rule for what follows from it.
 
 from __future__ import annotations
 
-import contextlib
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -19,6 +18,7 @@ from labkit.lab.lab_session import LabSession
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.fate import Clues, fate_of
 from labkit.ledger.task_identity import is_generated
+from labkit.log import ignoring, logger
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.topology import Topology
 from labkit.waiting import becomes_true
@@ -49,7 +49,7 @@ class MissingTasks:
     def begin(self, queue: str, *, fresh: bool) -> None:
         """Count for this queue from now on. A ``fresh`` queue has no earlier messages."""
         api, self._counted[queue] = self._session.management, Queue(queue)
-        with contextlib.suppress(BrokerError, ManagementError):
+        with ignoring(BrokerError, ManagementError):
             if self._before is None:
                 self._before = {}
                 self._before = {each.name: each for each in api.queues()}
@@ -65,7 +65,7 @@ class MissingTasks:
         total = 0
         for queue in self._queues:
             # The broker may be down; ``record`` asks again.
-            with contextlib.suppress(BrokerError, ManagementError):
+            with ignoring(BrokerError, ManagementError):
                 ready, consumers = self._session.depth(queue)
                 total += ready
                 if consumers > sum(worker.queue == queue for worker in self._workers):
@@ -87,6 +87,7 @@ class MissingTasks:
             down = session.management.down()
             return any(one.leader in down for one in session.management.queues() if one.name in self._queues)
         except (BrokerError, ManagementError):
+            logger.debug("Could not look up the queues' leaders", exc_info=True)
             return True
 
     # --- what others do with the tasks -------------------------------------------------------
@@ -104,6 +105,7 @@ class MissingTasks:
             queues = [api.queue(name) for name in self._counted]
             moved = self._dead_lettered(queues)
         except (BrokerError, ManagementError):
+            logger.debug("Could not read the broker's counters", exc_info=True)
             return None
         held = sum(one.unacknowledged for one in queues)
         acknowledged = automatic = 0
@@ -134,7 +136,7 @@ class MissingTasks:
         for name in {
             to for one in queues for to in topology.dead_letter_queues(one.name, [one.name]) - {one.name}
         }:
-            with contextlib.suppress(QueueMissingError):
+            with ignoring(QueueMissingError):
                 before = (self._before or {}).get(name, Queue(name))
                 arrived += _arrived(self._session.management.queue(name)) - _arrived(before)
         by_workers = sum(event.worker is not None for event in self._ledger.events({Kind.DEAD_LETTERED}))
@@ -185,7 +187,7 @@ class MissingTasks:
     def _browse(self, queue: str) -> list[str | None]:
         """Return the ids of the messages in the queue; RabbitMQ requeues them when the channel closes."""
         found: list[str | None] = []
-        with contextlib.suppress(QueueMissingError), self._session.channel("browse") as channel:
+        with ignoring(QueueMissingError), self._session.channel("browse") as channel:
             while (got := channel.basic_get(queue))[1] is not None:
                 found.append(id_of(got[1], got[2] or b""))
         return found
@@ -205,7 +207,7 @@ class MissingTasks:
         return fate_of(missing, replace(clues, others=self.others or taken > 0, can_be_lost=unsafe))
 
     def _queue_deleted(self) -> bool:
-        with contextlib.suppress(BrokerError, ManagementError):
+        with ignoring(BrokerError, ManagementError):
             return bool(self._counted) and not self._counted.keys() <= {
                 queue.name for queue in self._session.management.queues()
             }

@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 
 from labkit import notebook
 from labkit.errors import LabError
+from labkit.log import ignoring
 
 F = TypeVar("F", bound=Callable[..., Any])
 Tap = Any  # a ``LabTap``: that module's lab is built on this one
@@ -73,7 +74,7 @@ def close_all() -> None:
     """Close all open labs; an error in one does not keep the others open."""
     with contextlib.ExitStack() as closing:
         for lab in labs():
-            closing.enter_context(contextlib.suppress(LabError))  # the broker is down; the next lab cleans up
+            closing.enter_context(ignoring(LabError))  # the broker is down; the next lab cleans up
             closing.callback(lab.close)
 
 

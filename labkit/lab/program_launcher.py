@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 import sys
@@ -22,6 +21,7 @@ from labkit.errors import LabError, ProgramError, QueueMissingError, UsageError,
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
 from labkit.ledger import Kind, Ledger
+from labkit.log import ignoring
 from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
 from labkit.tap import TapParameters, TcpProxy
@@ -248,7 +248,7 @@ class Programs:
         return f"It consumes from {queues}: have it take the queue from its arguments.\n" if queues else ""
 
     def _consumers(self, queue: str) -> int:
-        with contextlib.suppress(QueueMissingError):  # the program may declare it
+        with ignoring(QueueMissingError):  # the program may declare it
             return self._session.depth(queue)[1]
         return 0
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import atexit
-import contextlib
 from collections.abc import Callable
 from pathlib import Path
 
 from labkit.brokers import Broker
 from labkit.errors import LabError
+from labkit.log import ignoring
 
 _found_up: dict[tuple[str, Path | None], tuple[str, ...]] = {}  # the nodes that were up, by cluster
 
@@ -25,7 +25,7 @@ def restore_at_exit(broker: Broker, close_labs: Callable[[], None]) -> None:
     _found_up[_key(broker)] = up
 
     def restore() -> None:
-        with contextlib.suppress(LabError):
+        with ignoring(LabError):
             if not existed:
                 broker.delete(say=_silent)
                 return
@@ -39,7 +39,7 @@ def restore_at_exit(broker: Broker, close_labs: Callable[[], None]) -> None:
 def start_found_nodes(broker: Broker) -> bool:
     """Start the nodes of a cluster that were up before the lesson. Return False if there are none."""
     up = _found_up.get(_key(broker), ())
-    with contextlib.suppress(LabError):
+    with ignoring(LabError):
         if up:
             broker.start(*up, say=_silent)
     return bool(up)

@@ -9,7 +9,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
@@ -25,6 +24,7 @@ from labkit.errors import (
     WaitTimeoutError,
 )
 from labkit.lab.lab import Lab
+from labkit.log import ignoring, logger
 from labkit.results.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
 
 __all__ = [
@@ -286,6 +286,7 @@ def _is_missing(lab: Lab, queue: str) -> bool:
     except QueueMissingError:
         return True
     except (BrokerError, ManagementError):  # the next attempt asks again
+        logger.debug("The broker is not answering yet", exc_info=True)
         return False
     return False
 
@@ -317,7 +318,7 @@ class _Publisher(threading.Thread):
         self.join(timeout)
 
     def run(self) -> None:
-        with suppress(AMQPError, OSError):
+        with ignoring(AMQPError, OSError):
             connection = pika.BlockingConnection(self._parameters)
             channel = connection.channel()
             while not self._ended.is_set():

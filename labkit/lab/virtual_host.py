@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 from collections.abc import Callable
 from urllib.parse import quote
@@ -12,6 +11,7 @@ import filelock
 from labkit import brokers, management
 from labkit.errors import AccessRefusedError, ManagementError, UsageError
 from labkit.lab.stale_resources import may_be_alive, owner
+from labkit.log import ignoring, logger
 from labkit.management import Management
 from labkit.setup.paths import state_directory
 
@@ -50,7 +50,7 @@ class ReservedVirtualHost(SharedVirtualHost):
         for name in names:
             path = state_directory() / f"virtual-host-{quote(name, safe='')}.lock"
             self._lock = filelock.FileLock(path, thread_local=False)  # any thread may use the lab
-            with contextlib.suppress(filelock.Timeout):
+            with ignoring(filelock.Timeout):
                 self._lock.acquire(timeout=0)  # until the lab is closed, or the process ends
                 super().__init__(broker.in_vhost(name))
                 return
@@ -86,7 +86,7 @@ class OwnVirtualHost(SharedVirtualHost):
         with management.of(broker) as api, _one_at_a_time():
             for name, is_open in of_labs(api, shared=not broker.can_restart).items():
                 if not is_open:
-                    with contextlib.suppress(ManagementError):  # the next lab tries again
+                    with ignoring(ManagementError):  # the next lab tries again
                         _delete(api, name)
             taken, number, name = api.tenants("vhosts"), 1, f"lab-{lesson}"
             while name in taken:
@@ -132,6 +132,7 @@ def open_vhost(broker: brokers.Broker, lesson: str, *, like_ordinary: bool = Fal
     try:
         return OwnVirtualHost(broker, lesson, like_ordinary=like_ordinary)
     except AccessRefusedError:
+        logger.debug("Falling back to a shared virtual host", exc_info=True)
         return SharedVirtualHost(broker)
     except ManagementError as error:
         if broker.can_restart or error.status is None:

@@ -7,7 +7,6 @@ gets it anew when it is run again.
 
 from __future__ import annotations
 
-import contextlib
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +16,7 @@ from labkit.lab import open_labs
 from labkit.lesson.kept_programs import keep
 from labkit.lesson.lesson_file import KEEPS, SET_UP, Cell, LessonFile, find_lesson
 from labkit.live.display import show_players
+from labkit.log import ignoring
 from labkit.notebook import STOPPED, in_notebook, interrupted
 
 CLOSES = "lab.close()"
@@ -105,7 +105,7 @@ class CellHooks:
         if self._section is None:
             self._taps = open_labs.taps()
         else:
-            with contextlib.suppress(LabError):  # if the broker is down, the cell itself says so
+            with ignoring(LabError):  # if the broker is down, the cell itself says so
                 open_labs.begin_all(keep=self._taps)
         self._section, self._ran = section, {}
 

@@ -10,6 +10,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from labkit.log import logger
+
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)
 KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program
 HEADING = re.compile(r"#{1,3} ")  # smaller ones divide a section
@@ -79,6 +81,7 @@ def _read(path: Path) -> LessonFile | None:
     try:
         return _parse(path, path.stat().st_mtime_ns)
     except (OSError, ValueError, KeyError, TypeError):
+        logger.debug("Could not read the lesson's notebook", exc_info=True)
         return None
 
 

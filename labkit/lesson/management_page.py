@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import html
 import os
 import re
@@ -16,6 +15,7 @@ from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson.asking import ask
 from labkit.lesson.cards import card, html_lines
+from labkit.log import ignoring
 from labkit.notebook import in_notebook
 from labkit.setup.jupyter_settings import FORWARDED
 
@@ -43,7 +43,7 @@ def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
     if name not in _PAGES:
         raise UsageError(f"There is no page {name!r}.", do=f"Use one of {', '.join(_PAGES)}.")
     title, path = _PAGES[name]
-    with contextlib.suppress(ManagementError), management.of(lab.broker) as api:
+    with ignoring(ManagementError), management.of(lab.broker) as api:
         title = api.tab(path) or title
     if queue:
         title, path = (

@@ -5,7 +5,6 @@ Each producer begins with mail 1, so old ones would look like duplicates to the 
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 
@@ -15,6 +14,7 @@ from pika.exceptions import AMQPError
 from labkit import brokers
 from labkit.errors import LabError
 from labkit.lesson import votes
+from labkit.log import ignoring
 from labkit.words import plural
 
 QUEUES = ("tasks", "mails")  # those of the programs that learners keep
@@ -28,7 +28,7 @@ def remove_old_mails(broker: brokers.Broker) -> None:
     parameters = broker.in_vhost(broker.ordinary_vhost).parameters("lab removes old mails")
     for queue in QUEUES:
         # The queue does not exist yet, or the broker is down.
-        with contextlib.suppress(AMQPError, LabError), brokers.connect(parameters) as connection:
+        with ignoring(AMQPError, LabError), brokers.connect(parameters) as connection:
             if count := _remove(connection.channel(), queue):
                 print(f"Removed {plural(count, 'old mail')} from your terminals' queue {queue}.")
 

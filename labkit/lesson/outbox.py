@@ -7,7 +7,6 @@ duplicates. https://www.rabbitmq.com/docs/reliability
 from __future__ import annotations
 
 import itertools
-import logging
 import secrets
 import threading
 import time
@@ -22,9 +21,8 @@ from pika.exceptions import ChannelClosedByBroker
 
 from labkit.brokers.connection import connect
 from labkit.errors import SetupError
+from labkit.log import logger
 from labkit.setup.paths import state_directory, write_private
-
-log = logging.getLogger(__name__)
 
 EXCHANGE = "votes"
 CHECK = "check"  # the routing key of exercise results
@@ -68,7 +66,7 @@ class Outbox:
         try:
             return state_directory() / "unsent-results" / quote(self._account, safe="")
         except SetupError:
-            log.warning("Results for the class can only be kept in memory.", exc_info=True)
+            logger.warning("Results for the class can only be kept in memory.", exc_info=True)
             return None
 
     def _save(self, message_id: str, body: str) -> bool:
@@ -78,7 +76,7 @@ class Outbox:
         try:
             write_private(self._folder / f"{message_id}.json", body)
         except OSError:
-            log.warning("A result for the class can only be kept in memory.", exc_info=True)
+            logger.warning("A result for the class can only be kept in memory.", exc_info=True)
             return False
         return True
 
@@ -90,7 +88,9 @@ class Outbox:
                 self._deliver()
                 delay = FIRST_RETRY_DELAY
             except Exception:  # whatever went wrong, later messages still need this thread
-                log.debug("The class didn't get all answers; will try again in %g s.", delay, exc_info=True)
+                logger.debug(
+                    "The class didn't get all answers; will try again in %g s.", delay, exc_info=True
+                )
                 time.sleep(delay)
                 delay = min(2 * delay, MAX_RETRY_DELAY)
                 self._has_messages.set()
@@ -130,4 +130,4 @@ class Outbox:
             if error.reply_code != pika.spec.PRECONDITION_FAILED:
                 raise
             # The message itself is the problem, such as its size, and it would hold up all later ones forever.
-            log.warning("The class's broker rejected an answer, which is discarded: %s", error.reply_text)
+            logger.warning("The class's broker rejected an answer, which is discarded: %s", error.reply_text)

@@ -6,7 +6,6 @@ in the notebook, and needs no kernel.
 
 from __future__ import annotations
 
-import contextlib
 import html
 import json
 import os
@@ -19,6 +18,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.live.html_player import player_html, scenes_of
 from labkit.live.picture import STYLE, still
+from labkit.log import ignoring
 from labkit.notebook import heard_at_once, in_notebook, show
 from labkit.results.task_history import task_history
 from labkit.words import plain
@@ -152,7 +152,7 @@ class TerminalView:
         if self._live:
             up = f"\x1b[{self._lines}F" if self._lines else ""
             lines = plain(text()).split("\n")
-            with contextlib.suppress(OSError, ValueError):  # the terminal was closed
+            with ignoring(OSError, ValueError):  # the terminal was closed
                 sys.stdout.write(up + "".join(f"{line}\x1b[K\n" for line in lines) + "\x1b[J")
                 sys.stdout.flush()
             self._lines = len(lines)
@@ -165,6 +165,6 @@ class TerminalView:
 def choose_view(below: Callable[[], tuple] = tuple) -> NotebookView | TerminalView:
     """Return a view for the terminal in which this runs, or for the notebook, with the widgets ``below`` it."""
     if in_notebook():
-        with contextlib.suppress(ImportError):
+        with ignoring(ImportError):
             return NotebookView(below())
     return TerminalView()

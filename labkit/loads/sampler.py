@@ -147,6 +147,7 @@ class LoadSampler(threading.Thread):
             with self._lock:
                 return self._management.overview().statistics_age
         except (BrokerError, ManagementError):
+            logger.debug("Could not read the age of the broker's statistics", exc_info=True)
             return DEFAULT_AGE
 
     def _read(self) -> Sample:

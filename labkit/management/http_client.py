@@ -10,6 +10,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from urllib3.util import Retry
 
+from labkit.log import logger
 from labkit.setup.ca_file import authority
 
 PUBLIC_AUTHORITIES = requests.utils.DEFAULT_CA_BUNDLE_PATH  # a file that comes with requests
@@ -60,6 +61,7 @@ def get_json(url: str) -> Any:
             answer = session.get(url, timeout=ANSWER_TIMEOUT)
             return answer.json() if answer.ok else None
         except requests.RequestException:
+            logger.debug("An HTTP request failed", exc_info=True)
             return None
 
 

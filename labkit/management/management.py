@@ -6,7 +6,6 @@ being listed, and brokers that collect no metrics. The reference: https://www.ra
 
 from __future__ import annotations
 
-import contextlib
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -15,6 +14,7 @@ from urllib.parse import quote
 
 from labkit.earlier_names import earlier_names
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
+from labkit.log import ignoring
 from labkit.management.api_client import ApiClient, NotFoundError
 from labkit.management.api_objects import (
     Alarm,
@@ -302,7 +302,7 @@ class Management(ApiClient):
         return answer
 
     def _delete(self, path: str) -> None:
-        with contextlib.suppress(NotFoundError):
+        with ignoring(NotFoundError):
             self.delete(path)
 
     def _list(self, path: str, **params: str) -> list[dict[str, Any]]:

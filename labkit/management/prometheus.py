@@ -20,6 +20,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
 from labkit.errors import ManagementError
+from labkit.log import ignoring
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient
 
 GLOBAL = "rabbitmq_global_messages_"  # counters that outlive connections and queues
@@ -151,7 +152,7 @@ def raft(urls: Mapping[str, str | None], queue: str, vhost: str) -> dict[str, Ra
         if url is None:
             continue
         with (
-            contextlib.suppress(ManagementError),
+            ignoring(ManagementError),
             contextlib.closing(Prometheus(url, FAILOVER_TIMEOUT)) as metrics,
         ):
             log = {

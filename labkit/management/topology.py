@@ -6,13 +6,13 @@ https://www.rabbitmq.com/docs/exchanges, https://www.rabbitmq.com/docs/dlx#routi
 
 from __future__ import annotations
 
-import contextlib
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
 from labkit.errors import BrokerError, ManagementError
+from labkit.log import ignoring
 from labkit.management import management
 from labkit.management.api_objects import Binding, Exchange, Queue
 from labkit.management.management import HasManagement, Management
@@ -46,7 +46,7 @@ class Topology:
     @classmethod
     def of(cls, broker: HasManagement) -> Topology:
         """Return what the broker's management API knows; nothing if that does not answer soon."""
-        with contextlib.suppress(BrokerError, ManagementError), management.of(broker) as api:
+        with ignoring(BrokerError, ManagementError), management.of(broker) as api:
             api.timeout = ANSWER_TIMEOUT
             return cls.read(api)
         return cls()

@@ -25,6 +25,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from labkit.errors import SetupError
+from labkit.log import logger
 from labkit.setup import python_packages, run_command
 from labkit.setup.paths import INSTALLED, ROOT, backup_path, require_trusted_owner, state_path
 from labkit.setup.progress import say as say
@@ -274,6 +275,7 @@ def _read_stamp() -> dict[str, Any]:
     try:
         return json.loads(STAMP.read_text(encoding="utf-8"))
     except (OSError, ValueError):
+        logger.debug("Could not read the record of the last installation", exc_info=True)
         return {}
 
 

@@ -18,6 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labkit.errors import SetupError
+from labkit.log import ignoring
 from labkit.setup.ascii_path import plain_path
 from labkit.setup.paths import (
     belongs_to_another_user,
@@ -134,7 +135,7 @@ def _unpack(names: list[str], what: str, work: Path, options: list[str]) -> None
 
 def _put(folder: Path, target: Path) -> None:
     """Move the complete folder to its place, unless another start has done it meanwhile."""
-    with contextlib.suppress(OSError):
+    with ignoring(OSError):
         folder.rename(target)
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shutil
 import subprocess
 import tempfile
 
 from labkit.errors import EngineError
+from labkit.log import ignoring
 
 ENGINE_TIMEOUT = 15.0  # seconds for an answer of the engine
 NOT_RUNNING = (
@@ -65,7 +65,7 @@ def engine_version() -> str:
 
 def engine_answers() -> bool:
     """Return True if a Docker engine runs that this user may use."""
-    with contextlib.suppress(EngineError):
+    with ignoring(EngineError):
         return bool(engine_version())
     return False
 

@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from labkit.errors import SetupError, UsageError
+from labkit.log import ignoring, logger
 from labkit.setup.paths import COPIES, FILES, backup_path, work_folder
 from labkit.setup.progress import say
 
@@ -122,7 +123,7 @@ def _short_name(name: str) -> str:
 
 
 def _same_bytes(one: Path, other: Path) -> bool:
-    with contextlib.suppress(OSError):
+    with ignoring(OSError):
         return one.read_bytes() == other.read_bytes()
     return False
 
@@ -138,6 +139,7 @@ def _read_cells(path: Path) -> list[tuple[str, str]] | None:
         cells = json.loads(path.read_text(encoding="utf-8"))["cells"]
         return [(cell["cell_type"], "".join(cell["source"])) for cell in cells]
     except (OSError, ValueError, KeyError, TypeError):
+        logger.debug("Could not read a notebook", exc_info=True)
         return None
 
 

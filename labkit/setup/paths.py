@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import sys
 from datetime import datetime
 from pathlib import Path
 
 from labkit.errors import SetupError
+from labkit.log import ignoring
 
 ROOT = (
     Path(__file__).resolve().parents[2]
@@ -62,7 +62,7 @@ def state_directory(root: Path | str | None = None) -> Path:
             raise FileNotFoundError("unknown user")
         directory = directory.resolve()
         directory.mkdir(parents=True, exist_ok=True)
-        with contextlib.suppress(PermissionError):  # it belongs to root, or to the owner of the lab's code
+        with ignoring(PermissionError):  # it belongs to root, or to the owner of the lab's code
             directory.chmod(0o700)  # it has messages, logs and saved runs
         writable = os.access(directory, os.W_OK)
     except OSError as error:
@@ -86,7 +86,7 @@ def belongs_to_another_user(path: Path) -> bool:
 def _owners(path: Path) -> set[int]:
     """Return the user IDs that own a path and, if it is a symbolic link, its target; none for what can't be reached."""
     owners = set()
-    with contextlib.suppress(OSError):
+    with ignoring(OSError):
         owners.add(path.lstat().st_uid)
         owners.add(path.stat().st_uid)
     return owners

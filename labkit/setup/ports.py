@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import socket
 
 from labkit.errors import PortTakenError
+from labkit.log import ignoring
 
 LOOPBACK = "127.0.0.1"
 
@@ -14,7 +14,7 @@ LOOPBACK = "127.0.0.1"
 def port_open(port: int) -> bool:
     """Return True if a program listens on ``port`` of this machine."""
     for family, address in ((socket.AF_INET, LOOPBACK), (socket.AF_INET6, "::1")):
-        with contextlib.suppress(OSError), socket.socket(family) as probe:
+        with ignoring(OSError), socket.socket(family) as probe:
             probe.settimeout(0.5)
             if probe.connect_ex((address, port)) == 0:
                 return True

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import subprocess
 import sys
 import time
@@ -12,6 +11,7 @@ from typing import IO, Any
 
 import psutil
 
+from labkit.log import ignoring
 from labkit.setup.ports import port_open
 
 CREATE_TIME_SLACK = 2.0  # seconds by which a process's start may be reported differently later
@@ -49,7 +49,7 @@ def listens(process: psutil.Process, port: int) -> bool:
     """Return True if this process or a child listens on ``port``: on Windows, scripts run RabbitMQ as a child."""
     if not port_open(port):  # much cheaper than to look through all connections of the machine
         return False
-    with contextlib.suppress(psutil.Error):
+    with ignoring(psutil.Error):
         return port in _ports(process) or any(
             port in _ports(child) for child in process.children(recursive=True)
         )
@@ -58,7 +58,7 @@ def listens(process: psutil.Process, port: int) -> bool:
 
 def _ports(process: psutil.Process) -> set[int]:
     """Return the ports on which this process itself listens."""
-    with contextlib.suppress(psutil.Error):
+    with ignoring(psutil.Error):
         entries = process.net_connections(kind="inet")
         return {entry.laddr.port for entry in entries if entry.status == psutil.CONN_LISTEN}
     return set()
@@ -67,7 +67,7 @@ def _ports(process: psutil.Process) -> set[int]:
 def wait_listening(child: subprocess.Popen[bytes], port: int, *, timeout: float) -> bool:
     """Wait until ``child`` listens on ``port``. After ``timeout`` seconds, kill it and return False."""
     deadline = time.monotonic() + timeout
-    with contextlib.suppress(psutil.Error):
+    with ignoring(psutil.Error):
         process = psutil.Process(child.pid)
         while child.poll() is None and time.monotonic() < deadline:
             if listens(process, port):
@@ -130,7 +130,7 @@ def freeze(process: psutil.Process) -> None:
 
 def end(process: psutil.Process, timeout: float) -> None:
     """Send SIGTERM, and wait until the process has ended, but no longer than ``timeout`` seconds."""
-    with contextlib.suppress(psutil.Error):
+    with ignoring(psutil.Error):
         process.terminate()
         deadline = time.monotonic() + timeout
         # psutil's own wait() goes on until the parent has asked for the exit status of a process that has ended.
@@ -142,16 +142,16 @@ def end(process: psutil.Process, timeout: float) -> None:
 
 def kill(process: psutil.Process) -> None:
     """Kill a process and its children (on Windows the work may be done by a child)."""
-    with contextlib.suppress(psutil.Error):
+    with ignoring(psutil.Error):
         family = [process, *process.children(recursive=True)]
         for member in family:
-            with contextlib.suppress(psutil.Error):
+            with ignoring(psutil.Error):
                 member.kill()
 
 
 def with_environment(names: tuple[str, ...], variable: str, value: str) -> Iterator[psutil.Process]:
     """Yield the processes with ``variable=value`` in their environment whose name begins with one of ``names``."""
     for process in psutil.process_iter():
-        with contextlib.suppress(psutil.Error):
+        with ignoring(psutil.Error):
             if process.name().startswith(names) and process.environ().get(variable) == value:
                 yield process

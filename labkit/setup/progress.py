@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+from labkit.log import ignoring
 from labkit.notebook import in_notebook
 from labkit.setup.paths import as_typed
 from labkit.words import plain
@@ -60,7 +61,7 @@ def say(text: str) -> None:
 
 def say_if_possible(text: str) -> None:
     """``say``, but ignore an error because the terminal was closed: the clean-up must go on."""
-    with contextlib.suppress(OSError, ValueError):
+    with ignoring(OSError, ValueError):
         say(text)
 
 
@@ -82,7 +83,7 @@ def waiting(doing: str, *, shown: bool = True) -> Iterator[Wait]:
 def _show(wait: Wait, over: threading.Event) -> None:
     if over.wait(SHORT_WAIT):
         return
-    with contextlib.suppress(OSError, ValueError):  # the terminal was closed
+    with ignoring(OSError, ValueError):  # the terminal was closed
         if in_notebook():
             _show_in_notebook(wait, over)
         elif sys.stderr.isatty():

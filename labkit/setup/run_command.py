@@ -13,6 +13,7 @@ from pathlib import Path
 from types import MappingProxyType
 
 from labkit.errors import LabError
+from labkit.log import ignoring
 from labkit.setup.progress import say, waiting
 
 ENGLISH = {"LC_ALL": "C.UTF-8", "LANGUAGE": "en"}  # the lab reads the programs' messages
@@ -75,7 +76,7 @@ def beside(work: Callable[[], object]) -> Iterator[None]:
     """
 
     def run_work() -> None:
-        with contextlib.suppress(LabError):
+        with ignoring(LabError):
             work()
 
     thread = threading.Thread(target=run_work)

@@ -11,6 +11,8 @@ from typing import Any
 
 from pika import frame, spec
 
+from labkit.log import logger
+
 HEADER = b"AMQP\x00\x00\x09\x01"  # the first bytes of an AMQP 0-9-1 client
 # Older clients announce 0-9 or 0-8, and RabbitMQ speaks 0-9-1 with them as well.
 # https://github.com/rabbitmq/rabbitmq-server/blob/main/deps/rabbit/src/rabbit_reader.erl (handshake)
@@ -112,6 +114,7 @@ class MethodRewriter:
                     ready = ready.replace(size + payload, frame.Method(channel, method).marshal()[3:-1], 1)
                     self.done = True
         except Exception:  # it is another protocol, and passes as it is
+            logger.debug("Could not decode the start of a connection", exc_info=True)
             self.done = True
             return data
         return ready + self._held if self.done else ready

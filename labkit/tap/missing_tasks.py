@@ -7,7 +7,6 @@ https://www.rabbitmq.com/docs/ttl, https://www.rabbitmq.com/docs/quorum-queues#p
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import threading
 from typing import NamedTuple
@@ -20,6 +19,7 @@ from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.ledger.fate import Clues, fate_of
 from labkit.ledger.task_identity import ANY_QUEUE
+from labkit.log import ignoring, logger
 from labkit.tap.traffic_recorder import TrafficRecorder
 
 NOT_FOUND = 404
@@ -65,7 +65,7 @@ class DepthCheck:
         with self._lock:
             connection, self._connection = self._connection, None
             if connection is not None and connection.is_open:
-                with contextlib.suppress(AMQPError):
+                with ignoring(AMQPError):
                     connection.close()
 
     def check(self) -> int:
@@ -155,5 +155,6 @@ class DepthCheck:
         except ChannelClosedByBroker as error:
             return QueueDepth(0, 0, exists=False) if error.reply_code == NOT_FOUND else None
         except (AMQPError, LabError, OSError):
+            logger.debug("Could not look for missing tasks", exc_info=True)
             self._connection = None
             return None

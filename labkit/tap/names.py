@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import re
 from collections.abc import Iterator
@@ -11,6 +10,7 @@ from typing import Any, NamedTuple
 
 import psutil
 
+from labkit.log import ignoring, logger
 from labkit.notebook import in_notebook
 
 # Programs that run a script, with their options that take a value.
@@ -73,12 +73,13 @@ def program_on_port(port: int, tap_port: int) -> ClientProgram:
         at_once = int(environment.get(PROGRAM_AT_ONCE, 0)) or None
         return ClientProgram(environment.get(PROGRAM_NAME, name), found[0].pid, at_once)
     except (psutil.Error, OSError, ValueError):  # ValueError: somebody else's variable
+        logger.debug("Could not identify a client's program", exc_info=True)
         return ClientProgram()
 
 
 def _environment(process: psutil.Process) -> dict[str, str]:
     """Return the environment variables of a process; none if they cannot be read."""
-    with contextlib.suppress(psutil.Error, OSError):
+    with ignoring(psutil.Error, OSError):
         return process.environ()
     return {}
 
@@ -89,7 +90,7 @@ def _tcp_connections() -> Iterator[tuple[int | None, Any]]:
         yield from [(entry.pid, entry) for entry in psutil.net_connections(kind="tcp")]
     except psutil.AccessDenied:  # on macOS only root may ask for all of them at once
         for process in psutil.process_iter():
-            with contextlib.suppress(psutil.Error, OSError):
+            with ignoring(psutil.Error, OSError):
                 yield from [(process.pid, entry) for entry in process.net_connections(kind="tcp")]
 
 

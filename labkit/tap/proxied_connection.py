@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import itertools
 import socket
 import struct
@@ -14,6 +13,7 @@ from typing import Any, cast
 from pika import frame, spec
 
 from labkit.ledger import Kind
+from labkit.log import ignoring
 from labkit.tap.amqp_events import LoggedIn
 from labkit.tap.amqp_frames import MethodRewriter
 from labkit.tap.byte_forwarder import ByteForwarder
@@ -47,7 +47,7 @@ class Side(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        with contextlib.suppress(OSError):
+        with ignoring(OSError):
             transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self.client:
             self.connection.client_connected()
@@ -116,7 +116,7 @@ class ProxiedConnection:
         self._loop.create_task(self._connect())
 
     async def _connect(self) -> None:
-        with contextlib.suppress(OSError):
+        with ignoring(OSError):
             await self._connect_to(lambda: self.sides[False])
         transports = {client: side.transport for client, side in self.sides.items()}
         if self._one_side_closed or None in transports.values():
@@ -161,7 +161,7 @@ class ProxiedConnection:
             forwarder.close()
         for transport in filter(None, [side.transport for side in self.sides.values()]):
             if reset:
-                with contextlib.suppress(OSError):
+                with ignoring(OSError):
                     connected = transport.get_extra_info("socket")
                     connected.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
                 transport.abort()

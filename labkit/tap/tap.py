@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import logging
 import ssl
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -15,6 +13,7 @@ from labkit import checks
 from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
+from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
 from labkit.tap.byte_forwarder import ByteForwarder
@@ -30,8 +29,6 @@ from labkit.tap.traffic_recorder import TrafficRecorder
 TOPOLOGY_INTERVAL = 1.0  # seconds between two requests for the broker's bindings, at least
 MOST_AT_ONCE = 1000  # tasks that a consumer can be declared to do in parallel
 MOST_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
-
-logger = logging.getLogger(__name__)
 
 
 @checks.known_settings()
@@ -223,7 +220,7 @@ class Tap(TcpProxy):
         checked = [checked_step(step) for step in steps]
 
         def strike(fault: str, arguments: tuple[Any, ...]) -> None:
-            with contextlib.suppress(UsageError):  # no connection has the name
+            with ignoring(UsageError):  # no connection has the name
                 getattr(self, fault)(*arguments)
 
         def start_timers() -> None:

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import copy
-import logging
 import ssl
 import threading
 import warnings
@@ -20,13 +18,13 @@ from labkit import checks
 from labkit.brokers.connection import NodeParameters, check_parameters, every_node
 from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import BrokerDownError, PortTakenError, UsageError, WaitTimeoutError
+from labkit.log import ignoring, logger
 from labkit.setup.ports import LOOPBACK
 from labkit.tap.proxied_connection import ProxiedConnection
 
 START_TIMEOUT = 5.0  # seconds that the thread may take to listen, and to end
 MOST_DELAY = 10.0  # seconds
 
-logger = logging.getLogger(__name__)
 
 Result = TypeVar("Result")
 
@@ -231,6 +229,6 @@ class TcpProxy:
 
         *first, last = every_node(self._target)
         for node in first:
-            with contextlib.suppress(OSError):
+            with ignoring(OSError):
                 return await connect(node)
         return await connect(last)

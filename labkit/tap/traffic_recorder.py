@@ -5,8 +5,6 @@ It has no socket and no thread; ``connection_recorder`` does the same for a sing
 
 from __future__ import annotations
 
-import contextlib
-import logging
 import math
 import time
 from collections.abc import Callable, Collection, Iterable
@@ -17,6 +15,7 @@ from labkit import checks
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.ledger import MAX_GAPS
+from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
 from labkit.tap import amqp_events
@@ -29,8 +28,6 @@ MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with
 
 QUEUE_DELETED = "its queue {} was deleted"
 DONE = (Outcome.DONE, Outcome.DONE_ELSEWHERE, Outcome.HANDED_OVER)
-
-logger = logging.getLogger(__name__)
 
 
 class HeldDelivery(NamedTuple):
@@ -255,7 +252,7 @@ class TrafficRecorder:
         self.added.add(task_id)
         if message.ttl is not None:
             self._expires[task_id] = time.monotonic() + message.ttl
-        with contextlib.suppress(TaskError):  # a body that the lab cannot read is a task of unknown cost
+        with ignoring(TaskError):  # a body that the lab cannot read is a task of unknown cost
             task = parse(message.body, task_id, message.content_type)
             if len(task.body) > MOST_KEPT:
                 task = replace(task, body=task.body[:MOST_KEPT])

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -13,6 +12,7 @@ from pika.exceptions import AMQPError
 
 from labkit.brokers.connection import connect, cut, quiet_pika
 from labkit.errors import LabError
+from labkit.log import ignoring
 
 Messages = Iterable[tuple[bytes, pika.BasicProperties]]
 
@@ -51,14 +51,14 @@ class TrialQueues:
         if kind is KeyboardInterrupt and self._connection is not None:
             cut(self._connection)  # perhaps in the middle of a frame
             self._connection = self._channel = None
-        with contextlib.suppress(AMQPError, LabError):
+        with ignoring(AMQPError, LabError):
             for name in self.names:
                 self.channel.queue_delete(name)
         self._disconnect()
 
     @property
     def channel(self) -> BlockingChannel:
-        with contextlib.suppress(AMQPError):
+        with ignoring(AMQPError):
             if self._connection is not None:
                 self._connection.process_data_events(0)  # it may have been lost
         if self._connection is not None and not self._connection.is_open:
@@ -71,7 +71,7 @@ class TrialQueues:
 
     def was_disconnected(self) -> bool:
         """Return True if the connection was lost since the last call. Raises BrokerDownError if it still is."""
-        with contextlib.suppress(AMQPError):
+        with ignoring(AMQPError):
             # A round trip, because news of a broker that has just failed may not have arrived yet.
             self.channel.exchange_declare("amq.fanout", "fanout", passive=True)
         assert self.channel
@@ -80,7 +80,7 @@ class TrialQueues:
         return lost
 
     def _disconnect(self) -> None:
-        with contextlib.suppress(AMQPError):
+        with ignoring(AMQPError):
             if self._connection is not None:
                 self._connection.close()
         self._connection = self._channel = None
