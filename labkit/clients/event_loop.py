@@ -14,7 +14,7 @@ from typing import Any
 import pika
 from pika.adapters.select_connection import IOLoop
 
-from labkit.log import ignoring
+from labkit.log import logger
 
 
 class EventLoop(IOLoop):
@@ -58,8 +58,11 @@ class LoopConnection(pika.SelectConnection):
 
         def send(data: bytes) -> None:
             if not loop.unsent:
-                with ignoring(OSError):  # its buffer is full, or it is closed: pika finds out
+                # Not a ``with ignoring`` block, because this runs for every frame.
+                try:
                     data = data[broker.send(data) :]
+                except OSError:
+                    logger.debug("The socket is full or closed; leaving the frame to pika", exc_info=True)
             if data:
                 buffered(data)
 

@@ -6,7 +6,7 @@ import heapq
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence
 
-from labkit.earlier_names import earlier_arguments, earlier_names
+from labkit.earlier_names import earlier_names
 from labkit.ledger.events import Kind, Span
 from labkit.ledger.evidence import Evidence, Mode, mode_of
 
@@ -44,26 +44,32 @@ class Delivery:
         "worker",
     )
 
-    @earlier_arguments(again="redelivered", settled="acked_early")
     def __init__(
         self,
         task: int,
         worker: int,
         delivered: float,
-        redelivered: bool,
-        acked_early: bool,
+        redelivered: bool = False,
+        acked_early: bool = False,
         mode: Mode = _DEFAULT_MODE,
+        *,
+        again: bool = False,
+        settled: bool = False,
     ) -> None:
+        """``again`` and ``settled`` are earlier names. ``earlier_arguments`` would slow down every delivery."""
         self.task, self.worker = task, worker  # their numbers
         self.delivered = delivered
-        self.redelivered = redelivered
-        self.acked_early = acked_early  # automatically, or before the work was done: a crash loses the task
+        self.redelivered = redelivered or again
+        # Automatically, or before the work was done: a crash loses the task.
+        self.acked_early = acked_early or settled
         self.mode = mode  # of the worker at that time: how much is seen of this delivery
         self.lane: int | None = None  # which of its parallel tasks a foreign worker does it as
         self.started: float | None = None
         self.ended: float | None = None
         self.result = 0  # Kind.FINISHED or Kind.FAILED, once the work is over
         self.end = 0  # the Kind of event that took it from the worker; 0 while it is held
+
+    __init__.earlier_arguments = {"again": "redelivered", "settled": "acked_early"}  # type: ignore[attr-defined]
 
     @property
     def status(self) -> str:
