@@ -4,6 +4,7 @@ import pika
 import pytest
 from command_line import labkit_here
 from servers import Server, cut_off, server
+from waiting import PATIENCE
 
 from labkit import tasks
 from labkit.brokers.remote_broker import RemoteBroker
@@ -43,7 +44,7 @@ def test_producers_and_workers_end_with_an_error_if_the_server_is_no_broker(case
     answer, error = NO_BROKERS[case]
     with server(answer) as port:
         url = f"amqp://guest:secret@127.0.0.1:{port}/"
-        parameters = RemoteBroker(url).parameters("test", stack_timeout=10)
+        parameters = RemoteBroker(url).parameters("test", stack_timeout=PATIENCE)
         ledger = Ledger()
         sender = Producer(parameters, "q", tasks.equal(3), ledger=ledger, reconnect=False)
         sender.start()

@@ -43,7 +43,7 @@ def send(server, method, path):
     """Send a request without credentials and return the response. ``requests`` would normalize the path."""
     address = urlsplit(server)
     if address.scheme == "https":
-        context = ssl.create_default_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE  # a class signs its own certificate
         connection = http.client.HTTPSConnection(address.netloc, timeout=60, context=context)

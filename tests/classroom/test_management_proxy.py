@@ -9,7 +9,7 @@ import requests
 import strangers
 from servers import free_port
 from terminal import Program
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit import management
 from labkit.brokers import connect
@@ -105,24 +105,24 @@ def test_a_queues_page_opens_without_a_login_form_in_a_sandbox(at, queue, page):
 
 
 def test_nobody_else_can_use_it(at, server):
-    answer = requests.get(at(""), timeout=10)
+    answer = requests.get(at(""), timeout=PATIENCE)
     assert "/login" in answer.url and "RabbitMQ" not in answer.text
     with requests.Session() as browser:  # another website uses the user's cookies, but cannot read the page
-        browser.get(f"{server}/lab?token={TOKEN}", timeout=10)
+        browser.get(f"{server}/lab?token={TOKEN}", timeout=PATIENCE)
         for client in (requests, browser):
-            assert client.get(at("api/overview"), timeout=10).status_code == 403
-            assert client.put(at("api/vhosts/theirs"), json={}, timeout=10).status_code == 403
+            assert client.get(at("api/overview"), timeout=PATIENCE).status_code == 403
+            assert client.put(at("api/vhosts/theirs"), json={}, timeout=PATIENCE).status_code == 403
 
 
 def test_it_leads_to_the_labs_own_broker_alone(at, server):
     other = server.partition("//")[2]
-    answer = requests.get(at("", other), headers={"Authorization": f"token {TOKEN}"}, timeout=10)
+    answer = requests.get(at("", other), headers={"Authorization": f"token {TOKEN}"}, timeout=PATIENCE)
     assert answer.status_code == 502
     assert f"No RabbitMQ of this lab runs at {other}" in answer.text
 
 
 def test_a_stranger_is_refused_whatever_the_method_and_the_spelling(server, broker):
-    picture = requests.get(f"{server}/files/{strangers.PRIVATE_PICTURE}?token={TOKEN}", timeout=10)
+    picture = requests.get(f"{server}/files/{strangers.PRIVATE_PICTURE}?token={TOKEN}", timeout=PATIENCE)
     assert picture.content == b"the learner's own", "there is something to protect"
     assert strangers.open_doors(server, broker.management_url.partition("//")[2]) == {}
     with management.of(broker) as api:
@@ -131,13 +131,15 @@ def test_a_stranger_is_refused_whatever_the_method_and_the_spelling(server, brok
 
 @pytest.mark.parametrize("ticket", ["", "Basic Z3Vlc3Q6Z3Vlc3Q=", "Basic é"])
 def test_nothing_but_the_pages_ticket_opens_the_api(at, ticket):
-    assert requests.get(at("api/whoami"), headers={"Authorization": ticket}, timeout=10).status_code == 403
+    assert (
+        requests.get(at("api/whoami"), headers={"Authorization": ticket}, timeout=PATIENCE).status_code == 403
+    )
 
 
 def test_static_files_can_only_be_read_and_stay_in_the_sandbox(at):
-    script = requests.get(at("js/main.js"), timeout=10)
+    script = requests.get(at("js/main.js"), timeout=PATIENCE)
     assert script.ok and script.headers["Content-Security-Policy"].startswith("sandbox")
-    assert requests.post(at("js/main.js"), timeout=10).status_code == 403
+    assert requests.post(at("js/main.js"), timeout=PATIENCE).status_code == 403
 
 
 def test_only_known_handlers_answer_without_a_login(server, root):

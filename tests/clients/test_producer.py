@@ -1,6 +1,7 @@
 """A producer publishes every task, waits for confirms as it is asked to, and survives a broken connection."""
 
 import pytest
+from waiting import PATIENCE
 
 from labkit import tasks
 from labkit.clients.producer import Producer
@@ -24,7 +25,7 @@ def test_cut_returns_false_before_a_client_connects_and_after_it_has_disconnecte
     assert not producer.cut()
     producer.start()
     producer.wait()
-    producer.join(5)
+    producer.join(PATIENCE)
     assert not producer.cut()
 
 

@@ -219,7 +219,7 @@ def test_heartbeats_are_answered_while_a_task_takes_long(lab):
     worker = Worker(lab.parameters("slow", heartbeat=HEARTBEAT), queue, name="slow", ledger=lab.ledger)
     worker.start()
     lab.publish(queue, tasks.equal(1, cost=40))
-    lab.wait(lambda: lab.ledger.counts().done == 1, "four seconds of work", timeout=15)
+    lab.wait(lambda: lab.ledger.counts().done == 1, "four seconds of work", timeout=PATIENCE)
     assert worker.connections == 1
     worker.stop()
 

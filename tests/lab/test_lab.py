@@ -515,7 +515,7 @@ def test_cancel_ends_an_experiment_in_another_thread_at_once(lab, doing):
     thread.start()
     lab.wait(lambda: lab.ledger.finished_by(worker.name), "a task to be done")
     lab.cancel()
-    thread.join(15)
+    thread.join(PATIENCE)
     assert ended
     assert not thread.is_alive()
     assert not worker.is_alive()

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pika
 import pytest
+from waiting import PATIENCE
 
 from labkit import tasks
 from labkit.brokers.broker import Address
@@ -95,7 +96,7 @@ def test_a_worker_with_a_wrong_password_reports_the_refusal_and_does_not_consume
     parameters = lab.parameters("intruder", credentials=pika.PlainCredentials("guest", "wrong"))
     worker = Worker(parameters, queue, name="intruder", ledger=lab.ledger, reconnect=False)
     worker.start()
-    worker.join(15)
+    worker.join(PATIENCE)
     assert isinstance(worker.error, AccessRefusedError)
     assert lab.depth(queue)[1] == 0
     assert Outcome.LOST not in lab.ledger.outcomes().values()

@@ -84,7 +84,7 @@ def test_a_task_that_a_tapped_program_publishes_to_a_parking_queue_is_dead_lette
     with lab.tap() as parameters:
         connection = pika.BlockingConnection(parameters)
         channel = connection.channel()
-        method, properties, body = next(channel.consume(queue, inactivity_timeout=10))
+        method, properties, body = next(channel.consume(queue, inactivity_timeout=PATIENCE))
         channel.basic_publish("", parked, body, properties)
         channel.basic_ack(method.delivery_tag)
         until(lambda: lab.ledger.counts().dead_lettered == 1, lambda: lab.ledger.counts())

@@ -284,7 +284,14 @@ def test_a_start_that_takes_a_while_shows_what_it_waits_for(lab, monkeypatch, ca
     assert "The program is starting" in capfd.readouterr().err
 
 
-def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script):
+def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, monkeypatch):
+    await_consumers = program_launcher.Programs._await_consumers
+
+    def once_it_has_printed(programs, started, *rest):
+        started[0].wait_for("sleeps", timeout=TIMEOUT)
+        await_consumers(programs, started, *rest)
+
+    monkeypatch.setattr(program_launcher.Programs, "_await_consumers", once_it_has_printed)
     file = script("import time\nprint('sleeps', flush=True)\ntime.sleep(1000)")
     with pytest.raises(WaitTimeoutError, match="shows 0 consumers on .*, not 1") as error:
         lab.program(file, consumers=lab.queue("q"), timeout=1.5)

@@ -10,7 +10,7 @@ import time
 
 import pika
 import pytest
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit import brokers, charts, tasks
 from labkit.errors import PortTakenError
@@ -54,7 +54,7 @@ class Program(threading.Thread):
     def disconnect(self):
         """Close the connection properly."""
         self._connection.add_callback_threadsafe(self._connection.close)
-        self.join(10)
+        self.join(PATIENCE)
 
 
 def test_a_program_behind_the_tap_has_the_same_name_in_the_ledger_and_in_the_metrics(lab):

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from waiting import PATIENCE
 
 from labkit import tasks
 from labkit.ledger import Kind, Ledger, Outcome, TaskStates, ledger_file
@@ -208,14 +209,14 @@ def test_evaluating_a_long_run_does_not_block_a_tap(monkeypatch):
     len(ledger)
 
     def lock():
-        with ledger.locked():
-            pass
+        passed.append(ledger._lock.acquire(blocking=False))
+        if passed[-1]:
+            ledger._lock.release()
 
     def taking_long(self, *args):
         thread = threading.Thread(target=lock, daemon=True)
         thread.start()
-        thread.join(5)
-        passed.append(not thread.is_alive())
+        thread.join(PATIENCE)
         apply(self, *args)
 
     monkeypatch.setattr(TaskStates, "apply", taking_long)

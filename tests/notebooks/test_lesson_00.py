@@ -7,6 +7,7 @@ from pathlib import Path
 import nbformat
 import pytest
 from answers import accepted, refused, variant
+from waiting import PATIENCE
 
 from labkit.errors import ManagementError
 from labkit.exercises import Mark, lesson_00
@@ -131,7 +132,7 @@ def test_a_wrong_there_and_back_is_refused(changes, said, broker):
 
 def as_a_consumer(channel, queue, task):
     channel.basic_publish("", queue, task)
-    method, _, received = next(channel.consume(queue, inactivity_timeout=5))
+    method, _, received = next(channel.consume(queue, inactivity_timeout=PATIENCE))
     channel.basic_ack(method.delivery_tag)
     channel.cancel()
     return received.decode()

@@ -9,6 +9,7 @@ import pytest
 import trustme
 from pika import spec
 from talk import hello, method
+from waiting import PATIENCE
 
 from labkit.brokers.greeting import first_bytes
 from labkit.ledger import Ledger
@@ -48,7 +49,7 @@ def tls_port(authority):
     yield listener.getsockname()[1]
     listener.shutdown(socket.SHUT_RDWR)
     listener.close()
-    thread.join(5)
+    thread.join(PATIENCE)
 
 
 def test_tls_through_the_proxy_checks_the_brokers_host_name(authority, tls_port):
@@ -56,7 +57,7 @@ def test_tls_through_the_proxy_checks_the_brokers_host_name(authority, tls_port)
     authority.configure_trust(context)
     parameters = pika.ConnectionParameters("localhost", tls_port, ssl_options=pika.SSLOptions(context))
     with TcpProxy(parameters, 0.0) as proxy:
-        assert first_bytes(proxy.parameters_to(parameters), timeout=2) == GREETING
+        assert first_bytes(proxy.parameters_to(parameters), timeout=PATIENCE) == GREETING
         assert parameters.ssl_options.server_hostname is None
 
 
@@ -107,7 +108,9 @@ def test_calls_are_answered_while_the_proxy_closes(broker):
     for _ in range(200):
         proxy = TcpProxy(broker.parameters("test"))
         asking = threading.Thread(
-            target=lambda proxy=proxy: [answers.append(proxy.call(lambda: 1, timeout=2)) for _ in range(30)]
+            target=lambda proxy=proxy: [
+                answers.append(proxy.call(lambda: 1, timeout=PATIENCE)) for _ in range(30)
+            ]
         )
         asking.start()
         proxy.close()
