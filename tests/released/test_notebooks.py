@@ -6,9 +6,11 @@ import os
 import subprocess
 import sys
 
+import kernels
+import nbformat
 import pika
 import pytest
-from history import RELEASES, ROOT, code_cells, lessons, run
+from history import RELEASES, ROOT, code_cells, lessons, released, run
 from pika.exceptions import ChannelClosedByBroker
 
 from labkit import survival
@@ -70,6 +72,14 @@ def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
     cells = code_cells(commit, lesson)  # skips the test in a copy without the history
     if not broker.can_restart:
         pytest.skip("Some of them restart the broker or create users, and this one is not the lab's own.")
+    notebook = nbformat.reads(released(commit, f"notebooks/{lesson}.ipynb"), as_version=4)
+    if notebook.metadata.get("labkit", {}).get("independent_sections"):
+        # Only a lesson's kernel ends one section's experiment when the next section begins.
+        with kernels.kernel_of(kernels.client_of(notebook, folder)) as client:
+            for cell in notebook.cells:
+                kernels.run(client, cell)
+        assert kernels.problems(notebook) == []
+        return
     errors = run(cells, lesson)
     if errors and all("Assertion" in error or "Claim" in error for error in errors.values()):
         errors = run(cells, lesson)  # some claims are about speed, and the machine may have been busy
