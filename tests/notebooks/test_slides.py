@@ -1,7 +1,6 @@
 """``labkit start --present``: a lesson as slides, on which a prediction is answered and the live view moves."""
 
 import html
-from textwrap import indent
 
 import pytest
 from browsing import READY, RUN, keep_notebooks_as_they_are, stored
@@ -22,8 +21,6 @@ def slides(page):
     options = presentation.options()
     keep_notebooks_as_they_are(presentation.SETTINGS)
     notebook = core(FOLDER / "01_round_robin.ipynb")
-    (runs,) = (cell for cell in notebook.cells if cell.id == "surprise-run")
-    runs.source = f"from labkit import live\nwith live.watch(lab):\n{indent(runs.source, '    ')}"
     with stored(notebook) as name:
         lesson = f"lab/tree/notebooks/{name}.ipynb"
         with jupyter_servers.jupyterlab(None, False, lesson, options) as server:

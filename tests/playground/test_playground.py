@@ -62,7 +62,7 @@ def wait_until_tasks_are_done(playground):
 
 
 def left_behind(broker):
-    """Return the threads, connections and queues that a playground has left behind."""
+    """Return the threads, connections, queues and virtual hosts that a playground has left behind."""
     api = management.of(broker)
     threads = [
         one.name
@@ -72,7 +72,8 @@ def left_behind(broker):
     names = [one.user_provided_name or "" for one in api.connections()]
     connections = [name for name in names if name.startswith(("worker-", "producer", "lab playground"))]
     queues = [one.name for one in api.queues("lab.playground")]
-    return threads + connections + queues
+    vhosts = [name for name in api.vhosts() if name.startswith("lab-playground")]
+    return threads + connections + queues + vhosts
 
 
 # ---------------------------------------------------------------- from code
