@@ -63,7 +63,7 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     peaks = {
         f"{_peak(course):,} ({name})": _peak(course)
         for name, course in zip(run_names(runs), series, strict=True)
-        if is_drawable(course)
+        if _peak(course) or is_drawable(course)
     }
     if len(runs) <= MAX_NAMED:
         return f"Peak load per worker: {' vs. '.join(peaks)}"

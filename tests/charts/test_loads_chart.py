@@ -142,6 +142,11 @@ def test_several_runs_share_their_axes():
     assert drawn_at(first, 2.5)[1] == pytest.approx(8 * drawn_at(second, 2.5)[1])
 
 
+def test_a_short_run_is_compared_only_if_the_api_reported_some_load():
+    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.endswith(" vs. 1 (short)")
+    assert "short" not in charts.loads([no_limit(), sampled("short", Ada=[0, 0])]).title
+
+
 def test_each_of_several_runs_says_where_its_backlog_waited():
     headings = [panel.get_title("left") for panel in charts.loads([no_limit(), prefetch_one()]).axes]
     assert headings == [
