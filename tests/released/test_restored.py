@@ -4,6 +4,7 @@ import asyncio
 import inspect
 import io
 import pickle
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import nbformat
@@ -87,7 +88,9 @@ def test_run_notebook_returns_the_outputs_even_inside_an_event_loop(tmp_path):
     async def as_in_a_notebook():
         return handout.run_notebook(path)
 
-    executed = asyncio.run(as_in_a_notebook())
+    # In another thread, because a browser's driver may have a loop running in this one.
+    with ThreadPoolExecutor() as pool:
+        executed = pool.submit(asyncio.run, as_in_a_notebook()).result()
     assert handout.plain_text(executed.notebook.cells[0].outputs[0]) == "42"
     assert executed.problem == "ZeroDivisionError: division by zero"
     assert 'href="sums.html"' in handout.index(attempts=[executed])
