@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
+from labkit.commands.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
 from labkit.log import ignoring
 from labkit.setup import bootstrap
@@ -94,11 +95,13 @@ def run(args: argparse.Namespace) -> int:
             lines = _read_typed_lines()
             while True:
                 _run_typed_commands(tap, lines, table)
-                table.show()
+                with deferred_interrupts():  # reading the ledger also stores its latest events
+                    table.show()
                 time.sleep(REFRESH_INTERVAL)
         with ignoring(KeyboardInterrupt, OSError):
             tap.find_missing()
-            table.show()
+            with deferred_interrupts():
+                table.show()
     return _save(ledger, broker, path, tap.left_out)
 
 

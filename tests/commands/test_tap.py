@@ -248,6 +248,41 @@ def test_a_port_of_another_program_is_refused(broker):
     assert answer.returncode == 1 and "taken by another program" in answer.stderr
 
 
+# Presses Ctrl-C when only some of an event's columns have been stored.
+INTERRUPTED_WHILE_STORING = """
+import signal, sys
+from labkit.commands import cli
+from labkit.ledger import event_log
+extended = event_log._extended
+def interrupt(column, more):
+    if more:
+        event_log._extended = extended
+        print("interrupting")
+        signal.raise_signal(signal.SIGINT)
+    return extended(column, more)
+event_log._extended = interrupt
+sys.exit(cli.main(sys.argv[1:]))
+"""
+
+
+def test_ctrl_c_while_the_table_is_updated_does_not_damage_the_run(broker, tmp_path, queue):
+    saved = tmp_path / "seen.jsonl"
+    with Program(sys.executable, "-c", INTERRUPTED_WHILE_STORING, "tap", "--save", saved) as watched:
+        url = watched.wait_for(ADDRESS).group(1)
+        # The tap exits, and closes the connection, as soon as it has seen the consumer.
+        with (
+            contextlib.suppress(pika.exceptions.AMQPError),
+            pika.BlockingConnection(pika.URLParameters(url)) as client,
+        ):
+            channel = client.channel()
+            channel.queue_declare(queue, durable=True)
+            channel.basic_consume(queue, print)
+            watched.wait_for("interrupting")
+        assert watched.end() == 0, watched.output
+    assert "interrupting" in watched.output
+    assert any(Run.load(saved).ledger.events({Kind.CONNECTED}))
+
+
 def test_a_password_is_not_printed(broker, tap, tutorial, queue):
     api, admin = f"{broker.management_url}/api", broker.management_credentials
     put = {"timeout": 10, "auth": admin}

@@ -1,0 +1,37 @@
+"""Hold Ctrl-C back while the main thread does something that must not be left half done."""
+
+from __future__ import annotations
+
+import contextlib
+import signal
+import threading
+from collections.abc import Iterator
+from types import FrameType
+
+SIGNALS = [getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGHUP") if hasattr(signal, name)]
+
+
+@contextlib.contextmanager
+def deferred_interrupts() -> Iterator[None]:
+    """Handle Ctrl-C, SIGTERM or SIGHUP when the block ends. A second signal is handled immediately."""
+    if threading.current_thread() is not threading.main_thread():
+        yield  # Python delivers signals to the main thread only
+        return
+    handlers = {number: handler for number in SIGNALS if callable(handler := signal.getsignal(number))}
+    pending: list[int] = []
+
+    def defer(number: int, frame: FrameType | None) -> None:
+        if pending:
+            handlers[pending.pop()](number, frame)
+        else:
+            pending.append(number)
+
+    try:
+        for number in handlers:
+            signal.signal(number, defer)
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        for number in pending:
+            handlers[number](number, None)
