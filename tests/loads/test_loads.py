@@ -173,9 +173,10 @@ def test_a_worker_that_reconnects_is_counted_over_all_its_connections(system):
     until(lambda: any(system.ledger.events({Kind.DISCONNECTED})), "the connection to break")
     system.publish(tasks.equal(3))
     system.done(7)
+    until(lambda: sampler.samples[-1].loads[0].acknowledged == 7, "the broker to list the new channel")
+    assert not sampler.samples[-1].loads[0].stale, "it has reconnected"
     loads = sampler.final()
     assert loads.final["phoenix"].acknowledged == 7
-    assert not loads.samples[-1].loads[0].stale, "it is connected again"
     assert loads.reconcile(system.ledger).agrees
 
 
