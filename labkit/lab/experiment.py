@@ -179,7 +179,7 @@ class Experiment:
         return started
 
     def add_programs(
-        self, command: Any, count: int, *, consumers: str | None, **settings: Any
+        self, command: Any, count: int | None, *, consumers: str | None, **settings: Any
     ) -> list[Program]:
         self._session.raise_if_cancelled()
         reserved = self._worker_names()

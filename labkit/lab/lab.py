@@ -342,7 +342,7 @@ class Lab:
     def program(
         self,
         command: str | Path | Sequence[object],
-        n: int = 1,
+        n: int | None = None,
         *,
         arguments: Sequence[object] = (),
         names: Sequence[str] | None = None,
@@ -352,6 +352,7 @@ class Lab:
     ) -> list[Program]:
         """Start any program n times: a file (``.py`` files with this Python), or a list such as ["node", "w.js"].
 
+        Without ``n``, it starts once for each of the ``names``, and the copies subscribe in that order.
         ``{name}`` in its ``arguments`` is replaced by the name of each.
         It finds the broker's address in its environment: AMQP_URL, or AMQP_HOST and AMQP_PORT (also as RABBITMQ_…,
         CLOUDAMQP_URL and CELERY_BROKER_URL); one that uses TLS needs the URL. One with a fixed ``localhost:5672`` needs

@@ -76,7 +76,7 @@ class Programs:
     def start(
         self,
         command: str | Path | Sequence[object],
-        n: int = 1,
+        n: int | None = None,
         *,
         arguments: Sequence[object] = (),
         names: Sequence[str] | None = None,
@@ -90,11 +90,16 @@ class Programs:
         stem = Path(command if isinstance(command, str | Path) else words[0]).name
         if consumers is not None:
             valid_queue_name(consumers)
+        in_order = n is None
+        if n is None:
+            n = len(names) if isinstance(names, list | tuple) and names else 1
         called = self._names(n, names, stem, reserved)
         environment = self._environment(parameters)[1]
         if works_one_by_one(words):
             environment[PROGRAM_AT_ONCE] = "1"
-        return self._start(words, called, environment, consumers, timeout, named=names is not None)
+        return self._start(
+            words, called, environment, consumers, timeout, named=names is not None, in_order=in_order
+        )
 
     def _names(
         self, n: int, names: Sequence[str] | None, stem: str, reserved: Collection[str]
@@ -157,11 +162,12 @@ class Programs:
         timeout: float,
         *,
         named: bool = False,
+        in_order: bool = False,
     ) -> list[Program]:
         """Start the command for each name; wait for their consumers if a queue is given, or else for early exits.
 
         ``{name}`` stands for its name in the command. If they are ``named``, their connections have the same names in
-        the ledger, unless they have others.
+        the ledger, unless they have others. With ``in_order``, each one subscribes before the next one starts.
         """
         checks.seconds("timeout", timeout)
         before = 0 if queue is None else self._consumers(queue)
@@ -170,9 +176,11 @@ class Programs:
             for name in names:
                 words = [word.replace("{name}", name) for word in command]
                 started.append(Program(name, words, environment | ({PROGRAM_NAME: name} if named else {})))
+                if queue is not None and in_order:
+                    self._await_consumers(started, environment, queue, before, timeout)
             if queue is None:
                 self._raise_if_failing(started, environment)
-            else:
+            elif not in_order:
                 self._await_consumers(started, environment, queue, before, timeout)
         except BaseException:  # Ctrl-C as well
             end(started)
