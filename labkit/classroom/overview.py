@@ -13,7 +13,7 @@ from labkit.setup.paths import FILES
 FILE, PLANS = "overview.md", "teaching.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
 SITUATION = re.compile(r"^\*\*(.+?)\*\*", re.MULTILINE | re.DOTALL)  # with which a lesson begins
-MINUTES = re.compile(r"\*\*It takes\*\* about (\d+) minutes; \*Deeper\* has another (\d+)")
+MINUTES = re.compile(r"\*\*Time:\*\* about (\d+) minutes, plus (\d+)")
 OTHER_PAGE = re.compile(r"\[([^]]+)\]\((?!#)[^)]*\.md[^)]*\)")
 HEAD = """# The lessons
 

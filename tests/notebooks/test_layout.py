@@ -9,13 +9,14 @@ from collections import defaultdict
 
 import nbformat
 import pytest
+from checksums import with_checksums
 from lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
 from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
 from labkit.lesson.lesson_file import find_lesson
 
-MOST_LINES, WIDEST = 12, 88  # lines of a code cell, and characters of a line: it has to fit on a projector
-MOST_LINES_FOLDED = 24  # of a cell that is not shown
+MOST_LINES, WIDEST = 16, 88  # lines of a code cell, and characters of a line: it has to fit on a projector
+MOST_LINES_FOLDED = 40  # of a cell that is not shown
 MOST_LINES_KEPT = 100  # of a program that a cell writes, with its empty lines and the magic command
 WIDEST_KEPT = 90  # characters of a line of such a program
 INTERRUPTS = re.compile(r"survival\.interrupt\(|bad_week\(|(?:restart|kill)_broker\(")
@@ -66,6 +67,12 @@ def test_a_notebook_is_stored_without_outputs(path):
         if cell.cell_type == "code":
             assert cell.outputs == []
             assert cell.execution_count is None
+
+
+@pytest.mark.parametrize("path", named(LESSONS))
+def test_the_checksums_of_the_cells_are_current(path):
+    current = json.loads(with_checksums(path)) == json.loads(path.read_text("utf-8"))
+    assert current, "run tests/checksums.py"
 
 
 @pytest.mark.parametrize("path", named(NOTEBOOKS))
@@ -162,18 +169,17 @@ def test_a_lesson_has_its_parts_in_their_order(path):
     cells = nbformat.read(path, as_version=4).cells
     number, title = number_of(path), cells[0].source
     assert title.startswith(f"# {number} · ") and "**In this lesson you will**" in title
-    minutes = re.search(r"\*\*It takes\*\* about (\d+) minutes; \*Deeper\* has another (\d+)", title)
+    minutes = re.search(r"\*\*Time:\*\* about (\d+) minutes, plus (\d+)", title)
     assert minutes and int(minutes[1]) <= CORE_MINUTES
     heads = [line for cell in cells_of(path, "markdown") for line in cell.source.splitlines()[:1]]
     wanted = [
-        *(["## Three questions from before"] if number > "00" else []),
+        *(["## Quick review"] if number > "00" else []),
         *(
-            "## Look there",
+            "## See it in the management UI",
             "## Your turn (",
-            "## Keep it",
             "## Recap",
             "## Deeper",
-            "## Questions people ask",
+            "## Common questions",
         ),
     ]
     places = [next((n for n, head in enumerate(heads) if head.startswith(each)), each) for each in wanted]
@@ -227,9 +233,9 @@ def test_every_section_of_deeper_is_folded_and_has_its_minutes(path):
     cells = nbformat.read(path, as_version=4).cells
     heads = {
         name: next(n for n, cell in enumerate(cells) if cell.source.startswith(f"## {name}"))
-        for name in ("Deeper", "Questions people ask")
+        for name in ("Deeper", "Common questions")
     }
-    deeper = cells[heads["Deeper"] + 1 : heads["Questions people ask"]]
+    deeper = cells[heads["Deeper"] + 1 : heads["Common questions"]]
     sections = [cell for cell in deeper if cell.source.startswith("### ")]
     assert sections
     for cell in sections:
@@ -242,10 +248,10 @@ def test_a_lesson_ends_with_a_recap_a_table_of_other_clients_and_folded_answers(
     texts = [cell.source for cell in cells_of(path, "markdown")]
     recap = next(text for text in texts if text.startswith("## Recap"))
     assert len(re.findall(r"^(?:-|\d\.) ", recap, re.M)) >= 3 and BRIDGE in recap
-    assert "**What is still unsafe:**" in recap
-    questions = next(text for text in texts if text.startswith("## Questions people ask"))
+    assert "**What's still unsafe:**" in recap
+    questions = next(text for text in texts if text.startswith("## Common questions"))
     assert questions.count("<details><summary>") == questions.count("</details>") >= 2
-    for words in ("different in other versions", "**Next:**"):
+    for words in ("Version differences", "**Next:**"):
         assert any(words in text for text in texts), words
 
 

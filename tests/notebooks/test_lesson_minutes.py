@@ -9,10 +9,14 @@ from lessons import FOLDER, LESSONS, named, number_of
 
 WORDS = 120  # that a reader of English as a second language reads and understands in a minute
 NEW_LINES, KNOWN_LINES = 6, 30  # of code, in a minute
-QUESTION, PREDICTION, EXERCISE, TERMINALS = 0.5, 1.0, 3.0, 3.0  # minutes
+QUESTION, PREDICTION, PANEL, EXERCISE, TERMINALS = 0.5, 1.0, 2.0, 3.0, 3.0  # minutes
 MOST = 25  # minutes
 ORDER = ["00", "01", "02", "03", "03b", "04", "05", "06", "07", "08", "09", "10", "11", "12", "13", "14"]
 IN_ORDER = sorted(LESSONS, key=lambda path: ORDER.index(number_of(path)))
+
+
+def folded(cell):
+    return cell.metadata.get("jupyter", {}).get("source_hidden", False)
 
 
 def core(path):
@@ -22,7 +26,7 @@ def core(path):
     return [
         cell
         for cell in cells[: heads.index("## Deeper")]
-        if not cell.metadata.get("jupyter", {}).get("source_hidden") and ".hint(" not in cell.source
+        if ".hint(" not in cell.source and (not folded(cell) or "predict(" in cell.source)
     ]
 
 
@@ -34,11 +38,14 @@ def minutes(cells, known):
             total += len(re.findall(r"\w[\w'’-]*", re.sub(r"\]\([^)]*\)", "", cell.source))) / WORDS
             total += TERMINALS * ("erminal" in cell.source and "python " in cell.source)
             continue
+        if folded(cell):
+            total += PREDICTION
+            continue
         lines = [line.strip() for line in cell.source.splitlines() if line.strip() and line[:2] != "%%"]
         total += sum(1 / KNOWN_LINES if line in known else 1 / NEW_LINES for line in lines)
         known.update(lines)
         total += QUESTION * cell.source.count(".ask(") + PREDICTION * cell.source.count("predict(")
-        total += EXERCISE * cell.source.count(".check(")
+        total += EXERCISE * cell.source.count(".check(") + PANEL * cell.source.count("panels.")
     return total
 
 
@@ -52,9 +59,7 @@ def estimated():
 @pytest.mark.parametrize("path", named(IN_ORDER))
 def test_a_beginner_needs_the_stated_minutes(path, estimated):
     cells = nbformat.read(path, as_version=4).cells
-    stated, deeper = map(
-        int, re.search(r"about (\d+) minutes; \*Deeper\* has another (\d+)", cells[0].source).groups()
-    )
+    stated, deeper = map(int, re.search(r"about (\d+) minutes, plus (\d+)", cells[0].source).groups())
     assert stated <= MOST
     assert abs(stated - estimated[number_of(path)]) <= 1, f"{estimated[number_of(path)]:.1f} minutes"
     sections = "\n".join(cell.source for cell in cells if cell.source.startswith("### "))
@@ -64,6 +69,8 @@ def test_a_beginner_needs_the_stated_minutes(path, estimated):
 def test_lesson_00_introduces_at_most_20_names():
     names = set()
     for cell in core(FOLDER / "00_start_here.ipynb"):
+        if folded(cell):
+            continue
         for node in ast.walk(
             ast.parse(re.sub(r"^%%.*", "", cell.source) if cell.cell_type == "code" else "")
         ):
