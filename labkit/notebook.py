@@ -8,6 +8,8 @@ from typing import Any
 
 STOPPED = "Stopped. What was running has ended, and the next cell can run."
 
+_interventions: list[str] = []
+
 
 def in_notebook() -> bool:
     """Return True if this process is a notebook's kernel, without importing IPython."""
@@ -41,6 +43,18 @@ def heard_at_once(widget: Any) -> None:
     """
     if widget.comm is not None:
         widget.comm._reply_subshell_for = None
+
+
+def note_intervention(action: str) -> None:
+    """Record that the user interfered with a running experiment; ``action`` completes "You …": "pressed Kill for Ada"."""
+    _interventions.append(action)
+
+
+def take_interventions() -> list[str]:
+    """Return the interventions since the last call."""
+    actions = list(_interventions)
+    del _interventions[: len(actions)]
+    return actions
 
 
 def when_interrupted(callback: Callable[[], None]) -> Callable[[], None]:
