@@ -22,6 +22,8 @@ NOTEBOOKS = FILES / "notebooks"
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
 ORIGINALS = ".originals"
 FIRST = "00_start_here.ipynb"
+# By a lesson's current file name, the name that its copy may still have.
+FORMER_NAMES = {"03b_nack_reject_and_requeue.ipynb": "03b_answers_and_patience.ipynb"}
 
 
 class Copies:
@@ -57,6 +59,8 @@ class Copies:
                     updated.append(_short_name(name))
                 elif not _same_cells(mine, original):
                     kept.append(_short_name(name))
+            for name in self._names():
+                self._refresh_former_copy(name)
         if updated:
             say(f"Updated in {self._mine.name}/, since you had not edited them: {', '.join(updated)}.")
         if backups:
@@ -75,13 +79,59 @@ class Copies:
         with _report_write_errors(self._mine):
             self._copy_pictures()
             for name in self.file_names(lesson):
-                mine, backup = self._mine / name, None
+                mine = self._mine / name
+                backup = None
                 if mine.exists() and not _same_bytes(mine, self._originals / name):
                     backup = backup_path(mine)
                     mine.rename(backup)
                 self._copy(name)
-                done.append((mine, backup))
+                former_backup = self._retire_former_copy(name)
+                done.append((mine, backup or former_backup))
         return done
+
+    def _former_copy(self, name: str) -> Path | None:
+        """Return the learner's copy of this lesson under its former name, or None if there isn't one."""
+        if name in FORMER_NAMES and (self._mine / FORMER_NAMES[name]).exists():
+            return self._mine / FORMER_NAMES[name]
+        return None
+
+    def _refresh_former_copy(self, name: str) -> None:
+        """Retire a renamed lesson's old copy unless the learner has edited it, and say what happened."""
+        former = self._former_copy(name)
+        if former is None:
+            return
+        short = _short_name(name)
+        renamed = f"Lesson {short} is now {self._mine.name}/{name}."
+        if not _same_cells(former, self._remembered / former.name):
+            say(f"{renamed} You have edited {former.name}, so it was kept.")
+            say(f"  → python3 -m labkit reset {short} turns it into a dated backup.")
+            return
+        already_told = _read_cells(former) == [("markdown", _forwarding_text(name))]
+        backup = self._retire_former_copy(name)
+        if backup:
+            say(f"{renamed} Your old copy, with your answers, is {backup.name}.")
+        elif not already_told:
+            say(f"{renamed} It replaces {former.name}, which you had not edited.")
+
+    def _retire_former_copy(self, name: str) -> Path | None:
+        """Remove a renamed lesson's old copy. Return the path of its backup if it had edits or outputs.
+
+        As long as another notebook links to the former name, a page that points to the new name takes its place.
+        """
+        former = self._former_copy(name)
+        if former is None:
+            return None
+        remembered = self._remembered / former.name
+        backup = None
+        if not _same_cells(former, remembered) or _has_outputs(former):
+            backup = backup_path(former)
+            former.rename(backup)
+        former.unlink(missing_ok=True)
+        remembered.unlink(missing_ok=True)
+        if any(_links_to(path, former.name) for path in self._mine.glob("*.ipynb")):
+            for path in (remembered, former):
+                path.write_text(_forwarding_notebook(name), encoding="utf-8")
+        return backup
 
     def _names(self) -> list[str]:
         return sorted(path.name for path in self._originals.glob("*.ipynb"))
@@ -89,7 +139,7 @@ class Copies:
     def file_names(self, lesson: str) -> list[str]:
         """Return the file names for "03", "all" or a file name. Raises UsageError if there is no such lesson."""
         names = self._names()
-        found = [name for name in names if lesson in ("all", name, _short_name(name), Path(name).stem)]
+        found = [name for name in names if lesson == "all" or lesson in _spellings(name)]
         if not found:
             known = ", ".join(map(_short_name, names))
             raise UsageError(
@@ -120,6 +170,27 @@ def _short_name(name: str) -> str:
     """Return what a lesson is called on the command line: its number, or its name if it has none."""
     stem = Path(name).stem
     return stem.partition("_")[0] if stem[:1].isdigit() else stem
+
+
+def _spellings(name: str) -> set[str]:
+    """Return every way to name this lesson on the command line."""
+    former = FORMER_NAMES.get(name, name)
+    return {_short_name(name), name, Path(name).stem, former, Path(former).stem}
+
+
+def _forwarding_text(name: str) -> str:
+    return f"Lesson {_short_name(name)} has moved to [{name}]({name})."
+
+
+def _forwarding_notebook(name: str) -> str:
+    """Return the JSON of a notebook that only links to the lesson ``name``."""
+    cell = {"cell_type": "markdown", "id": "moved", "metadata": {}, "source": _forwarding_text(name)}
+    metadata = {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}}
+    return json.dumps({"cells": [cell], "metadata": metadata, "nbformat": 4, "nbformat_minor": 5})
+
+
+def _links_to(notebook: Path, name: str) -> bool:
+    return any(f"]({name}" in source for _, source in _read_cells(notebook) or [])
 
 
 def _same_bytes(one: Path, other: Path) -> bool:
