@@ -19,9 +19,11 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 from labkit import brokers
 from labkit.brokers.connection import quiet_pika
 from labkit.errors import ResourceAlarmError
+from labkit.exercises.argument_mistakes import check_arguments
 from labkit.exercises.call_answer import ANSWER_TIMEOUT, Call, call_function
 from labkit.exercises.channels import is_for_blocking
 from labkit.exercises.exercise import CheckError, Function, Wrong, expect
+from labkit.exercises.learner_errors import describe_error
 from labkit.exercises.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
 from labkit.log import ignoring
@@ -91,7 +93,7 @@ class Trial:
                 self._raise_if_broker_failed()
                 self._raise_if_unrecorded()
             if isinstance(error, ChannelClosedByBroker) and error.reply_code == pika.spec.NOT_FOUND:
-                raise Wrong("Your code deleted a queue that the check still needs.") from error
+                raise Wrong("Your code deleted a queue that the checker still needs.") from error
         finally:
             # After an interrupt in the middle of a frame the connection cannot be closed.
             self._end.__exit__(kind, error, traceback)
@@ -187,6 +189,7 @@ class Trial:
     def channel(self) -> Any:
         """Return a channel on a new connection, which records its callbacks' errors and refuses start_consuming()."""
         channel = self.connect().channel()
+        check_arguments(channel, self.program.errors.append)
         basic_consume = channel.basic_consume
 
         def consume(queue: str, on_message_callback: Any, *more: Any, **settings: Any) -> str:
@@ -259,8 +262,15 @@ class Trial:
             # The tap forwards the reason before it records it.
             becomes_true(self.wire.refusal, ARRIVAL_TIMEOUT, poll=POLL_INTERVAL)
         refusal = self.wire.refusal()
-        hint = " Was a message acknowledged twice, or one that needs no acknowledgement?"
-        expect(not refusal, f"RabbitMQ closed the channel: {refusal}.{hint * ('delivery tag' in refusal)}")
+        if not refusal:
+            return
+        explanation = f"RabbitMQ closed the channel: {refusal}."
+        if "delivery tag" in refusal:
+            explanation += (
+                " This happens when a message is acknowledged twice, when the tag isn't method.delivery_tag, or when"
+                " you call basic_ack although you subscribed with auto_ack=True."
+            )
+        raise Wrong(explanation)
 
     def start(self, *arguments: object) -> Call:
         """Start the function, and leave it running until ``end_program()``."""
@@ -288,7 +298,7 @@ class Trial:
             started = call.returned or self.wire.all(amqp_events.Subscribed)
             if started and ((until() and self.quiet(SETTLING_TIME)) or self._nothing_comes()):
                 break
-            late = f"{call.label} was not done with the messages after {timeout:g} s."
+            late = f"{call.label} still hadn't processed all the messages after {timeout:g} seconds."
             expect(time.monotonic() < deadline, late)
             time.sleep(POLL_INTERVAL)
         if not program.ended:
@@ -319,10 +329,10 @@ class Trial:
             if isinstance(error, Wrong):
                 raise error
             if not isinstance(error, AMQPError):
-                raise Wrong(f"Your callback raised {type(error).__name__}: {error}") from error
+                raise Wrong(f"Your callback raised {describe_error(self.function, error)}") from error
         self._expect_no_refusal()
         call.raise_error()
-        missing = "No consumer is subscribed to the queue: keep the line with channel.basic_consume."
+        missing = "No consumer is subscribed to the queue. Your function needs to call channel.basic_consume."
         expect(self.wire.all(amqp_events.Subscribed), missing)
 
     def crash(self) -> None:
@@ -333,7 +343,7 @@ class Trial:
         self._flush()
         self._expect_no_refusal()
         self.program.ended = self.program.crashed = True
-        expect(self.tap.cut(), "There is no connection that could break.")
+        expect(self.tap.cut(), "Your code closed its connection before the checker could simulate a crash.")
         raise Crash
 
 
@@ -360,4 +370,4 @@ class Receiver:
 
 
 def _refuse_start_consuming() -> None:
-    raise Wrong("Leave start_consuming() out: it never returns. The check receives the messages for you.")
+    raise Wrong("Remove start_consuming(), which never returns. The checker runs your callback for you.")

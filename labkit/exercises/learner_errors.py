@@ -19,11 +19,11 @@ def raised_by(answer: object, error: BaseException) -> bool:
 def describe_error(answer: object, error: BaseException) -> str:
     """Return the error's type and message, followed by the learner's line that raised it, if there is one."""
     description = f"{type(error).__name__}: {error}"
-    filename = getattr(_code_of(answer), "co_filename", None)
+    filename = getattr(_code_of(getattr(answer, "__wrapped__", answer)), "co_filename", None)
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
         if frame.filename == filename:
             line = (frame.line or linecache.getline(frame.filename, frame.lineno or 0)).strip()
-            return f"{description}\nin its line: {line}" if line else description
+            return f"{description}\nin this line: {line}" if line else description
     return description
 
 

@@ -16,13 +16,13 @@ from labkit.trial import WireLog
 CRASH_AT = 3  # the task, or the acknowledgement, at which the worker crashes
 ALWAYS = 10**9  # attempts
 RETRY_DELAY = 50  # milliseconds that a message spends in the queue "wait"
-MOST_ATTEMPTS = 6  # at one message that waits between them
+MAX_ATTEMPTS = 6  # at one message that waits between them
 EXTRA_DELIVERIES = (
     50  # beyond the number of messages: with more of them the worker requeues in an endless loop
 )
 LOOP = (
-    "A message that is put back is redelivered at once: your worker goes round in a loop. Both nack and reject put it"
-    " back, unless you add requeue=False."
+    "Your worker is stuck in a loop: it requeues a message, and RabbitMQ immediately redelivers it. Both basic_nack and"
+    " basic_reject requeue the message unless you pass requeue=False."
 )
 
 Errors = Mapping[bytes, tuple[Exception, int]]  # by body: what the work raises, and in how many attempts
@@ -35,7 +35,7 @@ class WorkerTrial(Trial):
         self, worker: Function, bodies: Sequence[bytes], errors: Errors, queues: Sequence[str]
     ) -> None:
         super().__init__(worker)
-        self.messages = {f"mail-{number}": body for number, body in enumerate(bodies, 1)}
+        self.messages = {f"email-{number}": body for number, body in enumerate(bodies, 1)}
         self.done: Counter[str] = Counter()  # how often the work was finished
         self.attempts: Counter[str] = Counter()  # how often it was begun
         self.left = 0  # messages in the queue after the worker has ended
@@ -71,14 +71,14 @@ class WorkerTrial(Trial):
             delivered = len(program.wire.all(amqp_events.Delivered))
             expect(
                 program.crashed or delivered >= ready,
-                f"Your worker was sent {delivered} of {ready} messages, and then no more: its prefetch was used up by"
-                " messages that had never been acknowledged.",
+                f"Your worker received {delivered} of {ready} messages and then stalled. Its prefetch limit is used up"
+                " by messages that have never been acknowledged.",
             )
         finally:
             self.last_wire = program.wire
             self.end_program()
         gone = self.wait_until(lambda: not self.consumer_count(self._tasks), CONSUME_TIMEOUT)
-        expect(gone, "Your worker did not leave the queue.")
+        expect(gone, "Your worker was still subscribed to the queue after the checker stopped it.")
 
     def _work(self, program: FunctionRun, body: bytes = b"", *_: object) -> None:
         """Do a task, for the worker."""
@@ -115,8 +115,8 @@ class WorkerTrial(Trial):
         deliveries = len(self.wire.all(amqp_events.Delivered))
         if "wait" in self._more_queues:
             for name, times in self.attempts.most_common(1):
-                tried = f"“{self.names([name])}” was tried {times} times and more"
-                expect(times <= MOST_ATTEMPTS, f"{tried}: your worker does not give up.")
+                tried = f"“{self.names([name])}” has been tried {times} times"
+                expect(times <= MAX_ATTEMPTS, f"{tried}, and your worker still does not give up on it.")
         expect(deliveries <= len(self.messages) + EXTRA_DELIVERIES, LOOP)
         again = sum(each.routing_key in self._waiting_in for each in self.wire.all(amqp_events.Published))
         answered = deliveries <= len(self.wire.all(amqp_events.Answered))
@@ -145,8 +145,8 @@ class WorkerTrial(Trial):
         """Raise Wrong if messages were requeued when the worker ended."""
         expect(
             not self.left,
-            f"Everything was done, but when your worker left, {self.left} of {len(self.messages)} messages went back to"
-            " the queue: they had never been acknowledged.",
+            f"Your worker did all the work, but when it stopped, {self.left} of {len(self.messages)} messages went back"
+            f" to the queue because {'it' if self.left == 1 else 'they'} had never been acknowledged.",
         )
 
 

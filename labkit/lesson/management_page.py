@@ -1,4 +1,4 @@
-"""Ask the learner to find something on RabbitMQ's management page, and check the answer against the broker."""
+"""Ask the learner to find something in RabbitMQ's management UI, and check the answer against the broker."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _PAGES = {  # by name: what its tab says, and its path
 }
 
 EXPERIMENT_OVER = (
-    "The experiment of this question has ended. Run the cells again from the last heading on, and look then."
+    "The experiment behind this question has ended. Run this section's cells again, then take another look."
 )
 _solved: dict[str, str] = {}  # by question: the card for its right answer, for a cell that is run again
 
@@ -41,7 +41,9 @@ def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
     ``page(lab, "queues", queue)`` is the page of one queue. The address is "" if the broker has no management page.
     """
     if name not in _PAGES:
-        raise UsageError(f"There is no page {name!r}.", do=f"Use one of {', '.join(_PAGES)}.")
+        raise UsageError(
+            f"The management UI has no page named {name!r}.", do=f"Use one of {', '.join(_PAGES)}."
+        )
     title, path = _PAGES[name]
     with ignoring(ManagementError), management.of(lab.broker) as api:
         title = api.tab(path) or title
@@ -69,16 +71,16 @@ class PageQuestion:
     """A question about the management page; ``matches(answer)`` checks an answer."""
 
     def __init__(
-        self, question: str, title: str, address: str, answer: Callable[[], object], why: str
+        self, question: str, title: str, address: str, answer: Callable[[], object], why: str, hint: str = ""
     ) -> None:
         self.question, self.title, self.address, self.why = question, title, address, why
         self._answer, self._ended = answer, False
+        self._hint = hint
 
     def matches(self, found: object) -> bool:
         """Return True if the broker shows this now. Capitals, spaces, and words around one number do not matter."""
         text = _normalised(found)
-        number = re.fullmatch(r"\D*?([\d,]*\d)\D*", text)  # "37 teapots", "5,000"
-        return bool({text, number and number[1].replace(",", "")} & self._accepted())
+        return bool({text, _number_in(text)} & self._accepted())
 
     def _accepted(self) -> set[str]:
         """Return the right answers, normalised."""
@@ -90,15 +92,33 @@ class PageQuestion:
         """Return the style and the text of the card that answers the learner."""
         try:
             if self.matches(found):
-                return "right", f"✔ Right, the page shows that. {self.why}".rstrip()
-            wrong = f"✘ Not quite: “{found.strip()}” does not answer this question."
-            if all(each.isdecimal() for each in self._accepted()):
-                number = re.search(r"\d", found)
-                wrong += " Numbers there may be 5 seconds old." if number else " It asks for a number."
-            result = "wrong", wrong
+                return "right", f"✔ That's right. {self.why}".rstrip()
+            result = "wrong", f"✘ Not quite. {self._advice(found.strip())} {self._hint}".rstrip()
         except LabError as error:
             result = "neutral", str(error)
         return ("neutral", EXPERIMENT_OVER) if self._ended else result
+
+    def _advice(self, typed: str) -> str:
+        """Return what to try after this wrong answer, without giving the right one away."""
+        accepted = self._accepted()
+        if not accepted:
+            return "RabbitMQ isn't reporting this yet. Wait a few seconds, then check again."
+        if not all(answer.isdecimal() for answer in accepted):
+            return (
+                f"“{typed}” isn't the answer. Take another look at {self.title}, and copy the text exactly."
+            )
+        number = _number_in(typed)
+        if not number:
+            return "The answer is a single whole number."
+        size = "a different"
+        if all(int(answer) > int(number) for answer in accepted):
+            size = "a higher"
+        elif all(int(answer) < int(number) for answer in accepted):
+            size = "a lower"
+        return (
+            f"RabbitMQ reports {size} number than {number}. Take another look at {self.title}; its numbers can"
+            " lag by about 5 seconds."
+        )
 
     def end(self) -> None:
         """Note that the experiment has ended: from now on a wrong answer may only be late."""
@@ -106,19 +126,19 @@ class PageQuestion:
 
     def _ask(self) -> None:
         """Show the question, in a notebook with a field for the answer."""
-        where = f"Management page → {self.title}"
-        plain = f"Look there: {self.question}\n  {where}" + (f": {self.address}" if self.address else "")
+        where = f"Open the management UI → {self.title}"
+        plain = f"Find out: {self.question}\n  {where}" + (f": {self.address}" if self.address else "")
         link = (
             f'<a href="{html.escape(self.address)}" target="_blank" style="color:inherit; text-decoration:underline">'
             f"{html.escape(where)}</a>"
         )
-        title = card("question", f"Look there: {html.escape(self.question)}", link if self.address else where)
+        title = card("question", f"Find out: {html.escape(self.question)}", link if self.address else where)
         ask(title, plain, self._widgets)
 
     def _widgets(self) -> list[Any]:
         import ipywidgets
 
-        entry = ipywidgets.Text(placeholder="what you found", layout={"width": "22em"})
+        entry = ipywidgets.Text(placeholder="Your answer", layout={"width": "22em"})
         button = ipywidgets.Button(description="Check")
         result = ipywidgets.HTML(_solved.get(self.question, ""))
 
@@ -143,18 +163,31 @@ class PageQuestion:
 
 @earlier_arguments(bench="lab")
 def look(
-    lab: Lab, question: str, *, at: str, answer: Callable[[], object], queue: str = "", why: str = ""
+    lab: Lab,
+    question: str,
+    *,
+    at: str,
+    answer: Callable[[], object],
+    queue: str = "",
+    why: str = "",
+    hint: str = "",
 ) -> PageQuestion:
     """Ask for something that the management page shows, with a link to it, and return at once.
 
     ``at`` is the page: overview, connections, channels, exchanges, queues (or that of one ``queue``) or admin.
     ``answer()`` is called when the learner answers. It asks the broker, and returns what is right at that moment: a
-    string, a number, or several of them.
+    string, a number, or several of them. ``why`` is shown after a right answer, and ``hint`` after a wrong one.
     """
-    asked = PageQuestion(question, *page(lab, at, queue), answer, why)
+    asked = PageQuestion(question, *page(lab, at, queue), answer, why, hint)
     lab.at_end(asked.end)
     asked._ask()
     return asked
+
+
+def _number_in(text: str) -> str | None:
+    """Return the digits of the only number in the text, as in "37 teapots" or "5,000"; None if there isn't just one."""
+    number = re.fullmatch(r"\D*?([\d,]{0,20}\d)\D*", text)
+    return number[1].replace(",", "") if number else None
 
 
 def _normalised(value: object) -> str:

@@ -71,7 +71,7 @@ def _for_sphinx(notebook: NotebookNode, pages: Collection[str]) -> NotebookNode:
             "remove-input": _slide(cell) == "skip",  # asks for hints
             "hide-input": hidden or asks,
             "predict": any(text.startswith("Predict: ") for text in texts),
-            "look": any(text.startswith("Look there: ") for text in texts),
+            "look": any(text.startswith("Find out: ") for text in texts),
         }
         cell.metadata["tags"] = [tag for tag, wanted in tags.items() if wanted]
         for output in cell.outputs:

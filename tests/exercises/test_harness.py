@@ -6,7 +6,7 @@ from queue import Empty, SimpleQueue
 
 import pika
 import pytest
-from answers import variant
+from answers import accepted, refused, variant
 
 from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b, lesson_06
 from labkit.exercises.channels import is_for_blocking
@@ -87,6 +87,32 @@ def test_a_wrong_worker_is_refused_in_its_main_thread_too(changes, message, brok
     result = lesson_03.keep.check(in_main_thread(variant(lesson_03.keep, changes)))
     assert result.mark is Mark.WRONG
     assert message in result.message
+
+
+# ---------------------------------------------------------------- mistaken arguments
+
+CONSUME = "channel.basic_consume(queue, work)"
+SWALLOWED = "try: channel.basic_ack()\n        except Exception: channel.basic_ack(method.delivery_tag)"
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({CONSUME: f"channel.basic_qos(1); {CONSUME}"}, "basic_qos(prefetch_count=1)"),
+        ({ACK: "channel.basic_ack()"}, "which message you mean"),
+        ({ACK: SWALLOWED}, "which message you mean"),
+        ({ACK: "channel.basic_ack(method)"}, "the whole method object"),
+        ({ACK: "channel.basic_reject(body)"}, "basic_reject expects a number"),
+        ({ACK: "channel.basic_ack(tag=1)"}, "unexpected keyword argument 'tag'"),
+    ],
+)
+def test_a_mistaken_argument_is_explained(changes, message, broker):
+    refused(lesson_03.keep, variant(lesson_03.keep, changes), message)
+
+
+def test_unusual_arguments_that_work_are_accepted(broker):
+    changes = {CONSUME: f"channel.basic_qos(0, 1); {CONSUME}", ACK: "channel.basic_ack(multiple=True)"}
+    accepted(lesson_03.keep, variant(lesson_03.keep, changes))
 
 
 # ---------------------------------------------------------------- the harness itself

@@ -103,16 +103,20 @@ def test_an_answer_is_checked_against_the_broker_at_that_moment(lab, capsys):
 @pytest.mark.parametrize(
     ("right", "typed", "said"),
     [
-        (7, "8", "5 seconds old."),
-        (7, "teapots", "It asks for a number."),
-        (["ctag1"], "ctag2", "does not answer this question."),
-        (["worker Ada", "worker Ben"], "Cleo", "does not answer this question."),
-        (["worker Ada", "worker Ben"], "Worker  ada", "Right, the page shows that."),
+        (7, "8", "a lower number than 8"),
+        (7, "6 teapots", "a higher number than 6"),
+        ([5, 7], "6", "a different number than 6"),
+        (7, "teapots", "a single whole number"),
+        ([], "Ada", "isn't reporting this yet"),
+        (["ctag1"], "ctag2", "“ctag2” isn't the answer. Take another look at Connections"),
+        (["worker Ada", "worker Ben"], "Worker  ada", "That's right."),
     ],
 )
 def test_what_was_typed_is_answered(lab, right, typed, said):
-    found = lesson.look(lab, "Which one?", at="connections", answer=lambda: right)
-    assert found._judged(typed)[1].endswith(said)
+    found = lesson.look(lab, "Which one?", at="connections", answer=lambda: right, hint="Scroll down.")
+    style, feedback = found._judged(typed)
+    assert said in feedback
+    assert feedback.endswith("Scroll down.") == (style == "wrong")
 
 
 def test_an_answer_after_the_experiment_is_not_called_wrong(lab):

@@ -43,7 +43,7 @@ work = partial(variant, lesson_00.work)
     ("wrong", "said"),
     [
         (work({ACK: "pass"}), "3 of 3 go back to the queue"),
-        (work({"method.delivery_tag": ""}), "unknown delivery tag 0"),
+        (work({"method.delivery_tag": ""}), "which message you mean"),
         (work({ACK: f"{ACK}; {ACK}"}), "acknowledged twice"),
         (work({ACK: "channel.basic_reject(method.delivery_tag, requeue=False)"}), "were rejected"),
         (work({'"sent", body': '"sent", method'}), "was not printed"),

@@ -21,7 +21,7 @@ ACK_FIRST = {"do(body)": f"{ACK}; do(body)", f"    {ACK}\n\n": "\n"}
         ({ACK: ""}, "never been acknowledged"),
         (AUTOMATIC, "unknown delivery tag"),
         ({"method.delivery_tag": "1"}, "unknown delivery tag"),
-        ({"basic_ack": "basic_nack"}, "round in a loop"),
+        ({"basic_ack": "basic_nack"}, "stuck in a loop"),
         ({CONSUME: "queue.upper()"}, "No consumer is subscribed"),
         ({CONSUME: f"{CONSUME}; channel.start_consuming()"}, "start_consuming"),
         ({CONSUME: "channel.basic_consume(queue, work, manual_ack=True)"}, "manual_ack"),
@@ -92,9 +92,9 @@ IF_NEW, NOTE = "if properties.message_id not in sent:", "sent.add(properties.mes
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({IF_NEW: "if True:", NOTE: ""}, "mail-3 was sent twice"),
+        ({IF_NEW: "if True:", NOTE: ""}, "email-3 was sent twice"),
         ({IF_NEW: "if not method.redelivered:"}, "never sent"),
-        ({"send(body)": f"{NOTE}; send(body)"}, "mail-3 was never sent"),
+        ({"send(body)": f"{NOTE}; send(body)"}, "email-3 was never sent"),
         ({"properties.message_id": "body"}, "5 of 6 were never sent"),
         ({"properties.message_id": "method.delivery_tag"}, "never sent"),
         (

@@ -25,9 +25,9 @@ def answers(timeout=NACK, value=REJECT, **more):
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        (answers(value=NACK), "round in a loop"),
+        (answers(value=NACK), "stuck in a loop"),
         (answers(timeout=REJECT), "given up"),
-        (answers(timeout=REJECT, value=NACK), "round in a loop"),
+        (answers(timeout=REJECT, value=NACK), "stuck in a loop"),
         (answers(timeout=ACK, value=ACK), "given up"),
         (answers(value="pass"), "never been acknowledged"),
         (answers(value=ACK), "as if it had been done"),

@@ -22,7 +22,7 @@ def on_error(branch, **changes):
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        (on_error(NACK), "round in a loop"),
+        (on_error(NACK), "stuck in a loop"),
         (on_error(REJECT), "it is gone"),
         (on_error(ACK), "no queue has it any more"),
         (on_error(PARK), "never been acknowledged"),
