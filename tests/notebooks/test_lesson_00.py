@@ -60,7 +60,7 @@ def test_a_wrong_worker_function_is_refused_by_what_rabbitmq_received(wrong, sai
 
 def test_the_whole_method_is_no_number(broker):
     whole = work({"method.delivery_tag": "method"})
-    refused(lesson_00.work, whole, "was not told the numbers", only=[False])
+    refused(lesson_00.work, whole, "the whole method object")
 
 
 def test_a_function_with_other_names_that_decodes_the_body_is_accepted(broker):
