@@ -30,6 +30,7 @@ Each part imports only from those above it:
 ``handout``            a finished lesson as a page, to keep and to hand in
 ``site``               the course and the manual as a website
 ``judge``              tests any worker program under real faults
+``panels``             the lessons' "Try it" panels: a few settings, a Run button, the picture and a chart
 ``playground``         compares strategies with controls instead of code
 ``classroom``          a broker and JupyterLabs for a class, and the teacher's dashboard
 ``bench``              measurements of the lab itself, beside bare pika

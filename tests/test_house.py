@@ -23,6 +23,7 @@ HEAVY = {"matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate
 ANYTHING = (
     *("setup/", "commands/", "classroom/management_proxy.py", "pytest_plugin.py"),
     "playground/__init__.py",  # its controls: ipywidgets
+    "panels/showing.py",  # likewise
     *("tasks/__init__.py", "compare/compare.py", "exercises/recorded_runs.py"),  # pandas and charts
 )
 

@@ -1,0 +1,111 @@
+"""The experiments in which Ada crashes: automatic acks (lesson 02) and the timing of a manual ack (lesson 03)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from labkit.lab import Lab
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.results.run import Run
+from labkit.words import listed, plural
+
+TASK_DOTS = 10
+TASKS = 6  # in lesson 03
+ORDINALS = {1: "1st", 2: "2nd", 3: "3rd"}
+
+
+def lost_messages(lab: Lab, *, ack: str, crash_in: int | None, tasks: int, workers: int) -> Result:
+    return _run(lab, tasks, workers, {"ack": ack}, {"crash_in": crash_in})
+
+
+def acknowledgements(lab: Lab, *, ack_when: str, crash_when: str, crash_in: int) -> Result:
+    acks = {"ack": "forgotten"} if ack_when == "never" else {"ack_when": ack_when}
+    crash = {} if crash_when == "never" else {"crash_in": crash_in, "crash_when": crash_when}
+    return _run(lab, TASKS, 2, acks, crash)
+
+
+def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[str, Any]) -> Result:
+    """Run workers that all acknowledge in the same way; ``crash`` has the settings that only Ada gets."""
+    lab.queue(QUEUE)
+    (ada,) = lab.workers(1, QUEUE, names=NAMES[:1], loads=False, **acks, **crash)
+    for name in NAMES[1:workers]:
+        lab.workers(1, QUEUE, names=[name], loads=False, **acks)
+    run = lab.run(emails([TASK_DOTS] * tasks), QUEUE)
+    if ada.state == "crashed":
+        return _fates(run, "Ada crashed")
+    if crash.get("crash_in"):
+        return _fates(run, f"Ada never got a {ORDINALS[crash['crash_in']]} task, so she didn't crash")
+    return _fates(run, "Nobody crashed")
+
+
+def _fates(run: Run, opening: str) -> Result:
+    """Return how many tasks were processed, lost, redelivered, processed twice or left in the queue."""
+    counts = run.counts
+    spans = run.ledger.spans()
+    processed = len({span.task_id for span in spans if span.how == "finished"})
+    fates = {
+        "lost": counts.lost,
+        "redelivered": len({span.task_id for span in spans if span.redelivered}),
+        "processed twice": counts.done_twice,
+        "back in the queue": counts.waiting,
+    }
+    clauses = [f"{processed} of {plural(counts.total, 'task')} {_was(processed)} processed"]
+    clauses += [f"{count} {_was(count)} {fate}" for fate, count in fates.items() if count]
+    if not counts.lost:
+        clauses.append("none were lost")
+    summary = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
+    return Result(f"{opening}: {listed(clauses)}.", summary or "all processed once", run)
+
+
+def _was(count: int) -> str:
+    return "was" if count == 1 else "were"
+
+
+LOST_MESSAGES = Experiment(
+    settings=(
+        Setting(
+            "ack", "Acknowledgements", {"automatic": "automatic", "manual": "manual"}, "automatic", "{} acks"
+        ),
+        Setting(
+            "crash_in",
+            "Ada crashes in task",
+            {**ORDINALS, None: "never"},
+            2,
+            "crash: {}",
+        ),
+        count_setting("tasks", (4, 6, 8, 10), default=8),
+        count_setting("workers", range(1, 4), default=2),
+    ),
+    questions=(
+        "With automatic acks, which loses more tasks: an early crash or a late one?",
+        "Do more workers make automatic acks safe?",
+        "With manual acks, where do the tasks go if Ada is the only worker?",
+    ),
+    perform=lost_messages,
+)
+
+ACKNOWLEDGEMENTS = Experiment(
+    settings=(
+        Setting(
+            "ack_when",
+            "Workers acknowledge",
+            {"before": "before work", "after": "after work", "never": "never"},
+            "after",
+            "ack {}",
+        ),
+        Setting(
+            "crash_when",
+            "Ada crashes",
+            {"middle": "mid-task", "after": "right after work", "never": "never"},
+            "middle",
+            "crash {}",
+        ),
+        Setting("crash_in", "In which of her tasks", ORDINALS, 2, "{} task"),
+    ),
+    questions=(
+        "Which settings lose a task? Which ones process a task twice?",
+        "Is there a time to acknowledge that avoids both, whenever Ada crashes?",
+        "If the workers never acknowledge, how much work does a late crash repeat?",
+    ),
+    perform=acknowledgements,
+)

@@ -1,0 +1,110 @@
+"""The experiments about which worker gets which task: round-robin (lesson 01) and prefetch (lesson 05)."""
+
+from __future__ import annotations
+
+from itertools import cycle, islice
+
+from labkit.lab import Lab
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.results.run import Run
+from labkit.words import listed
+
+COSTS = {"equal": (8,), "alternating": (14, 2)}  # in dots; both average 8, so their times can be compared
+ROUND_ROBIN_TASKS = 12
+TASKS_PER_WORKER = 6  # keeps every run long enough for the management API's numbers
+PUBLISH_RATE = 12  # tasks per second: slow enough to see whose turn it is
+SLOW_SPEED = 0.5
+NOTABLE_IDLE_SHARE = 0.35
+
+MIX = Setting(
+    "mix", "Task lengths", {"equal": "all equal", "alternating": "long, short, long …"}, "alternating"
+)
+
+
+def _costs(mix: str, count: int) -> list[int]:
+    return list(islice(cycle(COSTS[mix]), count))
+
+
+def round_robin(lab: Lab, *, workers: int, mix: str, start_first: bool) -> Result:
+    lab.queue(QUEUE)
+    workload = emails(_costs(mix, ROUND_ROBIN_TASKS))
+    if start_first:
+        lab.workers(workers, QUEUE, names=NAMES[:workers], loads=False)
+    lab.publish(QUEUE, workload, rate=PUBLISH_RATE)
+    if not start_first:
+        lab.workers(workers, QUEUE, names=NAMES[:workers], loads=False)
+    return _shares(lab.finish())
+
+
+def fair_dispatch(lab: Lab, *, prefetch: int, workers: int, mix: str, slow_worker: bool) -> Result:
+    lab.queue(QUEUE)
+    speeds = [1.0] * workers
+    if slow_worker:
+        speeds[1] = SLOW_SPEED
+    lab.workers(workers, QUEUE, names=NAMES[:workers], speed=speeds, prefetch=prefetch or None)
+    return _shares(lab.run(emails(_costs(mix, TASKS_PER_WORKER * workers)), QUEUE))
+
+
+def _shares(run: Run) -> Result:
+    """Return how long the run took, how many tasks each worker processed, and who was idle for much of it."""
+    counts = {name: len(run.ledger.finished_by(name)) for name in run.workers}
+    sentence = f"{run.counts.done} tasks took {run.makespan:.1f} s"
+    if len(counts) == 1:
+        return Result(f"{sentence} with one worker.", f"{run.makespan:.1f} s", run)
+    if len(set(counts.values())) == 1:
+        sentence += f": each worker processed {max(counts.values())}"
+    else:
+        first, *others = counts
+        shares = [f"{first} processed {counts[first] or 'none'}"]
+        shares += [f"{name} {counts[name] or 'none'}" for name in others]
+        sentence += f": {listed(shares)}"
+    busy = run.ledger.busy_seconds()
+    idlest = min(counts, key=lambda name: busy.get(name, 0.0))
+    idle_share = 1 - busy.get(idlest, 0.0) / run.makespan
+    if counts[idlest] and idle_share >= NOTABLE_IDLE_SHARE:
+        sentence += f", and {idlest} was idle {idle_share:.0%} of the time"
+    split = "/".join(map(str, counts.values()))
+    return Result(f"{sentence}.", f"{run.makespan:.1f} s, split {split}", run)
+
+
+ROUND_ROBIN = Experiment(
+    settings=(
+        count_setting("workers", range(1, 5), default=2),
+        MIX,
+        Setting(
+            "start_first",
+            "Workers start",
+            {True: "before publishing", False: "after publishing"},
+            True,
+            "start {}",
+        ),
+    ),
+    questions=(
+        "With equal tasks, are two workers twice as fast as one? What about long and short tasks?",
+        "With long and short tasks, which is faster: three workers or four?",
+        "Who gets the tasks if the workers start after publishing?",
+    ),
+    perform=round_robin,
+)
+
+FAIR_DISPATCH = Experiment(
+    settings=(
+        Setting(
+            "prefetch",
+            "Prefetch",
+            {0: "0 (no limit)", 1: "1", 2: "2", 3: "3", 4: "4", 6: "6", 10: "10"},
+            1,
+            "prefetch {}",
+            slider=True,
+        ),
+        count_setting("workers", range(2, 4), default=2),
+        MIX,
+        Setting("slow_worker", "Ben works at", {False: "full speed", True: "half speed"}, False, "Ben at {}"),
+    ),
+    questions=(
+        "How high can the prefetch go before it's no better than having no limit?",
+        "With equal tasks, does the prefetch matter? What if Ben is slow?",
+    ),
+    perform=fair_dispatch,
+    shows_load=True,
+)

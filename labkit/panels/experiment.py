@@ -1,0 +1,70 @@
+"""Define what a panel is made of: its settings, its questions, and the function that runs it on the broker."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from labkit import tasks
+from labkit.results.run import Run
+
+QUEUE = "try-it"  # no lesson uses this name, which matters on a broker with only one virtual host
+NAMES = ("Ada", "Ben", "Cleo", "Dev")
+
+Values = Mapping[str, Any]  # the chosen value of each setting, by the setting's name
+
+
+@dataclass(frozen=True)
+class Setting:
+    """One control. ``options`` maps each value to its text; ``phrase`` puts that text into a list of settings."""
+
+    name: str
+    label: str
+    options: Mapping[Any, str]
+    default: Any
+    phrase: str = "{}"
+    slider: bool = False
+
+
+@dataclass(frozen=True)
+class Result:
+    """What was measured, as a ``sentence`` and as a ``summary`` of a few words. ``run`` is None if nothing ran."""
+
+    sentence: str
+    summary: str
+    run: Run | None = None
+
+
+@dataclass(frozen=True)
+class Experiment:
+    """``perform(lab, **values)`` runs it. ``shows_load`` adds the management API's load chart to the timeline."""
+
+    settings: Sequence[Setting]
+    questions: Sequence[str]
+    perform: Callable[..., Result]
+    shows_load: bool = False
+    restarts_broker: bool = False
+
+    @property
+    def defaults(self) -> Values:
+        return {setting.name: setting.default for setting in self.settings}
+
+    def describe(self, values: Values) -> str:
+        """Return the values in words: "workers: 2 · equal tasks"."""
+        phrases = [setting.phrase.format(setting.options[values[setting.name]]) for setting in self.settings]
+        return " · ".join(phrases)
+
+
+def count_setting(name: str, counts: Sequence[int], default: int) -> Setting:
+    """Return a slider for a number of things, such as "workers"."""
+    options = {count: str(count) for count in counts}
+    return Setting(name, name.capitalize(), options, default, f"{name}: {{}}", slider=True)
+
+
+def emails(costs: Sequence[int]) -> list[tasks.Task]:
+    """Return one task for each cost in dots, numbered from 1 in every run."""
+    return [
+        tasks.Task(f"t-{number}", f"email {number} {'.' * cost}".encode(), float(cost))
+        for number, cost in enumerate(costs, 1)
+    ]

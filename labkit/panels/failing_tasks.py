@@ -1,0 +1,232 @@
+"""The experiments with a task that fails: how a worker answers (lesson 03b) and delivery limits (lesson 06)."""
+
+from __future__ import annotations
+
+import threading
+from typing import Any
+
+from pika.channel import Channel
+
+from labkit.clients.worker import Worker
+from labkit.lab import Lab
+from labkit.ledger import Kind, Ledger, Outcome
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.results.run import Run
+from labkit.tasks import Task
+from labkit.words import plural
+
+DEAD_LETTER_QUEUE = f"{QUEUE}.failed"
+WORKLOAD = emails([8, 5, 8, 8, 8, 8])
+BAD_TASK = WORKLOAD[1].id
+MAX_ATTEMPTS = 10  # the panel ends a requeue loop here, before RabbitMQ 4's default delivery limit of 20
+TEMPORARY_FAILURES = 2
+RUN_TIMEOUT = 60.0  # seconds
+
+
+class NackingWorker(Worker):
+    """A worker that sends basic.nack wherever an ordinary worker sends basic.reject."""
+
+    def _use_channel(self, channel: Channel) -> None:
+        channel.basic_reject = channel.basic_nack  # type: ignore[method-assign, assignment]
+        super()._use_channel(channel)
+
+
+class FailingHandler:
+    """Processes tasks for all workers of a run, and fails on the bad task.
+
+    ``failure`` is "always" or "twice" for an exception, or "crash". After ``MAX_ATTEMPTS`` it stops all workers.
+    """
+
+    def __init__(self, lab: Lab, failure: str) -> None:
+        self.attempts = 0
+        self._lab = lab
+        self._failure = failure
+
+    @property
+    def cut_off(self) -> bool:
+        return self.attempts >= MAX_ATTEMPTS
+
+    def __call__(self, task: Task, fields: dict[str, Any]) -> None:
+        if task.id != BAD_TASK:
+            return
+        self.attempts += 1
+        if self._failure == "twice" and self.attempts > TEMPORARY_FAILURES:
+            return
+        if self.cut_off:
+            for worker in self._lab.active:
+                worker.stop(timeout=None)
+        current = threading.current_thread()
+        if self._failure == "crash" and isinstance(current, Worker):
+            current.crash()
+        raise ValueError("this email can't be sent")
+
+
+def rejections(lab: Lab, *, answer: str, requeue: bool, workers: int) -> Result:
+    lab.queue(QUEUE)
+    handler = FailingHandler(lab, "always")
+    on_error = "requeue" if requeue else "reject"
+    if answer == "ack":
+        on_error = "acknowledge"
+    worker_class = NackingWorker if answer == "nack" else Worker
+    for name in NAMES[:workers]:
+        _start_worker(lab, name, worker_class, handlers={"dots": handler}, on_error=on_error)
+    run = lab.run(WORKLOAD, QUEUE, timeout=RUN_TIMEOUT)
+    if handler.cut_off:
+        return _endless_loop(run, "failed")
+    if answer == "ack":
+        return _result(
+            run, "failed and was acknowledged, so RabbitMQ deleted it as if it had succeeded", "deleted"
+        )
+    return _result(run, "failed once, and RabbitMQ discarded it", "discarded")
+
+
+def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> Result:
+    arguments: dict[str, Any] = {}
+    if limit is not None:
+        arguments["x-delivery-limit"] = limit
+    if dead_letter:
+        with lab.channel() as channel:  # not lab.queue, which would count its messages as unfinished tasks
+            channel.queue_declare(lab.name(DEAD_LETTER_QUEUE), durable=True)
+        arguments["x-dead-letter-exchange"] = ""
+        arguments["x-dead-letter-routing-key"] = DEAD_LETTER_QUEUE
+    lab.queue(QUEUE, type="quorum", arguments=arguments)
+    handler = FailingHandler(lab, failure)
+
+    def start_ada() -> None:
+        _start_worker(lab, NAMES[0], Worker, handlers={"dots": handler}, on_error="requeue", prefetch=1)
+
+    def settled() -> bool:
+        if handler.cut_off:
+            return True
+        if not lab.active[-1].is_alive():
+            start_ada()  # as systemd or Docker would
+        _record_if_dropped(lab, dead_letter)
+        counts = lab.ledger.counts()
+        return counts.waiting + counts.in_flight == 0
+
+    start_ada()
+    lab.publish(QUEUE, WORKLOAD)
+    lab.wait(settled, "every task to be processed or given up on", RUN_TIMEOUT)
+    run = lab.finish()
+    verb = "crashed Ada" if failure == "crash" else "failed"
+    if handler.cut_off:
+        return _endless_loop(run, verb)
+    outcome = run.ledger.outcome(BAD_TASK)
+    deliveries = plural(handler.attempts, "delivery", "deliveries")
+    if outcome is Outcome.DONE:
+        return _result(
+            run, f"failed {_times(handler.attempts - 1)} and then succeeded", f"done after {deliveries}"
+        )
+    failures = f"{verb} {_times(handler.attempts)}, and then RabbitMQ"
+    if outcome is Outcome.DEAD_LETTERED:
+        return _result(
+            run, f"{failures} moved it to the dead-letter queue", f"dead-lettered after {deliveries}"
+        )
+    return _result(run, f"{failures} discarded it", f"discarded after {deliveries}")
+
+
+def _start_worker(lab: Lab, name: str, worker_class: type[Worker], **settings: Any) -> None:
+    """Add a worker of this class to the lab's experiment, and wait until it has subscribed."""
+    worker = worker_class(
+        lab.parameters(name),
+        QUEUE,
+        name=name,
+        ledger=lab.ledger,
+        seconds_per_dot=lab.seconds_per_dot,
+        **settings,
+    )
+    lab.active.append(worker)
+    worker.start()
+    lab.wait(lambda: worker.subscribed.is_set() or worker.error, f"{name} to subscribe")
+    if worker.error:
+        raise worker.error
+
+
+def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
+    """Record that RabbitMQ has given up on the bad task, as soon as that is certain.
+
+    ``lab.finish`` would find out too, but only from a quorum queue's statistics, which lag by five seconds.
+    """
+    ledger = lab.ledger
+    if ledger.outcome(BAD_TASK) is not Outcome.WAITING:
+        return
+    if dead_letter:
+        if lab.depth(DEAD_LETTER_QUEUE)[0]:
+            ledger.record(Kind.DEAD_LETTERED, BAD_TASK)
+    elif _only_bad_task_left(ledger) and _overtaken(ledger) and lab.depth(QUEUE)[0] == 0:
+        ledger.record(Kind.LOST, BAD_TASK)
+
+
+def _only_bad_task_left(ledger: Ledger) -> bool:
+    return ledger.counts().done == len(WORKLOAD) - 1
+
+
+def _overtaken(ledger: Ledger) -> bool:
+    """Return True if another task was delivered after the bad one, which would be first in line if it were there."""
+    return ledger.spans()[-1].task_id != BAD_TASK
+
+
+def _endless_loop(run: Run, verb: str) -> Result:
+    story = f"{verb} {MAX_ATTEMPTS} times and kept coming back, so the panel cut the loop off"
+    return _result(run, story, "requeue loop, cut off")
+
+
+def _result(run: Run, story: str, summary: str) -> Result:
+    """Return the ``story`` of the bad task, and how many of the others were processed."""
+    others = len(WORKLOAD) - 1
+    processed = len({span.task_id for span in run.ledger.spans() if span.how == "finished"} - {BAD_TASK})
+    rest = f"the other {others}" if processed == others else f"only {processed} of the other {others}"
+    verb = "was" if processed == 1 else "were"
+    return Result(f"Task {run.ledger.label(BAD_TASK)} {story}; {rest} {verb} processed.", summary, run)
+
+
+def _times(count: int) -> str:
+    return {1: "once", 2: "twice"}.get(count, f"{count} times")
+
+
+REJECTIONS = Experiment(
+    settings=(
+        Setting(
+            "answer",
+            "When task 2 fails, call",
+            {"ack": "basic_ack", "nack": "basic_nack", "reject": "basic_reject"},
+            "reject",
+        ),
+        Setting(
+            "requeue", "requeue (nack and reject only)", {False: "False", True: "True"}, False, "requeue={}"
+        ),
+        count_setting("workers", range(1, 4), default=2),
+    ),
+    questions=(
+        "Which changes what happens to task 2: switching between nack and reject, or switching requeue?",
+        "Can more workers get rid of a task that keeps being requeued?",
+        "Does the queue end up any different if you acknowledge the failed task instead of rejecting it?",
+    ),
+    perform=rejections,
+)
+
+RETRIES = Experiment(
+    settings=(
+        Setting(
+            "limit",
+            "Delivery limit",
+            {1: "1", 2: "2", 3: "3", 4: "4", 5: "5", None: "not set"},
+            3,
+            "limit {}",
+            slider=True,
+        ),
+        Setting("dead_letter", "Dead-letter queue", {True: "on", False: "off"}, True, "dead-letter queue {}"),
+        Setting(
+            "failure",
+            "Task 2",
+            {"always": "always fails", "twice": "fails twice", "crash": "crashes Ada"},
+            "always",
+        ),
+    ),
+    questions=(
+        "What is the lowest limit that lets a task succeed after failing twice?",
+        "Does the limit also stop a task that crashes the worker before it can reject anything?",
+        "Where does task 2 end up without a dead-letter queue?",
+    ),
+    perform=retries,
+)

@@ -1,0 +1,90 @@
+"""The experiment of lesson 04: publish tasks, restart the broker, and let a worker process whatever is left."""
+
+from __future__ import annotations
+
+from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
+from labkit.lab import Lab, survival
+from labkit.ledger import Kind
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, emails
+
+WORKLOAD = emails([4] * 6)
+PUBLISH_RATE = 8  # tasks per second: slow enough to see the queue fill
+
+
+def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) -> Result:
+    try:
+        lab.queue(QUEUE, durable=durable, type=queue_type)
+    except BrokerError as error:
+        if queue_type == "quorum" and not durable:
+            return Result(
+                "RabbitMQ refused to declare the queue: a quorum queue is always durable.", "refused"
+            )
+        if isinstance(error, FeatureRefusedError):
+            return Result(
+                "This RabbitMQ refused to declare the queue: it only allows durable ones.", "refused"
+            )
+        raise
+    if not lab.broker.can_restart:
+        return _recorded(queue_type, durable, persistent)
+    lab.publish(QUEUE, WORKLOAD, persistent=persistent, rate=PUBLISH_RATE)
+    lab.restart_broker()
+    queue_survived = True
+    if queue_type == "classic":  # a quorum queue can't be counted until it has elected a leader
+        queue_survived = _record_losses(lab)
+    if queue_survived:
+        lab.workers(1, QUEUE, names=NAMES[:1], prefetch=1, loads=False)
+    run = lab.finish()
+    story, summary = _story(run.counts.done if queue_survived else None, len(WORKLOAD))
+    return Result(f"After the restart, {story}.", summary, run)
+
+
+def _record_losses(lab: Lab) -> bool:
+    """Record lost tasks right away, so that the picture shows the loss. Return False if the queue is gone."""
+    try:
+        ready, _ = lab.depth(QUEUE)
+        exists = True
+    except QueueMissingError:
+        ready = 0
+        exists = False
+    if not ready:
+        for task in WORKLOAD:
+            lab.ledger.record(Kind.LOST, task.id)
+    return exists
+
+
+def _story(survivors: int | None, total: int) -> tuple[str, str]:
+    """Return what survived, as a clause and as a summary; ``survivors`` is None if the queue itself is gone."""
+    if survivors is None:
+        return f"the queue was gone, along with all {total} messages", "queue lost"
+    if survivors == total:
+        return f"the queue was still there, with all {total} messages", "everything survived"
+    if survivors == 0:
+        return f"the queue was still there, but all {total} messages were lost", "messages lost"
+    return f"the queue was still there, with {survivors} of its {total} messages", f"{survivors} survived"
+
+
+def _recorded(queue_type: str, durable: bool, persistent: bool) -> Result:
+    """Return the recorded result, for a broker that the lab isn't allowed to restart."""
+    queue = "quorum"
+    if queue_type == "classic":
+        queue = "durable classic" if durable else "non-durable classic"
+    recorded = survival.RESTART[queue, "persistent" if persistent else "transient"]
+    story, summary = _story(recorded.kept, recorded.sent)
+    sentence = f"The lab can't restart this broker. In a restart recorded on another one, {story}."
+    return Result(sentence, f"{summary} (recorded)")
+
+
+DURABILITY = Experiment(
+    settings=(
+        Setting("queue_type", "Queue type", {"classic": "classic", "quorum": "quorum"}, "classic"),
+        Setting("durable", "Queue", {True: "durable", False: "non-durable"}, True),
+        Setting("persistent", "Messages", {True: "persistent", False: "transient"}, False),
+    ),
+    questions=(
+        "Is a durable queue enough to keep the messages? Are persistent messages enough?",
+        "Does a quorum queue lose transient messages?",
+        "Can a quorum queue be non-durable?",
+    ),
+    perform=durability,
+    restarts_broker=True,
+)
