@@ -115,11 +115,12 @@ def restart_whenever_it_ends(lab: Lab, worker: Program, until: Callable[[], bool
     Prints what each process printed.
     """
     ended = 0
+    queue = "emails" if "emails" in Path(worker.command[1]).read_text() else "mails"
     running: Program | None = worker
     while running is None or not _survives(lab, running, until):
         ended += 1
         try:
-            (running,) = lab.program("worker.py", consumers="mails")
+            (running,) = lab.program("worker.py", consumers=queue)
         except ProgramError as error:  # it has ended within a second
             print(error.output)
             running = None

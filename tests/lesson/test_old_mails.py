@@ -12,6 +12,7 @@ from labkit.brokers.remote_broker import RemoteBroker
 from labkit.lesson import kept_programs, old_mails
 
 OLD = [b"mail 1", b"mail 2 .....", b"mail 5 to nobody .....", b"mail 8 to ada 9 GB"]
+OLD += [b"email 1", b"email 2 .....", b"email 5 to nobody .....", b"email 8 to ada 9 GB ....."]
 
 
 @pytest.fixture
@@ -47,7 +48,7 @@ def waiting(channel):
 
 def test_a_new_program_removes_the_mails_of_the_course_and_nothing_else(terminals, capsys):
     keep_the_worker_of("01")
-    assert "Removed 4 old mails from your terminals' queue old-mails." in capsys.readouterr().out
+    assert "Removed 8 leftover emails from the queue 'old-mails'" in capsys.readouterr().out
     assert until(lambda: terminals.basic_get("old-mails", auto_ack=True)[2], "the learner's own") == b"my own"
     terminals.basic_publish("", "old-mails", OLD[0])
     keep_the_worker_of("01")
