@@ -6,7 +6,7 @@ from pathlib import Path
 
 from labkit.setup.lesson_copies import FIRST, MINE
 
-# It has the kernel that loads ``labkit.commands.lesson_kernel``, and the configuration of the server.
+# Holds the kernel that loads ``labkit.commands.lesson_kernel``, the server's configuration, and the lab's extension.
 LESSON_KERNEL = Path(__file__).with_name("jupyter")
 VARIABLES = {"JUPYTER_PATH": str(LESSON_KERNEL), "JUPYTER_CONFIG_PATH": str(LESSON_KERNEL)}
 # The environment variable of kernels with the path at which their server shows management pages:

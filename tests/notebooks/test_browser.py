@@ -8,6 +8,7 @@ import urllib.request
 from urllib.parse import urlsplit
 
 import ipykernel
+import nbformat
 import pytest
 import zmq
 from browsing import (
@@ -136,6 +137,95 @@ def test_other_users_of_the_machine_cannot_read_a_notebooks_outputs(jupyterlab, 
         client.stop_channels()
         gone = urllib.request.Request(f"{kernels}/{kernel}", headers=login, method="DELETE")
         without_proxy().open(gone, timeout=60).close()
+
+
+# ---------------------------------------------------------------- stepping with Shift+Enter
+
+STEPS = {
+    "set-up": """import ipywidgets
+from IPython.display import HTML
+from labkit import lesson
+def block(name, height):
+    return HTML(f'<div id="{name}" style="height:{height}px">{name}</div>')""",
+    "long text": "\n\n".join(["A paragraph."] * 14),
+    "folded question": 'guess = lesson.predict("Who?", options=["Ada", "Ben"])',
+    "panel": "# a line of code\n" * 8 + 'block("panel", 560)',
+    "text below": "\n\n".join(["Another paragraph."] * 8),
+    "growing": 'block("growing", 100)',
+    "tall": 'block("tall", 1500)',
+    "folded outcome": 'guess.reveal("Ben", "Because.")',
+    "last text": "The end.",
+}
+EDGES = """(element) => {
+    const screen = element.closest(".jp-WindowedPanel-outer").getBoundingClientRect();
+    const box = element.getBoundingClientRect();
+    return [box.top, box.bottom].map((edge) => edge >= screen.top - 1 && edge <= screen.bottom + 1);
+}"""
+SCROLL_TOP = "document.querySelector('.jp-WindowedPanel-outer').scrollTop"
+# Resolves once the browser has laid out the new size and told every observer about it.
+RESIZE = """(element, height) => new Promise((resolve) => {
+    element.style.height = `${height}px`;
+    requestAnimationFrame(() => requestAnimationFrame(resolve));
+})"""
+
+
+@pytest.fixture
+def steps(page, jupyterlab):
+    """The cells of ``STEPS`` by name, in an open notebook whose first cell is selected."""
+    cells = []
+    for name, source in STEPS.items():
+        new_cell = nbformat.v4.new_markdown_cell if "text" in name else nbformat.v4.new_code_cell
+        cells.append(new_cell(source, metadata={"jupyter": {"source_hidden": "folded" in name}}))
+    page.set_viewport_size({"width": 1280, "height": 720})
+    with stored(nbformat.v4.new_notebook(cells=cells)) as name:
+        open_notebook(page, jupyterlab, name)
+        page.locator(".jp-Cell .jp-InputPrompt").first.click()
+        yield {name: page.locator(".jp-Notebook .jp-Cell").nth(index) for index, name in enumerate(STEPS)}
+
+
+def wait_until_on_screen(element, edges=(True, True)):
+    """Wait until the top and the bottom edge of the element are on screen, or not, as ``edges`` says."""
+    element.wait_for(timeout=READY)
+    until(lambda: tuple(element.evaluate(EDGES)) == edges, f"{element} to be on screen")
+
+
+@pytest.mark.timeout(300)
+def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scrolls(page, steps):
+    assert page.get_by_role("tab", name="Launcher").count() == 0
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(steps["long text"])
+    page.keyboard.press("Shift+Enter")
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(page.locator(".labkit-choice"))
+    page.get_by_role("radio", name="Ben").click()
+    page.get_by_text("Your prediction: Ben").wait_for(timeout=READY)
+
+    # The click selected the question's cell, but Shift+Enter goes on to the next one.
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(page.locator("#panel"))
+    assert "[3]" in steps["panel"].locator(".jp-InputPrompt").first.inner_text()
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(steps["text below"])
+
+    page.keyboard.press("Shift+Enter")
+    growing = page.locator("#growing")
+    wait_until_on_screen(growing)
+    growing.evaluate(RESIZE, 500)
+    wait_until_on_screen(steps["growing"])
+
+    before = page.evaluate(SCROLL_TOP)
+    page.mouse.move(700, 400)
+    page.mouse.wheel(0, -300)
+    until(lambda: page.evaluate(SCROLL_TOP) <= before - 299, "the wheel to scroll")
+    growing.evaluate(RESIZE, 550)
+    assert page.evaluate(SCROLL_TOP) <= before - 299
+
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(page.locator("#tall"), edges=(True, False))
+    page.keyboard.press("Shift+Enter")
+    wait_until_on_screen(page.get_by_text("Because.", exact=True))
+    for name in ("folded question", "folded outcome"):
+        assert steps[name].locator(".jp-InputPlaceholder").is_visible()
 
 
 # ---------------------------------------------------------------- the live view

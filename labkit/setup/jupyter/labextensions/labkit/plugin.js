@@ -1,0 +1,29 @@
+// What the lab adds to every JupyterLab that it starts.
+import { addStepping } from "./stepping.js";
+
+/** Close the Launcher that JupyterLab opens next to the notebook that the address asks for. */
+function closeFirstLauncher(shell) {
+  function close() {
+    if (!shell.currentWidget?.hasClass("jp-NotebookPanel")) return;
+    shell.currentChanged.disconnect(close);
+    for (const tab of [...shell.widgets("main")]) {
+      if (tab.id.startsWith("launcher-")) tab.close();
+    }
+  }
+  shell.currentChanged.connect(close);
+  close();
+}
+
+export default {
+  id: "labkit:lessons",
+  description: "Keeps a lesson's results on screen, and presents lessons as slides.",
+  autoStart: true,
+  activate(app) {
+    app.restored.then(() => {
+      // Voila, which serves the playground, loads extensions too, but has no notebook editor.
+      if (!app.commands.hasCommand("notebook:run-cell")) return;
+      addStepping(app);
+      closeFirstLauncher(app.shell);
+    });
+  },
+};
