@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-STOPPED = "Stopped. What was running has ended, and the next cell can run."
+STOPPED = "Stopped. You can run this cell again, or move on."
 
 _interventions: list[str] = []
 
@@ -46,7 +46,7 @@ def heard_at_once(widget: Any) -> None:
 
 
 def note_intervention(action: str) -> None:
-    """Record that the user interfered with a running experiment; ``action`` completes "You …": "pressed Kill for Ada"."""
+    """Record that the user interfered with a running experiment, as a phrase such as "pressed Kill for Ada"."""
     _interventions.append(action)
 
 

@@ -2,24 +2,31 @@
 
 It runs the set-up cell if that has not run, or its lab was closed. When a section begins, the experiment of the section
 before ends, so that no worker, name or queue of it is in the way. A cell that uses up what those above it have made
-gets it anew when it is run again.
+gets it anew when it is run again. A cell whose inputs are missing or stale is not run, and an outcome cell is told what
+the learner has changed.
 """
 
 from __future__ import annotations
 
+import html
 from pathlib import Path
 from typing import Any
 
 from labkit.clients.program import lesson_versions
 from labkit.errors import LabError
 from labkit.lab import open_labs
+from labkit.lesson import changes
+from labkit.lesson.cards import card, html_lines
+from labkit.lesson.cell_history import CellHistory, Execution
+from labkit.lesson.cell_names import names_in
 from labkit.lesson.kept_programs import keep
 from labkit.lesson.lesson_file import KEEPS, SET_UP, Cell, LessonFile, find_lesson
 from labkit.live.display import show_players
 from labkit.log import ignoring
-from labkit.notebook import STOPPED, in_notebook, interrupted
+from labkit.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
 
 CLOSES = "lab.close()"
+NOT_READY = "There's no result to show yet"
 
 
 class CellHooks:
@@ -28,30 +35,35 @@ class CellHooks:
     def __init__(self, shell: Any) -> None:
         self._shell = shell
         self._section: str | None = None  # that of the present experiment
-        self._ran: dict[
-            str, str
-        ] = {}  # the source of its cells by their ids, in the order in which they first ran
+        # The source of its cells by their ids, in the order in which they first ran
+        self._ran: dict[str, str] = {}
         self._taps: list[open_labs.Tap] = []  # those of the set-up cell
-        self._skipped = False  # a cell above the present one, in the same section
+        self._skipped = False  # a step of the experiment above the present cell, in the same section
         self._in_hook = False  # True while ``before`` runs other cells
         self._refusal = ""  # why the present cell must not run
+        self._postponed = False  # the present cell has to wait for a cell above it
+        self._history = CellHistory(shell.user_ns)
+        self._execution: Execution | None = None  # of the present cell
 
     def before(self, info: Any) -> None:
         """Prepare the lab for this cell; ``info`` is what IPython tells about it."""
         source, cell_id = info.raw_cell, getattr(info, "cell_id", None)
         if self._in_hook:
             return
-        self._skipped, self._refusal = False, ""
+        self._skipped = False
+        self._postponed = False
+        self._refusal = ""
+        self._execution = None
+        changes.current = changes.Outcome()
+        lesson = find_lesson(self._shell.user_ns, source)
         if SET_UP.search(source):
             self._section = None
-        elif lesson := find_lesson(self._shell.user_ns, source):
+            if lesson:
+                self._execution = self._record(lesson, lesson.cells[0], source)
+        elif lesson:
             try:
                 if self._set_up(lesson, source):
-                    cell = lesson.find(cell_id, source, self._section)
-                    if lesson.independent and cell:
-                        self._enter_section(lesson, cell, source)
-                        self._skipped = any(above.id not in self._ran for above in lesson.above(cell))
-                    self._write_programs(lesson.programs(cell), source, saved=cell is not None)
+                    self._prepare(lesson, lesson.find(cell_id, source, self._section), source)
             except KeyboardInterrupt:
                 self._refusal = STOPPED
 
@@ -63,14 +75,67 @@ class CellHooks:
             refused = InputRejected(self._refusal)
             refused._render_traceback_ = lambda: [self._refusal]  # type: ignore[attr-defined]
             raise refused
+        if self._postponed:
+            tree.body = []
+        elif changes.current.changes and tree.body:
+            return changes.guarded(tree)
         return tree
 
     def after(self, result: Any) -> None:
         """If the cell failed in a section that was not run from its beginning, say so. Offer to play its runs."""
         show_players(getattr(result.result, "playable_runs", ()))
+        if self._execution is not None and not self._in_hook:
+            self._execution.succeeded = result.success
+            self._execution.changes += take_interventions()
         error = result.error_in_exec
         if self._skipped and error is not None and not interrupted(error):
-            print("This cell may need those above it: run all cells from the last heading on.")
+            print(
+                "You skipped a step of this experiment. Run this section's cells in order, from its heading down."
+            )
+
+    def _prepare(self, lesson: LessonFile, cell: Cell | None, source: str) -> None:
+        """Get the lab and the programs ready for a cell, or postpone it. ``cell`` is None if it was never saved."""
+        if lesson.independent and cell:
+            self._enter_section(lesson, cell)
+            if needed := self._first_needed(lesson, cell, source):
+                self._postpone(cell, needed)
+                return
+            self._ran[cell.id] = source
+            self._skipped = any(step.uses_lab and step.id not in self._ran for step in lesson.above(cell))
+        self._write_programs(lesson.program_cells(cell), source, saved=cell is not None)
+        self._execution = self._record(lesson, cell, source)
+        if cell and cell.is_outcome:
+            steps = [self._history.latest(step) for step in lesson.experiment_of(cell)]
+            inputs = [self._shell.user_ns.get(name) for name in sorted(names_in(source).inputs)]
+            changes.current = changes.Outcome(
+                changes=self._history.changes_behind([*filter(None, steps), self._execution]),
+                runs=changes.runs_among(inputs),
+            )
+
+    def _record(self, lesson: LessonFile, cell: Cell | None, source: str) -> Execution:
+        return self._history.start(cell, source, changes.changes_in(lesson, cell, source))
+
+    def _first_needed(self, lesson: LessonFile, cell: Cell, source: str) -> Cell | None:
+        """Return the first cell of the section that has to run, or run again, before this one."""
+        needed = [self._history.first_stale(lesson, cell, source)]
+        for step in lesson.experiment_of(cell) if cell.is_outcome else ():
+            execution = self._history.latest(step)
+            if step.id not in self._ran or execution is None or not execution.succeeded:
+                needed.append(step)
+        return min(filter(None, needed), key=lesson.cells.index, default=None)
+
+    def _postpone(self, cell: Cell, needed: Cell) -> None:
+        """Show which cell has to run first, instead of running this one."""
+        self._postponed = True
+        self._ran.pop(cell.id, None)
+        execution = self._history.latest(needed)
+        first_line = needed.source.strip().partition("\n")[0]
+        if execution is not None and not execution.succeeded:
+            advice = "The cell above that starts with this line didn't finish. Run it again, and continue from there:"
+        else:
+            advice = "Run the cell above that starts with this line first, and continue from there:"
+        markup = f"{html_lines(advice)}<code>{html.escape(first_line)}</code>"
+        show(f"{NOT_READY}. {advice}\n{first_line}\n", card("hint", html.escape(NOT_READY), markup))
 
     def _set_up(self, lesson: LessonFile, source: str) -> bool:
         """Run the set-up cell unless its lab is open. Return False if there is none afterwards."""
@@ -79,27 +144,28 @@ class CellHooks:
             return True
         if lab is not None and source.startswith(CLOSES):
             return False
-        print("The set-up cell at the top had to run first. It runs now.")
+        print("Running the setup cell at the top first.")
         self._section = None
-        if not (succeeded := self._run(lesson.set_up).success):
-            self._refusal = "The set-up cell did not succeed, so this cell was not run."
+        if not (succeeded := self._run(lesson, lesson.cells[0], lesson.set_up)):
+            self._refusal = "The setup cell failed, so this cell didn't run."
         return succeeded
 
-    def _run(self, source: str) -> Any:
-        """Run another cell before the present one, and return IPython's result."""
+    def _run(self, lesson: LessonFile, cell: Cell, source: str) -> bool:
+        """Run another cell before the present one, and return whether it succeeded."""
+        execution = self._record(lesson, cell, source)
         self._in_hook = True
         try:
-            return self._shell.run_cell(source, store_history=False)
+            execution.succeeded = self._shell.run_cell(source, store_history=False).success
         finally:
             self._in_hook = False
+        return execution.succeeded
 
-    def _enter_section(self, lesson: LessonFile, cell: Cell, source: str) -> None:
+    def _enter_section(self, lesson: LessonFile, cell: Cell) -> None:
         """Begin an experiment if this cell begins a section, perhaps again, or has used up what it needs."""
         if cell.section != self._section or cell.id == next(iter(self._ran), None):
             self._begin(cell.section)
         elif cell.uses_up and cell.id in self._ran:
-            self._run_again({one.id: self._ran[one.id] for one in lesson.above(cell) if one.id in self._ran})
-        self._ran[cell.id] = source
+            self._run_again(lesson, [above for above in lesson.above(cell) if above.id in self._ran])
 
     def _begin(self, section: str) -> None:
         if self._section is None:
@@ -107,23 +173,26 @@ class CellHooks:
         else:
             with ignoring(LabError):  # if the broker is down, the cell itself says so
                 open_labs.begin_all(keep=self._taps)
-        self._section, self._ran = section, {}
+        take_interventions()  # they concerned the experiment that has just ended
+        self._section = section
+        self._ran = {}
 
-    def _run_again(self, sources: dict[str, str]) -> None:
+    def _run_again(self, lesson: LessonFile, cells: list[Cell]) -> None:
         """Run these cells of the section in a new experiment. Their outputs are in the notebook already."""
         from IPython.utils.capture import capture_output
 
-        print("This cell needs those above it, so they run again first.")
+        print("This cell needs a fresh start, so the cells above it are running again first.")
+        sources = self._ran
         self._begin(self._section or "")
-        for cell_id, source in sources.items():
+        for cell in cells:
             with capture_output():
-                result = self._run(source)
-            if not result.success:
-                self._refusal = "One of them did not succeed, so this cell was not run."
+                succeeded = self._run(lesson, cell, sources[cell.id])
+            if not succeeded:
+                self._refusal = "One of them failed, so this cell didn't run."
                 return
-            self._ran[cell_id] = source
+            self._ran[cell.id] = sources[cell.id]
 
-    def _write_programs(self, writing: dict[str, str], source: str, *, saved: bool) -> None:
+    def _write_programs(self, writing: dict[str, Cell], source: str, *, saved: bool) -> None:
         """Write the programs whose cells were skipped: all if this cell names one, and those that are missing.
 
         A helper may start a program, and a program may import another. A cell that was never ``saved`` has no place in
@@ -133,7 +202,7 @@ class CellHooks:
         if KEEPS.match(source) or source.startswith(CLOSES) or not (named or saved):
             return
         for name in [name for name in writing if name not in lesson_versions]:
-            line, _, text = writing[name].partition("\n")
+            line, _, text = writing[name].source.partition("\n")
             missing = not Path(name).exists()
             if line.startswith("%%keep") and (named or missing):
                 keep(line.removeprefix("%%keep"), text)

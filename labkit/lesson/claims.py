@@ -8,6 +8,7 @@ from typing import Any
 
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
+from labkit.lesson import changes
 from labkit.notebook import show
 from labkit.words import brief, listed, plural
 
@@ -26,28 +27,45 @@ class ClaimError(LabError, AssertionError):
     def __init__(self, sentence: str, found: object, expected: object, version: str) -> None:
         self.sentence, self.found, self.expected = sentence, found, expected
         super().__init__(
-            f"This did not happen: {sentence}. Found {brief(found, 400)}, expected {brief(expected, 400)}.",
-            do="Run the section again from its heading on. If the error stays, please report it, with the version"
-            f" of RabbitMQ, {version}. {tested_versions(version)}",
+            f"The lesson expected this, but it didn't happen: {sentence}."
+            f" Found {brief(found, 400)}, expected {brief(expected, 400)}.",
+            do="Run the section again from its heading down. If the error persists, please report it and mention"
+            f" RabbitMQ {version}. {tested_versions(version)}",
         )
 
 
 def claims(lab: Lab, holding: Mapping[str, bool | tuple[Any, Any]]) -> None:
-    """Print how many claims are true, and on which RabbitMQ, with their sentences folded.
+    """Check the lesson's statements against what was measured, and show the result in one line that can be expanded.
 
-    ``holding`` has for each sentence True or False, or a pair (what was found, what is expected). Raises ClaimError for
-    the first claim that is not true.
+    ``holding`` maps each statement to True or False, or to a pair (what was measured, what is expected). Raises
+    ClaimError for the first false statement, unless the learner has changed the experiment.
     """
     version = ".".join(map(str, lab.version))
     if not holding:
         raise UsageError("There are no claims.", do='Give at least one: {"nothing is lost": lost == []}.')
+    outcome = changes.current
+    items = ""
+    true_count = 0
     for sentence, truth in holding.items():
         found, expected = truth if isinstance(truth, tuple) else (truth, True)
-        if found != expected:
+        if found == expected:
+            true_count += 1
+            items += f"<li>✔ {html.escape(sentence)}</li>"
+        elif outcome.changes:
+            items += f"<li>Not this time: {html.escape(sentence)}</li>"
+        else:
             raise ClaimError(sentence, found, expected, version)
-    summary = (
-        f"✔ {plural(len(holding), 'claim')} {'holds' if len(holding) == 1 else 'hold'} on RabbitMQ {version}"
+    if outcome.changes:
+        summary = (
+            f"Checks for the original experiment that also hold for yours: {true_count} of {len(holding)}"
+        )
+        if not outcome.reported:
+            summary = f"You {listed(outcome.changes)}. {summary}"
+    else:
+        summary = f"✔ {plural(true_count, 'check')} passed on RabbitMQ {version}"
+    outcome.reported = True
+    heading = f"<summary style='cursor:pointer'>{html.escape(summary)}</summary>"
+    show(
+        summary,
+        f"<details style='opacity:.85; margin:.2em 0'>{heading}<ul style='margin:.3em 0'>{items}</ul></details>",
     )
-    items = "".join(f"<li>{html.escape(sentence)}</li>" for sentence in holding)
-    fold = f"<summary style='cursor:pointer'>{summary}</summary><ul style='margin:.3em 0'>{items}</ul>"
-    show(summary, f"<details style='opacity:.85; margin:.2em 0'>{fold}</details>")

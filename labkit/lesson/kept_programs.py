@@ -53,7 +53,7 @@ def keep(line: str, cell: str) -> None:
             for lab in open_labs.labs()[:1]:
                 remove_old_mails(lab.broker)
     if file == own:
-        print(f"{program} is written.")
+        print(f"Saved {program}.")
     else:
         _explain(own, file, lesson, text)
 
@@ -84,16 +84,18 @@ def _explain(own: Path, file: Path, lesson: str, text: str) -> None:
     present = _read(own)
     origin = LESSONS.get(digest(present))
     reason = f"{own} comes from lesson {origin}" if origin else f"You have changed {own}"
-    message = f"{reason}, so it stays as it is. Lesson {lesson}'s version is {file}"
+    message = f"{reason}, so it was left alone. Lesson {lesson}'s version is saved as {file}"
     if text.startswith('"""') and not text.startswith('"""python '):  # a module of an earlier release
         message += f". Programs that import {own.stem} use yours."
     else:
-        message += f", and the lesson runs it. In a terminal type {file} where the lesson says {own}."
+        message += (
+            f", and the lesson will run that. In a terminal, type {file} wherever the lesson says {own}."
+        )
     difference = "\n".join(
         difflib.unified_diff(present.splitlines(), text.splitlines(), str(own), str(file), lineterm="", n=1)
     )
     inside = f'<pre style="margin:0; font-size:.85em">{html.escape(difference)}</pre>'
     show(
         f"{message}\n\n{difference}",
-        f"<p>{html.escape(message)}</p>{folded('neutral', 'The difference', inside)}",
+        f"<p>{html.escape(message)}</p>{folded('neutral', 'Show the differences', inside)}",
     )

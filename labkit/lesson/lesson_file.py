@@ -10,22 +10,38 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from labkit.lesson.cell_names import names_in
 from labkit.log import logger
 
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)
 KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program
+OUTCOME = re.compile(r"\.reveal\(|lesson\.claims\(")
 HEADING = re.compile(r"#{1,3} ")  # smaller ones divide a section
 USES_UP = "uses-up"  # the tag of a cell that cannot run twice on what those above it have made
 
 
 @dataclass(frozen=True)
 class Cell:
-    """A code cell; its ``section`` is the id of the heading above it."""
+    """A code cell; its ``section`` is the id of the heading above it.
+
+    ``checksum`` identifies the source that the lesson came with; it is "" for a cell that the learner added.
+    """
 
     id: str
     source: str
     section: str
     uses_up: bool
+    checksum: str = ""
+
+    @property
+    def is_outcome(self) -> bool:
+        """Whether this cell reports what happened in an experiment."""
+        return bool(OUTCOME.search(self.source))
+
+    @property
+    def uses_lab(self) -> bool:
+        """Whether this cell is a step of an experiment."""
+        return "lab" in names_in(self.source).inputs and not self.is_outcome
 
 
 @dataclass(frozen=True)
@@ -49,10 +65,20 @@ class LessonFile:
         earlier = self.cells[: self.cells.index(cell)]
         return [each for each in earlier if each.section == cell.section and not KEEPS.match(each.source)]
 
-    def programs(self, cell: Cell | None) -> dict[str, str]:
+    def experiment_of(self, outcome: Cell) -> list[Cell]:
+        """Return the steps of the experiment that an outcome cell reports: those since the previous outcome cell."""
+        steps: list[Cell] = []
+        for cell in self.above(outcome):
+            if cell.is_outcome:
+                steps = []
+            elif cell.uses_lab:
+                steps.append(cell)
+        return steps
+
+    def program_cells(self, cell: Cell | None) -> dict[str, Cell]:
         """Return the cells that write programs, by the program's name: the last ones before this cell, or of all."""
         above = self.cells[: self.cells.index(cell)] if cell else self.cells
-        return {match[1]: one.source for one in above if (match := KEEPS.match(one.source))}
+        return {match[1]: writer for writer in above if (match := KEEPS.match(writer.source))}
 
     def find(self, cell_id: str | None, source: str, section: str | None = None) -> Cell | None:
         """Return the cell with this id; where only its source is known, one that has it, if possible in ``section``.
@@ -93,7 +119,8 @@ def _parse(path: Path, modified: int) -> LessonFile | None:
         source = "".join(cell["source"])
         if cell["cell_type"] == "code":
             uses_up = USES_UP in cell["metadata"].get("tags", ())
-            cells.append(Cell(cell.get("id", ""), source, section, uses_up))
+            checksum = cell["metadata"].get("labkit", {}).get("checksum", "")
+            cells.append(Cell(cell.get("id", ""), source, section, uses_up, checksum))
         elif HEADING.match(source):
             section = cell.get("id", source)
     if not cells or not SET_UP.search(cells[0].source):

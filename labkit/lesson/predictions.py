@@ -9,12 +9,12 @@ from typing import Any
 
 from labkit import checks
 from labkit.errors import UsageError
-from labkit.lesson import votes
+from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
-from labkit.lesson.cards import card, html_lines
+from labkit.lesson.cards import card, folded, html_lines
 from labkit.notebook import show
 
-NEXT_STEP = " Now click on the next cell, and run it."
+NEXT_STEP = " Press Shift+Enter to continue."
 # By question, until the outcome is known. A click on an answer selects the cell of the question, so that Shift+Enter
 # runs it once more: it must not forget the answer then.
 _open: dict[str, Prediction] = {}
@@ -29,20 +29,41 @@ class Prediction:
         self._entries: list[Any] = []  # the widgets for the answer
 
     def reveal(self, outcome: Any, why: str = "") -> None:
-        """Show the ``outcome`` beside the prediction, if there is one, and ``why``. The prediction is final then."""
+        """Show the ``outcome`` beside the prediction, if there is one, and explain ``why``.
+
+        The prediction is final from then on. It is not judged if the learner has changed the experiment.
+        """
         _open.pop(self.question, None)
-        votes.send("outcome", self.question, answer=self._as_text(outcome))
         for entry in self._entries:
             entry.disabled = True
             self._note.value = self._note.value.replace(NEXT_STEP, "")
+        if changes.current.changes:
+            self._show_changed(outcome, why)
+        else:
+            self._show_original(outcome, why)
+        changes.current.reported = True
+
+    def _show_original(self, outcome: Any, why: str) -> None:
+        votes.send("outcome", self.question, answer=self._as_text(outcome))
         verdict, style = self._verdict(outcome) if self.answer is not None else ("", "neutral")
-        lines, inside = self._compared(outcome)
+        lines, inside = self._compared(outcome, self.answer)
         markup = card(style, html.escape(self.question), inside + html_lines(verdict) + html_lines(why))
         show("\n".join(filter(None, [self.question, *lines, verdict, why])), markup)
 
-    def _compared(self, outcome: Any) -> tuple[list[str], str]:
-        """Return the outcome and the prediction, as lines and as HTML."""
-        parts = {} if self.answer is None else {"You predicted": self._as_text(self.answer)}
+    def _show_changed(self, outcome: Any, why: str) -> None:
+        """Show the outcome alone: the question, the prediction and the explanation are about the original."""
+        title = "Your experiment"
+        note = changes.current.note()
+        lines, inside = self._compared(outcome, None)
+        markup = card("neutral", title, inside + html_lines(note))
+        if why:
+            explanation = html_lines(f"{self.question}\n{why}")
+            markup += folded("neutral", "The explanation written for the original experiment", explanation)
+        show("\n".join([title, *lines, note]), markup)
+
+    def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:
+        """Return the outcome and the predicted ``answer``, if there is one, as lines and as HTML."""
+        parts = {} if answer is None else {"You predicted": self._as_text(answer)}
         parts["What happened"] = self._as_text(outcome)
         boxes = "".join(
             f'<div style="flex:1 1 14em"><div style="opacity:.75">{title}</div>'
@@ -105,7 +126,7 @@ class Prediction:
 
     def _answered(self, problem: str = "") -> None:
         answer = f"Your prediction: <b>{html.escape(self._as_text(self.answer))}</b>.{NEXT_STEP}"
-        message = problem or (answer if self.answer is not None else "No prediction.")
+        message = problem or (answer if self.answer is not None else "You haven't made a prediction yet.")
         self._note.value = f'<div style="font-size:1.1em; padding:.2em 0 .5em 1em">{message}</div>'
         kind = "asked" if self.answer is None else "vote"
         votes.send(kind, self.question, answer=self._as_text(self.answer), options=[*self.options])
@@ -119,12 +140,19 @@ class _Number(Prediction):
         self.within, self.unit = within, unit
 
     def _as_text(self, answer: Any) -> str:
-        if answer is None:
+        if answer is None or isinstance(
+            answer, str
+        ):  # a changed experiment may not have a number as its outcome
             return super()._as_text(answer)
         number = f"{answer:,.6g}" if isinstance(answer, float) else f"{answer:,}"
-        return f"{number} {self.unit}".strip()
+        unit = self.unit
+        if answer == 1 and unit.isalpha() and len(unit) > len("ms"):
+            unit = unit.removesuffix("s")
+        return f"{number} {unit}".strip()
 
     def _agrees(self, outcome: Any) -> bool:
+        if isinstance(outcome, str):
+            return False
         return bool(abs(self.answer - outcome) <= self.within * abs(outcome))
 
     def _widgets(self) -> list:
@@ -207,18 +235,27 @@ class _Grid(Prediction):
 
     def _verdict(self, outcome: Any) -> tuple[str, str]:
         right = sum(self.answer.get(key) == value for key, value in outcome.items())
-        return f"{right} of {len(outcome)} as you predicted.", "right" if right == len(outcome) else "wrong"
+        return f"You predicted {right} of {len(outcome)} correctly.", "right" if right == len(
+            outcome
+        ) else "wrong"
 
-    def _compared(self, outcome: Any) -> tuple[list[str], str]:
-        cell, lines, rows = 'style="text-align:left; padding:.2em .8em"', [], ""
+    def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:
+        cell = 'style="text-align:left; padding:.2em .8em"'
+        lines = []
+        rows = ""
         for row in self.rows:
             rows += f"<tr><th {cell}>{html.escape(row)}</th>"
             for column in self.columns:
-                real, guess = outcome.get((row, column), "–"), (self.answer or {}).get((row, column))
-                mark = "" if guess is None else ("✔ " if guess == real else "✘ ")
-                yours = "" if guess is None else f"<br><small>you: {html.escape(guess)}</small>"
-                rows += f"<td {cell}>{mark}<b>{html.escape(str(real))}</b>{yours}</td>"
-                lines.append(f"  {row}, {column}: {mark}{real}" + (f" (you: {guess})" if guess else ""))
+                measured = outcome.get((row, column), "–")
+                guess = (answer or {}).get((row, column))
+                line = f"  {row}, {column}: {measured}"
+                content = f"<b>{html.escape(str(measured))}</b>"
+                if guess is not None:
+                    verdict = "✔ as you predicted" if guess == measured else f"✘ you predicted: {guess}"
+                    line += f" ({verdict})"
+                    content += f"<br><small>{html.escape(verdict)}</small>"
+                lines.append(line)
+                rows += f"<td {cell}>{content}</td>"
             rows += "</tr>"
         head = "".join(f"<th {cell}>{html.escape(column)}</th>" for column in self.columns)
         return lines, f'<table style="font-size:1em; margin:.4em 0"><tr><th></th>{head}</tr>{rows}</table>'

@@ -38,8 +38,8 @@ class Question:
     def judge(self, answer: str) -> tuple[bool, str]:
         """Return True if the answer is right, and a text that explains it."""
         if answer == self.right:
-            return True, f"✔ Right. {self.why}"
-        return False, f"✘ Not quite. {(self.wrong or {}).get(answer, 'Try another one.')}"
+            return True, f"✔ Correct. {self.why}"
+        return False, f"✘ Not quite. {(self.wrong or {}).get(answer, 'Try another answer.')}"
 
     def ask(self) -> None:
         """Show the question, and return at once. In a terminal it cannot be answered, and the answer is not shown."""

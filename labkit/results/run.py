@@ -67,6 +67,10 @@ class Run:
             raise SavedRunError(f"{path} cannot be read as a run: {error}.", do=do) from error
 
     def __repr__(self) -> str:
+        return f"<Run {self.name!r}: {self.summary()}>"
+
+    def summary(self) -> str:
+        """Return the totals in one line, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
         counts, done = self.counts, done_or_acknowledged(self.ledger.worker_records().values())
         known = f"{'known to be ' * bool(counts.handed_over)}{done}"
         parts = [f"{counts.done} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
@@ -74,7 +78,7 @@ class Run:
         workers = plural(len(self.workers), "worker")
         time = f", {makespan:.1f} s" if (makespan := self.makespan) or not counts.handed_over else ""
         caveat = f". {warning(counts)}" if counts.problems else ""
-        return f"<Run {self.name!r}: {', '.join(parts)}; {workers}{time}{caveat}>"
+        return f"{', '.join(parts)}; {workers}{time}{caveat}"
 
 
 def warning(counts: Counts) -> str:

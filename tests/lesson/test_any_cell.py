@@ -26,7 +26,7 @@ SECTIONS = [
     {"helper": "%%writefile helper.py\nprint('from a helper')", "imports": "import helper"},
     {"close": "lab.close()"},
 ]
-FIRST = "The set-up cell at the top had to run first. It runs now.\n"
+FIRST = "Running the setup cell at the top first.\n"
 
 
 def code(name, source):
@@ -110,13 +110,13 @@ def test_a_failed_set_up_is_shown_and_the_cell_does_not_run(kernel):
     write(lesson("lab = Lab(nowhere)"), kernel.path)
     shown = kernel.run("others")
     assert "'nowhere' is not defined" in shown
-    assert shown.endswith("\nThe set-up cell did not succeed, so this cell was not run.\n")
+    assert shown.endswith("\nThe setup cell failed, so this cell didn't run.\n")
     write(lesson(), kernel.path)
     assert kernel.run("others") == FIRST + "at work: []\n"
 
 
 def test_a_skipped_program_is_written_and_a_changed_one_stays(kernel):
-    assert kernel.run("runs") == FIRST + "hello.py is written.\nhello\n\n"
+    assert kernel.run("runs") == FIRST + "Saved hello.py.\nhello\n\n"
     kernel.path.with_name("hello.py").write_text("print('my own')")
     assert "You have changed hello.py" in kernel.run("program")
     assert kernel.run("runs") == "hello\n\n", "the lesson's version"
@@ -127,8 +127,15 @@ def test_a_skipped_program_is_written_also_for_a_cell_that_does_not_name_it(kern
     assert kernel.run("imports").endswith("from a helper\n")
 
 
-def test_a_cell_that_fails_without_those_above_it_says_which_come_first(kernel):
-    assert kernel.run("answer").endswith("run all cells from the last heading on.\n")
+def test_a_cell_that_fails_after_a_skipped_step_says_so(kernel):
+    assert "You skipped a step" in kernel.run("takes", "lab.depth('one')")
+    kernel.run("others")
+    kernel.run("fills")
+    assert "You skipped a step" not in kernel.run("takes", "lab.depth('another')")
+
+
+def test_a_cell_that_needs_a_variable_from_above_names_the_cell_to_run_first(kernel):
+    assert kernel.run("answer").endswith("continue from there:\nquestion = 'Who?'\n")
     kernel.run("ask")
     assert kernel.run("answer") == "Who?\n"
 
@@ -137,7 +144,10 @@ def test_before_a_cell_that_uses_up_what_they_made_runs_again_those_above_it_do(
     kernel.run("fills")
     assert kernel.run("takes") == "a (0, 0)\n"
     for _ in range(2):
-        assert kernel.run("takes") == "This cell needs those above it, so they run again first.\na (0, 0)\n"
+        assert (
+            kernel.run("takes")
+            == "This cell needs a fresh start, so the cells above it are running again first.\na (0, 0)\n"
+        )
 
 
 def test_a_renamed_notebook_is_found(kernel):

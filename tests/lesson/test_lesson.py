@@ -35,7 +35,7 @@ def test_a_prediction_is_asked_without_waiting(capsys):
             GRID,
             KEPT,
             KEPT | LOST,
-            "durable, message: ✔ kept (you: kept)\n  not, message: ✘ lost (you: kept)\n1 of 2 as",
+            "kept (✔ as you predicted)\n  not, message: lost (✘ you predicted: kept)\nYou predicted 1 of 2",
         ),
     ],
 )
@@ -92,9 +92,9 @@ def test_a_radio_button_sets_the_answer(notebook):
     assert buttons.value is None
     buttons.value = "Ben"
     assert prediction.answer == "Ben"
-    assert "Ben" in prediction._note.value and "next cell" in prediction._note.value
+    assert "Ben" in prediction._note.value and "Shift+Enter" in prediction._note.value
     prediction.reveal("Ada")
-    assert "Ben" in prediction._note.value and "next cell" not in prediction._note.value
+    assert "Ben" in prediction._note.value and "Shift+Enter" not in prediction._note.value
 
 
 def test_a_question_that_is_run_again_keeps_its_answer_until_the_outcome(notebook):

@@ -27,7 +27,7 @@ FIRST = Question(
 
 
 def test_every_answer_gets_its_reason():
-    assert FIRST.judge("the next consumer") == (True, "✔ Right. The broker deals in turn.")
+    assert FIRST.judge("the next consumer") == (True, "✔ Correct. The broker deals in turn.")
     assert FIRST.judge("the idle consumer") == (False, "✘ Not quite. The broker does not know who is idle.")
 
 
@@ -65,7 +65,7 @@ def lab(broker):
 def test_true_claims_are_counted_in_one_line_with_the_version(lab, capsys):
     lesson.claims(lab, {"ten each": ([10, 10], [10, 10]), "nothing is lost": True})
     version = ".".join(map(str, lab.version))
-    assert capsys.readouterr().out == f"✔ 2 claims hold on RabbitMQ {version}\n"
+    assert capsys.readouterr().out == f"✔ 2 checks passed on RabbitMQ {version}\n"
 
 
 def test_a_false_claim_is_named_with_what_was_found(lab):

@@ -99,7 +99,7 @@ def test_an_exercise_can_be_the_first_click_also_after_a_restart(page, jupyterla
             exercise.get_by_text("Not attempted").wait_for(state="detached", timeout=READY)
         exercise.locator(".cm-line").last.click()
         page.keyboard.press("Control+Enter")
-        exercise.get_by_text("The set-up cell at the top had to run first").wait_for(timeout=READY)
+        exercise.get_by_text("Running the setup cell at the top first").wait_for(timeout=READY)
         exercise.get_by_text("Not attempted").wait_for(timeout=READY)
 
 

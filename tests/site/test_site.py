@@ -87,7 +87,7 @@ def test_a_prediction_is_answered_on_the_page(site, page):
         .endswith("7: those that he had not begun")
     )
     text = page.locator("article").inner_text()
-    assert not re.search(r"claims? holds?|Not attempted|No prediction", text)
+    assert not re.search(r"checks? passed|Not attempted|made a prediction yet", text)
     assert all(url.startswith((site[1], "data:", "blob:")) for url in asked)
 
 

@@ -1,0 +1,122 @@
+"""Tell whether the learner has changed an experiment, and report its outcome without an error if so.
+
+A change is a phrase that completes "You …", such as "changed worker.py".
+"""
+
+from __future__ import annotations
+
+import ast
+import contextlib
+import html
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from labkit.clients.program import lesson_versions
+from labkit.lesson.cards import card, html_lines
+from labkit.lesson.kept_programs import digest
+from labkit.lesson.lesson_file import Cell, LessonFile
+from labkit.log import ignoring, logger
+from labkit.notebook import show
+from labkit.results.run import Run
+from labkit.words import listed
+
+EDITED = "changed the experiment"
+
+
+@dataclass
+class Outcome:
+    """What the running cell knows about the experiment behind it; ``reported`` once its result has been shown."""
+
+    changes: list[str] = field(default_factory=list)
+    runs: list[Run] = field(default_factory=list)
+    reported: bool = False
+
+    def note(self) -> str:
+        """Return a sentence that says why this isn't the lesson's original result."""
+        return f"You {listed(self.changes)}, so this is the result of your own version."
+
+
+current = Outcome()  # replaced before each cell of a lesson
+
+
+def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:
+    """Return how a cell and the programs that it runs differ from the original lesson.
+
+    Lessons from earlier releases have no checksums, so nothing in them counts as changed.
+    """
+    if not lesson.cells[0].checksum:
+        return []
+    changes = [] if cell is not None and digest(source) == cell.checksum else [EDITED]
+    for name, writer in lesson.program_cells(cell).items():
+        in_same_section = cell is not None and writer.section == cell.section
+        if (name in source or in_same_section) and _program_differs(name, writer):
+            changes.append(f"changed {name}")
+    return changes
+
+
+def _program_differs(name: str, writer: Cell) -> bool:
+    magic_line = writer.source.partition("\n")[0]
+    with ignoring(OSError):  # a missing program gets its own error when it is started
+        text = Path(lesson_versions.get(name, name)).read_text(encoding="utf-8", errors="replace")
+        return digest(f"{magic_line}\n{text}") != writer.checksum
+    return False
+
+
+def runs_among(values: list[object]) -> list[Run]:
+    """Return the runs among these values, including those in lists, tuples and dictionaries."""
+    runs: list[Run] = []
+    for value in values:
+        if isinstance(value, dict):
+            value = list(value.values())
+        items = value if isinstance(value, list | tuple) else [value]
+        runs += [item for item in items if isinstance(item, Run)]
+    return runs
+
+
+def guarded(tree: ast.Module) -> ast.Module:
+    """Return an outcome cell's syntax tree wrapped in ``tolerating_errors``."""
+    *statements, last = tree.body
+    if isinstance(last, ast.Expr):
+        # IPython displays a cell's last value only if it is at the top level.
+        last = ast.Expr(ast.Call(_reference("display_value"), [last.value], []))
+    guard = ast.withitem(ast.Call(_reference("tolerating_errors"), [], []))
+    tree.body = [ast.With([guard], [*statements, last])]
+    return ast.fix_missing_locations(tree)
+
+
+def _reference(function: str) -> ast.expr:
+    """Return an expression for a function of this module that works without a name in the learner's namespace."""
+    return ast.parse(f"__import__('sys').modules[{__name__!r}].{function}", mode="eval").body
+
+
+def display_value(value: object) -> None:
+    """Display a value as IPython displays the last value of a cell."""
+    from IPython.display import display
+
+    if value is not None:
+        display(value)
+
+
+@contextlib.contextmanager
+def tolerating_errors() -> Iterator[None]:
+    """Show the totals of the runs instead of a traceback if an outcome cell can't evaluate a changed experiment."""
+    try:
+        yield
+    except Exception:
+        logger.debug("The outcome cell does not fit the changed experiment", exc_info=True)
+        if not current.reported:
+            _show_totals()
+
+
+def _show_totals() -> None:
+    several = len(current.runs) > 1
+    lines = [f"{run.name}: {run.summary()}" if several else run.summary() for run in current.runs]
+    if lines:
+        lines.append(current.note())
+    else:
+        lines.append(f"You {listed(current.changes)}, so the lesson's summary no longer applies.")
+    lines.append("The experiment's output above has the details.")
+    title = "What happened"
+    text = "\n".join(lines)
+    show(f"{title}\n{text}", card("neutral", html.escape(title), html_lines(text)))

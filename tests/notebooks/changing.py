@@ -1,0 +1,78 @@
+"""Edit and run the cells of a real lesson in a kernel, as a learner does."""
+
+import contextlib
+
+import nbformat
+from kernels import client_of, kernel_of, problems, run
+from lessons import LESSONS, number_of
+
+from labkit.lesson.lesson_file import HEADING
+
+YOUR_VERSION = "so this is the result of your own version"
+
+
+class Learner:
+    """Works in one lesson's kernel; ``folder`` holds the notebook and the learner's programs."""
+
+    def __init__(self, client, folder):
+        self.client = client
+        self.folder = folder
+
+    def cell(self, cell_id):
+        return next(cell for cell in self.client.nb.cells if cell.id == cell_id)
+
+    def run(self, cell_id, *edits):
+        """Run one cell with these unsaved (old, new) edits. Return everything it shows, errors included."""
+        cell = nbformat.v4.new_code_cell(self.cell(cell_id).source, id=cell_id)
+        cell.metadata["tags"] = ["raises-exception"]
+        for old, new in edits:
+            assert old in cell.source, f"{cell_id} does not contain {old!r}"
+            cell.source = cell.source.replace(old, new)
+        run(self.client, cell)
+        self.errors = problems(nbformat.v4.new_notebook(cells=[cell]))
+        return text_of(cell)
+
+    def outcome(self, outcome_id, edits=None):
+        """Run a section from its heading to this cell, and return what the cell shows. No cell may fail.
+
+        ``edits`` maps the id of a cell to one (old, new) pair, or to a list of them.
+        """
+        edits = dict(edits or {})
+        shown = ""
+        for cell in self._section_up_to(outcome_id):
+            pairs = edits.pop(cell.id, [])
+            shown = self.run(cell.id, *([pairs] if isinstance(pairs, tuple) else pairs))
+            assert self.errors == [], f"{cell.id}: {shown}"
+        assert not edits, f"not in this section: {list(edits)}"
+        return shown
+
+    def _section_up_to(self, cell_id):
+        section = []
+        for cell in self.client.nb.cells:
+            if cell.cell_type == "code":
+                section.append(cell)
+            elif HEADING.match(cell.source):
+                section = []
+            if cell.id == cell_id:
+                return section
+        raise AssertionError(f"There is no cell {cell_id}.")
+
+
+def text_of(cell):
+    parts = []
+    for output in cell.outputs:
+        parts.append(output.get("text") or output.get("data", {}).get("text/plain", ""))
+        parts += output.get("traceback", ())
+    return "\n".join(parts)
+
+
+@contextlib.contextmanager
+def learner_in(number, folder):
+    """Open the lesson with this number in a kernel that works in ``folder``, and run its setup cell."""
+    (path,) = (path for path in LESSONS if number_of(path) == number)
+    notebook = nbformat.read(path, as_version=4)
+    with kernel_of(client_of(notebook, folder)) as client:
+        code_cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
+        run(client, code_cells[0])
+        yield Learner(client, folder)
+        run(client, code_cells[-1])
