@@ -18,34 +18,34 @@ before, chart, terminals, pager = texts.questions("before", "chart", "terminals"
 def take_orders(answer: Function) -> str:
     orders = [f"order {number} of {time.time_ns()}".encode() for number in range(1, 13)]
     with Trial(answer) as trial:
-        mail, books = Receiver(trial), Receiver(trial)
+        email = Receiver(trial)
+        billing = Receiver(trial)
 
         def got(service: Receiver) -> list[bytes]:
-            return [
-                body for body in service.bodies if body in orders
-            ]  # others may publish to a shared exchange
+            # Other people may publish to a shared exchange.
+            return [body for body in service.bodies if body in orders]
 
         trial.consume(
             trial.channel(),
-            mail,
-            books,
+            email,
+            billing,
             list(orders),
-            until=lambda: min(len(got(mail)), len(got(books))) >= 12,
+            until=lambda: min(len(got(email)), len(got(billing))) >= 12,
         )
-    counts = f"Of {len(orders)} orders, mail got {len(got(mail))} and books got {len(got(books))}."
+    counts = f"Of {len(orders)} orders, email got {len(got(email))} and billing got {len(got(billing))}."
     expect(
-        got(mail) or got(books),
-        f"{counts} Is a consumer subscribed, and does what is published reach a queue?",
+        got(email) or got(billing),
+        f"{counts} Is a consumer subscribed, and do the published orders reach a queue?",
     )
     expect(
-        not mail.queues & books.queues,
-        f"{counts} Both take from the same queue, so they share it in turn: each message goes to one of them."
-        " (To publish everything twice to this one queue does not help for long.)",
+        not email.queues & billing.queues,
+        f"{counts} Both consume from the same queue, so each message goes to only one of them."
+        " (Publishing everything twice works only until one service starts a second worker.)",
     )
-    for name, service in {"mail": mail, "books": books}.items():
-        expect(set(got(service)) == set(orders), f"{counts} Some orders do not reach {name}.")
-        expect(len(got(service)) == len(orders), f"{counts} Publish each order once for each of the two.")
-    return f"{counts} Each service has its own queue, and may have as many workers as it needs."
+    for name, service in {"email": email, "billing": billing}.items():
+        expect(set(got(service)) == set(orders), f"{counts} Some orders never reach {name}.")
+        expect(len(got(service)) == len(orders), f"{counts} Each service should get each order only once.")
+    return f"{counts} Each service has its own queue, and can run as many workers as it needs."
 
 
 @texts.exercise
@@ -61,12 +61,12 @@ def share(answer: Function) -> str:
 
 
 def _judge_share(ada: list[bytes], ben: list[bytes], tasks: list[bytes]) -> str:
-    counts = f"RabbitMQ sent {len(ada)} to ada and {len(ben)} to ben."
+    counts = f"RabbitMQ delivered {len(ada)} to ada and {len(ben)} to ben."
     expect(ada or ben, f"{counts} Is a consumer subscribed, and was anything published to the queue?")
     expect(len(ada) + len(ben) == len(tasks), f"{counts} Publish each of the {len(tasks)} tasks once.")
     expect(ada and ben, f"{counts} One of them subscribed too late, or not at all.")
     almost = [*ada[:1], *ben[:1]] == tasks[1::-1]
     expect(not almost, f"{counts} Almost, but ben was served first. Which one subscribed first?")
     in_turn = (ada, ben) == (tasks[0::2], tasks[1::2])
-    expect(in_turn, f"{counts} Each should get every other task, in turn.")
+    expect(in_turn, f"{counts} Each worker should get every other task.")
     return f"{counts} Both had subscribed before the first task was published."

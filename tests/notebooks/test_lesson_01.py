@@ -66,12 +66,15 @@ def to_a_missing_exchange(channel, mail, books, orders):
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        (one_queue_for_both, "mail got 6 and books got 6. Both take from the same queue"),
-        (everything_twice_into_one_queue, "mail got 12 and books got 12. Both take from the same queue"),
-        (two_queues_and_one_of_them_published_to, "do not reach books"),
-        (bound_to_no_exchange, "mail got 0 and books got 0"),
+        (one_queue_for_both, "email got 6 and billing got 6. Both consume from the same queue"),
+        (
+            everything_twice_into_one_queue,
+            "email got 12 and billing got 12. Both consume from the same queue",
+        ),
+        (two_queues_and_one_of_them_published_to, "never reach billing"),
+        (bound_to_no_exchange, "email got 0 and billing got 0"),
         (twice_to_each, "once"),
-        (half_the_orders_for_each, "do not reach mail"),
+        (half_the_orders_for_each, "never reach email"),
         (to_a_missing_exchange, "NOT_FOUND"),
     ],
 )
@@ -114,8 +117,8 @@ PUBLISH = 'for task in tasks:\n        channel.basic_publish("", queue, task)'
 @pytest.mark.parametrize(
     ("steps", "said"),
     [
-        ([PUBLISH, ADA, BEN], "sent 12 to ada and 0 to ben. One of them subscribed too late"),
-        ([ADA, PUBLISH, BEN], "sent 12 to ada and 0 to ben. One of them subscribed too late"),
+        ([PUBLISH, ADA, BEN], "delivered 12 to ada and 0 to ben. One of them subscribed too late"),
+        ([ADA, PUBLISH, BEN], "delivered 12 to ada and 0 to ben. One of them subscribed too late"),
         ([BEN, ADA, PUBLISH], "ben was served first"),
         ([ADA, BEN, PUBLISH, PUBLISH], "once"),
         ([ADA, BEN, PUBLISH, "channel.start_consuming()"], "start_consuming"),
