@@ -146,6 +146,13 @@ class ProgramError(LabError):
     output = ""  # its last lines
 
 
+class BrokenProgramError(ProgramError, WaitTimeoutError):
+    """A program has a mistake that keeps the experiment from finishing, such as a forgotten ack.
+
+    It is a WaitTimeoutError too, because it takes the place of a wait that would time out.
+    """
+
+
 class CancelledError(LabError):
     """Another thread ended the experiment before it was finished."""
 

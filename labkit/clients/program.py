@@ -60,6 +60,9 @@ class Program:
         self.name, self.command = name, list(command)
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
+        # Called while ``wait_for`` waits. It raises an error if the text is never going to come.
+        self.on_wait: Callable[[], object] = lambda: None
+        self.signaled = False  # True once it has been killed, stopped or frozen through this object
         self.pid = 0
         self._output, self._lock = b"", threading.Lock()
         self._exit_code: int | None = None
@@ -159,6 +162,7 @@ class Program:
             ended = self.exit_code is not None
             if text in self.output:
                 return True
+            self.on_wait()
             if ended:
                 raise self._ended()
             return False
@@ -232,6 +236,7 @@ class Program:
             self.on_freeze(self, state)
 
     def _send(self, name: str) -> None:
+        self.signaled = True
         # An error means that the guard has ended, and so has the program.
         with ignoring(OSError, ValueError):
             self._commands.write(f"{name}\n".encode())

@@ -82,6 +82,8 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             done = counts.published - max(0, left - taken)
             show(done, max(counts.published, 1), f"{plural(taken, 'task')} elsewhere" if taken else "")
             working = _any_work(session, experiment, left)
+            # After the count: a program reports its mistake before it exits.
+            experiment.programs.probes.raise_if_broken(grace=0)
             if not working and left == 0:
                 return
             ready = 0 if working else missing.ready_messages()
@@ -93,10 +95,15 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
                     return
                 time.sleep(METRICS_POLL_INTERVAL)
             if now > deadline:
+                advice = experiment.state()
+                if counts.in_flight and experiment.programs.by_name:
+                    advice += (
+                        " If the tasks need more time, raise the timeout. Otherwise, check for a missing ack."
+                    )
                 raise WaitTimeoutError(
                     f"After {timeout:g} s {plural(counts.waiting, 'task waits', 'tasks wait')}"
                     f" and {counts.in_flight} {'is' if counts.in_flight == 1 else 'are'} in flight.",
-                    do=experiment.state(),
+                    do=advice,
                     limit=timeout,
                 )
             time.sleep(POLL_INTERVAL)

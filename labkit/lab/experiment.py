@@ -226,7 +226,8 @@ class Experiment:
             if producer.error is not None
         )
         gaps = f" Warning: {self.ledger.gaps[0]}." if self.ledger.gaps else ""
-        return f"Workers: {states or 'none'}.{self.programs.state()}{failures}{gaps}"
+        workers = "" if self.programs.by_name and not states else f"Workers: {states or 'none'}."
+        return f"{workers}{self.programs.state()}{failures}{gaps}".strip()
 
     # --- the end ----------------------------------------------------------------------------
 
@@ -292,12 +293,17 @@ def roles(
         one: value if isinstance(value, Sequence) else [value] * count
         for one, value in (("name", names), ("speed", speed), ("priority", priority))
     }
-    if {*map(len, each.values())} != {count}:
-        raise UsageError(
-            f"{len(each['speed'])} speeds, {len(each['name'])} names and {len(each['priority'])} priorities for"
-            f" {count} workers.",
-            do="Give one each.",
-        )
+    for noun, nouns, field in (
+        ("name", "names", "names"),
+        ("speed", "speeds", "speed"),
+        ("priority", "priorities", "priority"),
+    ):
+        if len(each[noun]) != count:
+            raise UsageError(
+                f"You asked for {plural(count, 'worker')} but gave {plural(len(each[noun]), noun, nouns)}.",
+                do=f"Give one {noun} per worker, or leave out {field}=.",
+                field=field,
+            )
     if names is not None and len(set(map(str, names))) < count:
         raise UsageError(f"Two workers have the same name: {list(names)}.", do="Give each a name of its own.")
     return [dict(zip(each, values, strict=True)) for values in zip(*each.values(), strict=True)]

@@ -347,6 +347,7 @@ class Lab:
         arguments: Sequence[object] = (),
         names: Sequence[str] | None = None,
         consumers: str | None = None,
+        diagnose: bool | None = None,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
     ) -> list[Program]:
@@ -361,6 +362,10 @@ class Lab:
         broker's metrics for them; otherwise after a second. They end with the experiment, like ``processes``.
         UsageError if the command does not exist; WaitTimeoutError after ``timeout`` seconds; ProgramError if one ends
         before it consumes, or within a second with another exit status than 0; none is left then.
+
+        With ``diagnose``, the lab watches a ``.py`` file that uses pika for mistakes such as a forgotten ack, an
+        exception in its callback, or a wrong queue name. This call, ``wait`` or ``finish`` then ends the experiment and
+        raises BrokenProgramError. By default, that applies to "worker.py", "producer.py" and programs from ``%%keep``.
         """
         with waiting("The program is starting", shown=self.progress):
             return self._experiment.add_programs(
@@ -369,6 +374,7 @@ class Lab:
                 arguments=arguments,
                 names=names,
                 consumers=consumers,
+                diagnose=diagnose,
                 timeout=timeout,
                 parameters=parameters,
             )
@@ -487,10 +493,13 @@ class Lab:
         """Wait until the condition holds. WaitTimeoutError after ``timeout`` seconds says ``what`` was waited for.
 
         An iterator, such as ``ledger.events(…)`` returns, holds if it yields something.
+        BrokenProgramError if a program has a mistake; see ``program``.
         """
         checks.function("The condition", condition)
         with waiting(f"Waiting for this: {what}", shown=self.progress):
-            self._session.wait_until(condition, what, timeout, self._experiment.state)
+            experiment = self._experiment
+            probes = experiment.programs.probes
+            self._session.wait_until(condition, what, timeout, experiment.state, probes.raise_if_broken)
 
     def begin(self) -> None:
         """Start a new experiment: an empty ledger, no workers, no queues in use. Queues keep their messages."""

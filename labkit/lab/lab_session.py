@@ -116,15 +116,24 @@ class LabSession:
     # --- waiting ----------------------------------------------------------------------------
 
     def wait_until(
-        self, condition: Callable[[], object], what: str, timeout: float, advice: Callable[[], str] = str
+        self,
+        condition: Callable[[], object],
+        what: str,
+        timeout: float,
+        advice: Callable[[], str] = str,
+        on_wait: Callable[[], object] = lambda: None,
     ) -> None:
-        """Wait as ``labkit.waiting.wait_until`` does; CancelledError once another thread has called ``cancel``."""
+        """Wait as ``labkit.waiting.wait_until`` does; CancelledError once another thread has called ``cancel``.
+
+        ``on_wait`` is called whenever the condition doesn't hold, and can end the wait by raising an error.
+        """
 
         def holds() -> bool:
             result = condition()
             if any(True for _ in result) if isinstance(result, Iterator) else result:
                 return True
             self.raise_if_cancelled()
+            on_wait()
             return False
 
         with self.reuse_connections():

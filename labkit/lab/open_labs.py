@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
 from labkit import notebook
-from labkit.errors import LabError
+from labkit.errors import BrokenProgramError, LabError
 from labkit.log import ignoring
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -79,13 +79,13 @@ def close_all() -> None:
 
 
 def abandon_if_interrupted(method: F) -> F:
-    """Decorate a method of a lab: an interrupt during the call abandons the experiment."""
+    """Decorate a method of a lab: an interrupt or a broken program during the call abandons the experiment."""
 
     @functools.wraps(method)
     def call(lab: Any, *args: Any, **kwargs: Any) -> Any:
         try:
             return method(lab, *args, **kwargs)
-        except KeyboardInterrupt:
+        except (KeyboardInterrupt, BrokenProgramError):
             lab.abandon()
             raise
 

@@ -17,9 +17,18 @@ from labkit import checks
 from labkit.clients import program
 from labkit.clients.program import Program
 from labkit.clients.worker_settings import option_words
-from labkit.errors import LabError, ProgramError, QueueMissingError, UsageError, WaitTimeoutError
+from labkit.errors import (
+    BrokenProgramError,
+    LabError,
+    ProgramError,
+    QueueMissingError,
+    UsageError,
+    WaitTimeoutError,
+)
+from labkit.lab.diagnosis import diagnose_output, failed_to_connect
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
+from labkit.lab.program_probes import ProgramProbes, is_learners_program
 from labkit.ledger import Kind, Ledger
 from labkit.log import ignoring
 from labkit.setup import bootstrap, paths
@@ -44,6 +53,7 @@ class Programs:
     def __init__(self, session: LabSession, taps: OpenTaps, ledger: Ledger) -> None:
         self._session, self._taps, self._ledger = session, taps, ledger
         self.by_name: dict[str, Program] = {}  # the dead ones, too
+        self.probes = ProgramProbes()
         self._relays: list[TcpProxy] = []
 
     # --- starting ----------------------------------------------------------------------------
@@ -82,6 +92,7 @@ class Programs:
         names: Sequence[str] | None = None,
         reserved: Collection[str] = (),
         consumers: str | None = None,
+        diagnose: bool | None = None,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
     ) -> list[Program]:
@@ -90,6 +101,10 @@ class Programs:
         stem = Path(command if isinstance(command, str | Path) else words[0]).name
         if consumers is not None:
             valid_queue_name(consumers)
+        if diagnose is None:
+            diagnose = is_learners_program(command)
+        # A list can name any Python, and that one may not have pika.
+        probed = diagnose and isinstance(command, str | Path) and "pika" in _source(words)
         in_order = n is None
         if n is None:
             n = len(names) if isinstance(names, list | tuple) and names else 1
@@ -98,7 +113,14 @@ class Programs:
         if works_one_by_one(words):
             environment[PROGRAM_AT_ONCE] = "1"
         return self._start(
-            words, called, environment, consumers, timeout, named=names is not None, in_order=in_order
+            words,
+            called,
+            environment,
+            consumers,
+            timeout,
+            named=names is not None,
+            in_order=in_order,
+            probed=probed,
         )
 
     def _names(
@@ -163,11 +185,13 @@ class Programs:
         *,
         named: bool = False,
         in_order: bool = False,
+        probed: bool = False,
     ) -> list[Program]:
         """Start the command for each name; wait for their consumers if a queue is given, or else for early exits.
 
         ``{name}`` stands for its name in the command. If they are ``named``, their connections have the same names in
         the ledger, unless they have others. With ``in_order``, each one subscribes before the next one starts.
+        ``probed`` programs are watched for mistakes.
         """
         checks.seconds("timeout", timeout)
         before = 0 if queue is None else self._consumers(queue)
@@ -175,7 +199,12 @@ class Programs:
         try:
             for name in names:
                 words = [word.replace("{name}", name) for word in command]
-                started.append(Program(name, words, environment | ({PROGRAM_NAME: name} if named else {})))
+                variables = environment | ({PROGRAM_NAME: name} if named else {})
+                if probed:
+                    started.append(self.probes.start(name, words, variables, queue))
+                else:
+                    started.append(Program(name, words, variables))
+                started[-1].on_wait = self._stop_if_broken
                 if queue is not None and in_order:
                     self._await_consumers(started, environment, queue, before, timeout)
             if queue is None:
@@ -210,7 +239,7 @@ class Programs:
             statuses = [one.exit_code for one in started]
             for one, status in zip(started, statuses, strict=True):
                 if status:
-                    raise self._early_exit(one, environment)
+                    raise self._early_exit(one, environment, None)
             return None not in statuses
 
         becomes_true(all_ended, EARLY_EXIT_TIME, poll=POLL_INTERVAL / 2)
@@ -234,14 +263,17 @@ class Programs:
             self._session.raise_if_cancelled()
             for one in started:
                 if one.exit_code is not None:
-                    raise self._early_exit(one, environment)
+                    raise self._early_exit(one, environment, queue)
+            self.probes.raise_if_broken()
             return False
 
         with self._session.reuse_connections():
             in_time = becomes_true(all_consume, timeout, poll=POLL_INTERVAL)
         if not in_time:
-            output = "\n".join(f"{one.name} printed last:\n{one.last_lines()}" for one in started[:3])
-            hint = self._wrong_queue(started) or _address_hint(environment)
+            output = "\n".join(f"{one.name}'s last output was:\n{one.last_lines()}" for one in started[:3])
+            hint = self._wrong_queue(started, queue)
+            if not hint and any(map(self._may_be_misdirected, started)):
+                hint = _address_hint(environment)
             raise WaitTimeoutError(
                 f"After {timeout:g} s the broker shows {plural(consumers, 'consumer')} on {queue},"
                 f" not {before + len(started)}.",
@@ -249,22 +281,51 @@ class Programs:
                 limit=timeout,
             )
 
-    def _wrong_queue(self, started: Sequence[Program]) -> str:
+    def _may_be_misdirected(self, started: Program) -> bool:
+        """Return True if a program failed to connect, or may have connected to a different broker."""
+        if any(client.pid == started.pid for tap in self._taps for client in tap.open):
+            return False
+        variables = (*program.URL_VARIABLES, *program.PORT_VARIABLES)
+        source = _source(started.command)
+        return failed_to_connect(started.output) or not any(name in source for name in variables)
+
+    def _wrong_queue(self, started: Sequence[Program], expected: str) -> str:
         """Return advice for programs that consume from another queue than the expected one, as the taps see; or ""."""
         seen = [one for tap in self._taps for each in started for one in tap.consuming(each)]
-        queues = ", ".join(sorted({queue for one in seen for queue in one.consumers}))
-        return f"It consumes from {queues}: have it take the queue from its arguments.\n" if queues else ""
+        queues = ", ".join(
+            sorted({repr(queue) for one in seen for queue in one.consumers if queue != expected})
+        )
+        return f"It consumes from {queues} instead. Make it use the queue {expected!r}.\n" if queues else ""
 
     def _consumers(self, queue: str) -> int:
         with ignoring(QueueMissingError):  # the program may declare it
             return self._session.depth(queue)[1]
         return 0
 
-    def _early_exit(self, one: Program, environment: Mapping[str, str]) -> LabError:
-        status = one.wait(EARLY_EXIT_TIME)
-        what = f"{one.name} ended at once with exit status {status}."
-        do = f"{_address_hint(environment)}It printed last:\n{one.last_lines()}"
-        return ProgramError(what, do=do, name=one.name, exit_code=status, output=one.output)
+    def _early_exit(self, exited: Program, environment: Mapping[str, str], queue: str | None) -> LabError:
+        """Return the error for a program that exited before it got to work."""
+        status = exited.wait(EARLY_EXIT_TIME)
+        if error := self.probes.error(exited):
+            return error
+        name = _script(exited.command).name or exited.name
+        if diagnosis := diagnose_output(name, exited.output, queue):
+            what, do = diagnosis
+        else:
+            when = "immediately" if queue is None else f"before it subscribed to the queue {queue!r}"
+            what = f"{name} exited {when}, with exit status {status}."
+            do = f"Its last output was:\n{exited.last_lines()}"
+        if failed_to_connect(exited.output):
+            what = f"{name} couldn't connect to RabbitMQ."
+            do = _address_hint(environment) + do
+        return ProgramError(what, do=do, name=exited.name, exit_code=status, output=exited.output)
+
+    def _stop_if_broken(self) -> None:
+        """Kill all programs and raise BrokenProgramError if one of them has a mistake."""
+        try:
+            self.probes.raise_if_broken()
+        except BrokenProgramError:
+            end(list(self.by_name.values()))
+            raise
 
     # --- the end -----------------------------------------------------------------------------
 
@@ -276,17 +337,27 @@ class Programs:
     def close(self, timeout: float) -> None:
         """Ask all programs to end, and kill (SIGKILL) those that still run after ``timeout`` seconds."""
         end(list(self.by_name.values()), timeout)
+        self.probes.close()
         for relay in self._relays:
             relay.close()
 
 
 def works_one_by_one(command: Sequence[str]) -> bool:
     """Return True for a Python script that starts no threads: pika calls its callbacks one after the other."""
+    source = _source(command)
+    return "pika" in source and not OTHER_THREADS.search(source)
+
+
+def _script(command: Sequence[str]) -> Path:
+    """Return the Python script that a command runs, or an empty path if it runs something else."""
     script = Path(command[1]) if len(command) > 1 else Path()
-    if script.suffix != ".py" or not script.is_file():
-        return False
-    text = script.read_text(encoding="utf-8", errors="replace")
-    return "pika" in text and not OTHER_THREADS.search(text)
+    return script if script.suffix == ".py" and script.is_file() else Path()
+
+
+def _source(command: Sequence[str]) -> str:
+    """Return the code of the Python script that a command runs, or "" if it runs something else."""
+    script = _script(command)
+    return script.read_text(encoding="utf-8", errors="replace") if script.name else ""
 
 
 def end(programs: Sequence[Program], timeout: float = 0.0) -> None:
@@ -304,6 +375,6 @@ def _address_hint(environment: Mapping[str, str]) -> str:
     if host in LOOPBACK_HOSTS and port == str(DEFAULT_PORT):
         return ""
     return (
-        f"It finds the lab's queues at {host}:{port}: have it connect to the address in its environment variable"
+        f"The lab's broker is at {host}:{port}. Make the program connect to the address in the environment variable"
         f" AMQP_URL, or open lab.tap(port={DEFAULT_PORT}) first.\n"
     )

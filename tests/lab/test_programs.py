@@ -264,7 +264,7 @@ def test_the_output_of_an_ended_program_is_complete(lab, script, monkeypatch):
 
 def test_a_program_that_fails_at_once_raises_an_error_with_its_output(lab, script):
     file = script("import time, sys; n = sys.argv[1]\nif n: sys.exit('oh no')")
-    with pytest.raises(ProgramError, match=r"worker\.py-[12] ended at once with exit status 1") as error:
+    with pytest.raises(ProgramError, match=r"worker\.py exited immediately, with exit status 1") as error:
         lab.program(file, 2, arguments=["1"])
     assert "oh no" in error.value.do
     assert (error.value.exit_code, error.value.output) == (1, "oh no\n")

@@ -1,0 +1,170 @@
+"""Observe a learner's pika program from the inside, and report its mistakes to the lab.
+
+The broker can't tell a forgotten ack from a long task, and pika hides exceptions in callbacks unless logging is
+configured. So the lab makes Python load this module before the program starts. It doesn't change what the program does
+or prints. It appends a line of JSON to a file the first time it sees each kind of event, and ``labkit.lab.diagnosis``
+decides what the events mean. It doesn't import labkit, which may not be on the program's path.
+"""
+
+from __future__ import annotations
+
+import atexit
+import functools
+import importlib.machinery
+import importlib.util
+import json
+import os
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+from types import TracebackType
+from typing import Any
+
+import pika
+from pika.adapters import blocking_connection, thread_safe_connection
+
+REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
+NOT_FOUND = 404
+EARLY_EXIT_TIME = 1.0  # seconds after subscribing, within which a worker can't have meant to exit
+# No program raises these on purpose.
+BUGS = (NameError, AttributeError, TypeError, ImportError)
+# Lessons cause these on purpose, by restarting the broker or cutting a connection.
+OUTAGES = (pika.exceptions.AMQPError, ConnectionError)
+
+
+class Probe:
+    """Wraps the methods of pika's channels that subscribe and that answer a delivery."""
+
+    def __init__(self, report_file: Path) -> None:
+        self._report_file = report_file
+        self._reported: set[str] = set()
+        self._unanswered: set[tuple[int, int]] = set()  # channel id and delivery tag of running callbacks
+        self._subscribed_at: float | None = None
+        self._has_answered = False
+
+    def install(self) -> None:
+        """Start observing this process."""
+        channel_classes: list[Any] = [thread_safe_connection.Channel, blocking_connection.BlockingChannel]
+        for channel_class in channel_classes:
+            channel_class.basic_consume = self._wrap_consume(channel_class.basic_consume)
+            for name in ("basic_ack", "basic_nack", "basic_reject"):
+                setattr(channel_class, name, self._wrap_answer(getattr(channel_class, name)))
+        sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
+        atexit.register(self._on_exit)
+
+    def _report(self, kind: str, **details: object) -> None:
+        if kind in self._reported:
+            return
+        self._reported.add(kind)
+        try:
+            with self._report_file.open("a", encoding="utf-8") as file:
+                file.write(json.dumps({"kind": kind, **details}) + "\n")
+        except OSError:  # the lab has removed the folder: the experiment is over
+            return
+
+    def _wrap_consume(self, consume: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(consume)
+        def basic_consume(
+            channel: Any,
+            queue: str,
+            on_message_callback: Any,
+            auto_ack: bool = False,
+            *args: Any,
+            **kwargs: Any,
+        ) -> Any:
+            callback = on_message_callback
+            function = ""
+            if getattr(callback, "__module__", None) == "__main__" and hasattr(callback, "__code__"):
+                function = callback.__name__
+                callback = self._wrap_callback(callback, auto_ack)
+            place = _calling_line()
+            try:
+                consumer_tag = consume(channel, queue, callback, auto_ack, *args, **kwargs)
+            except pika.exceptions.ChannelClosedByBroker as error:
+                if error.reply_code == NOT_FOUND:
+                    self._report("missing queue", queue=str(queue), **place)
+                raise
+            self._subscribed_at = time.monotonic()
+            self._report("subscribed", queue=str(queue), auto_ack=bool(auto_ack), function=function, **place)
+            return consumer_tag
+
+        return basic_consume
+
+    def _wrap_callback(self, callback: Callable[..., Any], auto_ack: bool) -> Callable[..., Any]:
+        def on_message(channel: Any, method: Any, properties: Any, body: bytes) -> None:
+            delivery = id(channel), method.delivery_tag
+            if not auto_ack:
+                self._unanswered.add(delivery)
+            try:
+                callback(channel, method, properties, body)
+            except Exception as error:
+                unanswered = delivery in self._unanswered and channel.is_open
+                if isinstance(error, BUGS) or (unanswered and not isinstance(error, OUTAGES)):
+                    text = traceback.format_exc()
+                    self._report("exception", function=callback.__name__, traceback=text, held=unanswered)
+                if error.__traceback__ is not None:  # keep this wrapper out of what the program logs
+                    error.__traceback__ = error.__traceback__.tb_next
+                raise
+            else:
+                if delivery in self._unanswered and channel.is_open:
+                    self._report("unanswered", function=callback.__name__)
+            finally:
+                self._unanswered.discard(delivery)
+
+        return on_message
+
+    def _wrap_answer(self, answer: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(answer)
+        def basic_answer(channel: Any, *args: Any, **kwargs: Any) -> Any:
+            tag = args[0] if args else kwargs.get("delivery_tag", 0)
+            multiple = args[1] if len(args) > 1 else kwargs.get("multiple", False)
+            if isinstance(tag, int) and (tag or multiple):
+                self._has_answered = True
+                self._unanswered.discard((id(channel), tag))
+            else:
+                self._report("bad tag", call=answer.__name__, **_calling_line())
+            return answer(channel, *args, **kwargs)
+
+        return basic_answer
+
+    def _on_crash(
+        self,
+        excepthook: Callable[..., object],
+        error_class: type[BaseException],
+        error: BaseException,
+        trace: TracebackType | None,
+    ) -> None:
+        self._subscribed_at = None  # this isn't a clean exit
+        if isinstance(error, BUGS):
+            self._report("crash", traceback="".join(traceback.format_exception(error)))
+        excepthook(error_class, error, trace)
+
+    def _on_exit(self) -> None:
+        if self._subscribed_at is None or self._has_answered:
+            return
+        if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:
+            self._report("early exit")
+
+
+def _calling_line() -> dict[str, object]:
+    """Return the file and line number of the code that called one of the wrappers."""
+    frame = sys._getframe(2)
+    return {"file": frame.f_code.co_filename, "line": frame.f_lineno}
+
+
+def _start() -> None:
+    """Install the probe, hide it from child processes, and load the ``sitecustomize`` that this one shadows."""
+    Probe(Path(os.environ.pop(REPORT_VARIABLE))).install()
+    folder, _, other_folders = os.environ.pop("PYTHONPATH").partition(os.pathsep)
+    if other_folders:
+        os.environ["PYTHONPATH"] = other_folders
+    sys.path.remove(folder)
+    shadowed = importlib.machinery.PathFinder.find_spec("sitecustomize")
+    if shadowed is not None and shadowed.loader is not None:
+        shadowed.loader.exec_module(importlib.util.module_from_spec(shadowed))
+
+
+if __name__ == "sitecustomize" and REPORT_VARIABLE in os.environ:
+    _start()

@@ -1,0 +1,225 @@
+"""Explain what is wrong with a broken program, from what it printed and from what the probe inside it reported.
+
+A mistake is only named when there is evidence of it. Time alone is never evidence, because a task can take any time.
+The probe is ``labkit.clients.probe.sitecustomize``.
+"""
+
+from __future__ import annotations
+
+import ast
+import json
+import os
+import re
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from labkit.clients.probe import sitecustomize
+from labkit.lab.tracebacks import Traceback, last_traceback
+from labkit.log import ignoring
+
+ANSWERS = ("basic_ack", "basic_nack", "basic_reject")
+SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
+KEEP_RUNNING = (
+    "pika delivers messages on a background thread, which stops when the program reaches its last line."
+    ' Keep the program running, for example with input("Press Enter to stop.") at the end.'
+)
+_MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
+_CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")
+_CONNECTION_WORDS = re.compile(
+    r"ECONNREFUSED|ACCESS.REFUSED|NOT.ALLOWED|connection refused|ConnectException|AMQPConnectionError"
+    r"|(could not|couldn't|cannot|can't|failed to|unable to) (connect|establish)",
+    re.IGNORECASE,
+)
+
+Report = Mapping[str, Any]
+
+
+class Diagnosis(NamedTuple):
+    """What is wrong with a program, and the evidence or the fix."""
+
+    what: str
+    do: str
+
+
+class ProbedScript:
+    """One running copy of a Python script with the probe inside. ``queue`` is where it should subscribe, if known."""
+
+    def __init__(self, script: Path, report_file: Path, queue: str | None) -> None:
+        self._name = script.name
+        self._report_file = report_file
+        self._queue = queue
+        self._report_count = 0
+        self._diagnosis: Diagnosis | None = None
+        self._source = script.read_text(encoding="utf-8", errors="replace")
+        self._tree = ast.Module([], [])
+        with ignoring(SyntaxError, ValueError):  # Python itself reports it when the program starts
+            self._tree = ast.parse(self._source)
+
+    def environment(self, variables: Mapping[str, str]) -> dict[str, str]:
+        """Return the environment ``variables`` plus those that load the probe."""
+        folders = [str(Path(sitecustomize.__file__).resolve().parent), variables.get("PYTHONPATH", "")]
+        return {
+            **variables,
+            "PYTHONPATH": os.pathsep.join(filter(None, folders)),
+            sitecustomize.REPORT_VARIABLE: str(self._report_file),
+        }
+
+    def diagnose(self) -> Diagnosis | None:
+        """Return the script's mistake, or None if there is no evidence of one so far."""
+        reports = self._reports()
+        if len(reports) != self._report_count:  # this is polled, and reading the code takes a while
+            self._report_count = len(reports)
+            self._diagnosis = self._explain(reports)
+        return self._diagnosis
+
+    def _explain(self, reports: Mapping[str, Report]) -> Diagnosis | None:
+        if (report := reports.get("missing queue")) and self._queue not in (None, report["queue"]):
+            return _missing_queue(self._name, report["queue"], self._queue, self._quote(report))
+        if report := reports.get("exception"):
+            return self._exception(report)
+        if (report := reports.get("crash")) and (traceback := last_traceback(report["traceback"])):
+            return _crash(self._name, traceback)
+        if report := reports.get("bad tag"):
+            return Diagnosis(
+                f"{self._name} calls {report['call']} without a valid delivery tag.",
+                f"Pass the tag of the message: channel.{report['call']}(method.delivery_tag)."
+                f"{self._quote(report)}",
+            )
+        if "early exit" in reports:
+            return Diagnosis(f"{self._name} exited right after subscribing to the queue.", KEEP_RUNNING)
+        if (report := reports.get("unanswered")) and not self._may_answer_later(report["function"]):
+            return Diagnosis(
+                f"{self._name} forgot to acknowledge a message: {report['function']}() returned without"
+                " calling basic_ack.",
+                "RabbitMQ is still waiting for the ack, so the task never counts as done. Make sure that"
+                f" {report['function']}() ends with channel.basic_ack(method.delivery_tag).",
+            )
+        if report := reports.get("subscribed"):
+            return self._wrong_subscription(report)
+        return None
+
+    def _reports(self) -> dict[str, Report]:
+        """Return what the probe has reported, by kind."""
+        if not self._report_file.exists():
+            return {}
+        complete_lines = self._report_file.read_text(encoding="utf-8").split("\n")[:-1]
+        return {report["kind"]: report for report in map(json.loads, complete_lines)}
+
+    def _exception(self, report: Report) -> Diagnosis:
+        traceback = last_traceback(report["traceback"]) or Traceback("an exception", report["traceback"])
+        consequence = ", so the message was never acknowledged" if report["held"] else ""
+        what = f"{self._name} raised {traceback.short_name} in {report['function']}(){consequence}."
+        return Diagnosis(what, traceback.text)
+
+    def _wrong_subscription(self, report: Report) -> Diagnosis | None:
+        subscribes_once = self._source.count("basic_consume(") == 1 and not self._subscribes_in_for_loop()
+        if subscribes_once and self._queue not in (None, report["queue"]):
+            return Diagnosis(
+                f"{self._name} consumes from the queue {report['queue']!r}, but this experiment uses"
+                f" {self._queue!r}.",
+                f"Use {self._queue!r} in both queue_declare and basic_consume.{self._quote(report)}",
+            )
+        callback = self._function(report["function"])
+        if not report["auto_ack"] or callback is None:
+            return None
+        # An ack under an ``if`` may be meant for the other ack mode.
+        if any(isinstance(line, ast.Expr) and _is_answer_call(line.value) for line in callback.body):
+            return Diagnosis(
+                f"{self._name} subscribes with auto_ack=True, but {callback.name}() also acknowledges each message.",
+                "RabbitMQ closes the channel when a message is acknowledged twice (406, unknown delivery tag)."
+                f" Remove either auto_ack=True or the call to basic_ack.{self._quote(report)}",
+            )
+        return None
+
+    def _subscribes_in_for_loop(self) -> bool:
+        loops = (node for node in ast.walk(self._tree) if isinstance(node, ast.For | ast.ListComp))
+        return any("basic_consume(" in ast.unparse(loop) for loop in loops)
+
+    def _may_answer_later(self, function: str) -> bool:
+        """Return True if a message can still be acknowledged after its callback has returned.
+
+        That is how batched acks and thread pools work. It's ruled out if the script has no helper modules and its only
+        acks are direct calls in the callback, each for the callback's own message.
+        """
+        callback = self._function(function)
+        if callback is None or not _imported_packages(self._tree) <= {"pika", *sys.stdlib_module_names}:
+            return True
+        scopes = (ast.FunctionDef, ast.Lambda)
+        inner_scopes = [node for node in ast.walk(callback) if isinstance(node, scopes) and node != callback]
+        deferred = {node for scope in inner_scopes for node in ast.walk(scope)}
+        harmless: set[ast.AST] = set()
+        for node in set(ast.walk(callback)) - deferred:
+            if isinstance(node, ast.Expr):  # ``channel.basic_ack`` without parentheses does nothing
+                harmless.add(node.value)
+            elif isinstance(node, ast.Call) and _answers_own_message(node):
+                harmless.add(node.func)
+        return any(_is_answer(node) and node not in harmless for node in ast.walk(self._tree))
+
+    def _function(self, name: str) -> ast.FunctionDef | None:
+        functions = (node for node in ast.walk(self._tree) if isinstance(node, ast.FunctionDef))
+        return next((function for function in functions if function.name == name), None)
+
+    def _quote(self, report: Report) -> str:
+        """Return the line of the script that a report is about, on a new line; "" if it's in another file."""
+        lines = self._source.splitlines()
+        if Path(report["file"]).name != self._name or report["line"] > len(lines):
+            return ""
+        return f"\n  {self._name}, line {report['line']}: {lines[report['line'] - 1].strip()}"
+
+
+def _is_answer(node: ast.AST) -> bool:
+    return isinstance(node, ast.Attribute) and node.attr in ANSWERS
+
+
+def _is_answer_call(node: ast.AST) -> bool:
+    return isinstance(node, ast.Call) and _is_answer(node.func)
+
+
+def _answers_own_message(call: ast.Call) -> bool:
+    """Return True for a call like ``basic_ack(method.delivery_tag)``, without ``multiple``."""
+    code = ast.unparse(call)
+    may_be_multiple = "multiple" in code or (len(call.args) > 1 and "basic_reject" not in code)
+    return _is_answer(call.func) and ".delivery_tag" in code and not may_be_multiple
+
+
+def _imported_packages(tree: ast.AST) -> set[str]:
+    modules = []
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Import):
+            modules += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            modules.append(node.module or "")
+    return {module.partition(".")[0] for module in modules}
+
+
+def _crash(name: str, traceback: Traceback) -> Diagnosis:
+    return Diagnosis(f"{name} crashed with {traceback.short_name}.", traceback.text)
+
+
+def _missing_queue(name: str, missing: str, expected: str | None, evidence: str) -> Diagnosis:
+    if expected in (None, missing):
+        fix = "Declare it first with queue_declare."
+    else:
+        fix = f"Check the spelling: this experiment uses the queue {expected!r}."
+    return Diagnosis(f"{name} uses the queue {missing!r}, which doesn't exist.", fix + evidence)
+
+
+def failed_to_connect(output: str) -> bool:
+    """Return True if a program's output says that it couldn't connect or log in to a broker."""
+    if traceback := last_traceback(output):
+        return bool(_CONNECTION_ERRORS.search(traceback.short_name))
+    return bool(_CONNECTION_WORDS.search(output))
+
+
+def diagnose_output(name: str, output: str, queue: str | None) -> Diagnosis | None:
+    """Explain the traceback that the program ``name`` printed before it exited; None if there is no traceback."""
+    traceback = last_traceback(output)
+    if traceback is None:
+        return None
+    if traceback.error_name in SYNTAX_ERRORS:
+        return Diagnosis(f"{name} has a syntax error.", traceback.text)
+    if missing := _MISSING_QUEUE.search(traceback.text):
+        return _missing_queue(name, missing[1], queue, f"\n{traceback.text}")
+    return _crash(name, traceback)

@@ -1,0 +1,192 @@
+"""A learner's broken worker.py is diagnosed from evidence, and a worker that is merely unusual is left alone."""
+
+from pathlib import Path
+
+import pytest
+from waiting import FOREVER, until
+
+from labkit import tasks
+from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
+
+WORKER = """\
+import os
+import time
+
+import pika
+
+
+def work(channel, method, properties, body):
+    print("started", body)
+    time.sleep(body.count(b".") / 10)
+    channel.basic_ack(method.delivery_tag)
+
+
+connection = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"]))
+channel = connection.channel()
+channel.queue_declare("tasks", durable=True)
+channel.basic_consume("tasks", work)
+input("Waiting for tasks.")
+"""
+ACK = "    channel.basic_ack(method.delivery_tag)\n"
+WAIT = 'input("Waiting for tasks.")'
+TYPO = {"print(": "prnt("}
+NAME_ERROR = 'File "worker.py", line 8, in work\n    prnt("started", body)'
+night = pytest.mark.night
+
+
+@pytest.fixture
+def write_worker(lab, tmp_path, monkeypatch):
+    """Return a function that writes worker.py with some replacements. The lab has a tap and the queue."""
+    monkeypatch.chdir(tmp_path)
+    lab.tap()
+    lab.queue("tasks")
+
+    def write(replacements):
+        source = WORKER
+        for old, new in replacements.items():
+            assert old in source
+            source = source.replace(old, new)
+        (tmp_path / "worker.py").write_text(source)
+
+    return write
+
+
+def experiment(lab, names=("Ada", "Ben")):
+    """Run the worker with timeouts that never expire, so that only a diagnosis can end a broken run."""
+    lab.program("worker.py", names=names, consumers="tasks", timeout=FOREVER)
+    lab.publish("tasks", tasks.equal(4, cost=1))
+    return lab.finish(timeout=FOREVER)
+
+
+MISTAKES = {
+    "forgotten ack": ({ACK: ""}, "forgot to acknowledge", "basic_ack(method.delivery_tag)"),
+    "exception": (TYPO, "raised NameError in work()", NAME_ERROR),
+    "syntax error": ({"body):": "body)"}, "has a syntax error", 'File "worker.py", line 7'),
+    "missing queue": ({'consume("tasks"': 'consume("task"'}, "'task', which doesn't exist", "line 16"),
+    "wrong queue": ({'"tasks"': '"task"'}, "'task', but this experiment uses 'tasks'", "line 16"),
+}
+RARER_MISTAKES = {
+    "logged exception": (
+        {**TYPO, "import os": "import logging, os; logging.basicConfig()"},
+        "raised NameError in work()",
+        NAME_ERROR,
+    ),
+    "other exception": ({ACK: "    1 / 0\n"}, "ZeroDivisionError in work(), so the message", "1 / 0"),
+    "exception with BlockingConnection": (
+        {**TYPO, "pika.Connection": "pika.BlockingConnection", WAIT: "channel.start_consuming()"},
+        "raised NameError in work()",
+        NAME_ERROR,
+    ),
+    "wrong signature": ({"properties, body):": "body):"}, "raised TypeError", "takes 3 positional"),
+    "ack never called": ({"(method.delivery_tag)": ""}, "forgot to acknowledge", "basic_ack"),
+    "ack without a tag": ({"method.delivery_tag": ""}, "without a valid delivery tag", "line 10"),
+    "ack of the method": ({"method.delivery_tag": "method"}, "without a valid delivery tag", "line 10"),
+    "ack and auto_ack": ({", work)": ", work, auto_ack=True)"}, "auto_ack=True, but", "line 16"),
+    "exit after subscribing": ({WAIT: ""}, "exited right after subscribing", "input("),
+    "crash after subscribing": ({"input(": "inpt("}, "crashed with NameError", "line 17"),
+}
+
+
+@pytest.mark.parametrize(
+    "mistake", [*MISTAKES, *(pytest.param(name, marks=night) for name in RARER_MISTAKES)]
+)
+def test_a_mistake_is_named_without_waiting_for_a_timeout(lab, write_worker, mistake):
+    replacements, cause, evidence = (MISTAKES | RARER_MISTAKES)[mistake]
+    write_worker(replacements)
+    with pytest.raises(ProgramError) as raised:
+        experiment(lab)
+    error = raised.value
+    assert error.what.startswith("worker.py ") and cause in error.what
+    assert evidence in error.do
+    assert error.do.count("Traceback") <= 1
+    assert not any(word in str(error) for word in ("AMQP_URL", "site-packages", "sitecustomize"))
+    assert lab.programs == {}
+
+
+def test_a_wait_ends_too_and_the_fixed_worker_runs(lab, write_worker):
+    write_worker({ACK: ""})
+    (ada,) = lab.program("worker.py", names=["Ada"], consumers="tasks")
+    lab.publish("tasks", tasks.equal(3, cost=1))
+    with pytest.raises(WaitTimeoutError, match="forgot to acknowledge"):
+        lab.wait(lambda: lab.ledger.counts().done, "the first ack", timeout=FOREVER)
+    assert ada.state != "running"
+    write_worker({})
+    lab.queue("tasks")
+    run = experiment(lab, ["Ada"])
+    assert (run.counts.published, run.counts.done) == (4, 4)
+
+
+@night
+def test_waiting_for_a_programs_output_ends_too(lab, write_worker):
+    write_worker(TYPO)
+    (ada,) = lab.program("worker.py", consumers="tasks")
+    lab.publish("tasks", tasks.equal(1))
+    with pytest.raises(BrokenProgramError, match="NameError"):
+        ada.wait_for("started", timeout=FOREVER)
+    assert ada.state != "running"
+
+
+def test_only_a_failed_connection_gets_advice_about_the_address(lab, write_worker):
+    write_worker({"connection = ": "raise pika.exceptions.AMQPConnectionError('refused')\nconnection = "})
+    with pytest.raises(ProgramError, match="worker.py couldn't connect to RabbitMQ") as raised:
+        experiment(lab)
+    assert "AMQP_URL" in raised.value.do
+
+
+LATER = "    threading.Timer(0.5, channel.basic_ack, [method.delivery_tag]).start()\n"
+BATCH = "    if method.delivery_tag == 4:\n        channel.basic_ack(method.delivery_tag, multiple=True)\n"
+
+
+@pytest.mark.parametrize("ack", [BATCH, pytest.param(LATER, marks=night)], ids=["batch", "timer"])
+def test_a_worker_may_acknowledge_after_its_callback_has_returned(lab, write_worker, ack):
+    write_worker({ACK: ack, "import os": "import os, threading"})
+    assert experiment(lab, ["Ada"]).counts.done == 4
+
+
+@night
+def test_a_long_task_and_a_killed_worker_are_not_mistakes(lab, write_worker):
+    write_worker({})
+    (ada,) = lab.program("worker.py", consumers="tasks")
+    lab.publish("tasks", tasks.equal(1, cost=3000))
+    ada.wait_for("started")
+    with pytest.raises(WaitTimeoutError, match="1 is in flight"):
+        lab.finish(timeout=6)
+    ada.kill()
+    assert lab.finish().counts.waiting == 1
+
+
+@night
+@pytest.mark.parametrize(("file", "diagnose"), [("worker.py", False), ("forgetful.py", None)])
+def test_a_lesson_can_demonstrate_a_mistake(lab, write_worker, file, diagnose):
+    write_worker({ACK: '    print("returned")\n'})
+    Path("worker.py").replace(file)
+    (ada,) = lab.program(file, consumers="tasks", diagnose=diagnose)
+    lab.publish("tasks", tasks.equal(2, cost=0))
+    until(lambda: ada.output.count("returned") == 2, "both callbacks to return")
+    with pytest.raises(WaitTimeoutError, match="2 are in flight"):
+        lab.finish(timeout=0.5)
+    assert ada.state == "running"
+
+
+def test_the_probe_leaves_the_programs_environment_as_it_was(lab, write_worker, tmp_path, monkeypatch):
+    (tmp_path / "sitecustomize.py").write_text("print('customized')")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    write_worker({WORKER: "import os, pika\nprint(os.environ['PYTHONPATH'])"})
+    (worker,) = lab.program("worker.py")
+    assert worker.wait(FOREVER) == 0
+    assert worker.output == f"customized\n{tmp_path}\n"
+
+
+def test_named_copies_subscribe_in_the_order_of_their_names(lab, write_worker):
+    # Ada is slow to start, so she would subscribe last if both started together.
+    write_worker({"connection = ": "time.sleep(os.environ['LABKIT_PROGRAM'] == 'Ada')\nconnection = "})
+    ledger = experiment(lab).ledger
+    published = ledger.task_ids()
+    assert ledger.delivered_to("Ada") == published[0::2]
+    assert ledger.delivered_to("Ben") == published[1::2]
+
+
+def test_too_few_names_are_reported_as_such(lab):
+    with pytest.raises(UsageError, match="You asked for 10 workers but gave 2 names") as raised:
+        lab.workers(10, lab.queue("tasks"), names=["Ada", "Ben"])
+    assert "speed" not in str(raised.value)
