@@ -10,13 +10,13 @@ from labkit.charts.colours import ALARM, GREEN, PALE, STONE, VERMILLION
 from labkit.charts.text_metrics import width_of
 from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
-from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
+from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
 from labkit.words import listed, plural
 
 KEPT = Style("kept", GREEN)
 LOST = Style("lost", VERMILLION, "//")
-QUEUE_GONE = Style("queue gone, with everything in it", STONE, "xx")
-REFUSED = Style("this RabbitMQ refuses such a queue", PALE, "..")
+QUEUE_GONE = Style("queue lost, with all its messages", STONE, "xx")
+REFUSED = Style("this RabbitMQ refuses this kind of queue", PALE, "..")
 
 
 @earlier_arguments(matrices="matrix")
@@ -25,7 +25,7 @@ def survival(
 ) -> Chart:
     """Draw a cell for each kind of queue and message, with how many messages were kept.
 
-    ``matrix`` is what ``Survival.restart`` or ``Survival.kill`` returned, or several of these. ``predicted`` is a
+    ``matrix`` is what ``survival.survivors`` or ``Survival`` returned, or several of these. ``predicted`` is a
     prediction's ``answer``, to be written beside the outcome. UsageError for something else.
     """
     if (
@@ -44,7 +44,7 @@ def survival(
     if not isinstance(matrix, SurvivalMatrix):
         raise UsageError(
             f"A survival chart cannot be drawn of {type(matrix).__name__}.",
-            do="Give it what Survival.restart() or Survival.kill() returned.",
+            do="Pass the result of survival.survivors(), Survival.restart() or Survival.kill().",
         )
     if not matrix:
         return empty_chart("Nothing to compare yet", "No message was published before the broker went down.")
@@ -71,7 +71,10 @@ def survival(
             right = predicted[row, column] == result.outcome
             look: dict[str, Any] = {} if right else {"color": ALARM, "weight": "bold"}
             panel.write(
-                left, middle + 0.27, f"{'✔' if right else '✘'} you said: {predicted[row, column]}", **look
+                left,
+                middle + 0.27,
+                f"{'✔' if right else '✘'} you predicted: {predicted[row, column]}",
+                **look,
             )
     return chart
 
@@ -92,21 +95,55 @@ def _parts(result: SurvivalResult) -> dict[Style, float]:
 def _label(result: SurvivalResult) -> str:
     if result.refused:
         return "refused"
-    return "gone" if result.kept is None else f"{result.kept:,} of {result.sent:,}"
+    return "queue lost" if result.kept is None else f"{result.kept:,} of {result.sent:,}"
 
 
 def _title(matrix: SurvivalMatrix) -> str:
-    outcomes = [result.outcome for result in matrix.values() if not result.refused]
-    kept, in_part = outcomes.count("kept"), outcomes.count("some lost")
-    title = f"{matrix.name[:1].upper()}{matrix.name[1:]}: {kept} of {plural(len(outcomes), 'kind')} kept"
-    return f"{title}, {in_part} in part" if in_part else title
+    name = f"{matrix.name[:1].upper()}{matrix.name[1:]}"
+    separator = "," if name.startswith(("After ", "Without ")) else ":"
+    return f"{name}{separator} {_finding(matrix)}"
+
+
+def _finding(matrix: SurvivalMatrix) -> str:
+    """Return which messages survived, as the simplest statement that is true of every cell."""
+    results = {cell: result for cell, result in matrix.items() if result.sent}
+    intact = [cell for cell, result in results.items() if result.outcome == "kept"]
+    damaged = [cell for cell in results if cell not in intact]
+    published = sum(result.sent for result in results.values())
+    kept = sum(result.kept or 0 for result in results.values())
+    if not published:
+        return "there were no messages to lose"
+    if kept == published:
+        return "every message survived"
+    if not kept:
+        return "no message survived"
+    safe_kinds = [kind for kind in _headings(matrix)[1] if all(kind != other for _, other in damaged)]
+    if len(safe_kinds) == 1 and _adjective(safe_kinds[0]) == "confirmed":
+        return f"every confirmed message survived; {plural(published - kept, 'unconfirmed one')} didn't"
+    if len(damaged) == 1 and len(intact) > 1 and not results[damaged[0]].kept:
+        return f"only {_describe(damaged[0], matrix)} were lost"
+    if len(intact) == 1 and kept == results[intact[0]].sent:
+        return f"only {_describe(intact[0], matrix)} survived"
+    return f"{kept:,} of {plural(published, 'message')} survived"
+
+
+def _adjective(kind: str) -> str:
+    """Return "persistent" for the heading "persistent messages", on one line."""
+    return " ".join(kind.split()).removesuffix(" messages")
+
+
+def _describe(cell: Cell, matrix: SurvivalMatrix) -> str:
+    """Return a phrase such as "persistent messages in the durable queue"."""
+    queue, kind = cell
+    which = _adjective(kind) if len(_headings(matrix)[1]) > 1 else "the"
+    return f"{which} messages in the {' '.join(queue.split()).removesuffix(' queue')} queue"
 
 
 def _sentence(matrix: SurvivalMatrix) -> str:
-    rows, columns = _headings(matrix)
+    rows, _ = _headings(matrix)
     sentences = []
     for row in rows:
-        results = {column: matrix[row, column] for column in columns}
+        results = {column: result for (queue, column), result in matrix.items() if queue == row}
         parts = [
             f"{result.kept or 0:,} of {result.sent:,} {' '.join(column.split())}"
             for column, result in results.items()
@@ -114,7 +151,7 @@ def _sentence(matrix: SurvivalMatrix) -> str:
         if all(result.refused for result in results.values()):
             sentences.append(f"{row.capitalize()}: refused by this RabbitMQ.")
         elif all(result.kept is None for result in results.values()):
-            sentences.append(f"{row.capitalize()}: the queue was gone, and all messages with it.")
+            sentences.append(f"{row.capitalize()}: the queue was gone, along with all its messages.")
         else:
             sentences.append(f"{row.capitalize()}: kept {listed(parts)}.")
     return " ".join(sentences)

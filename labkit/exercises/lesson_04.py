@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from collections.abc import Iterable
 
+from pika import DeliveryMode
 from pika.spec import RESOURCE_LOCKED
 
 from labkit.errors import BrokerError, QueueMissingError
@@ -14,8 +17,8 @@ from labkit.exercises.reconnecting import deliver as deliver
 from labkit.exercises.reconnecting import serve as serve
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab, survival
-from labkit.tap import amqp_events
 from labkit.waiting import becomes_true
+from labkit.words import listed, plural
 
 texts = Texts("lesson_04")
 before, pager = texts.questions("before", "pager")
@@ -30,18 +33,18 @@ REFUSAL = "541 INTERNAL_ERROR - Feature `transient_nonexcl_queues` is deprecated
 @texts.exercise
 def promised(answer: Iterable[str]) -> str:
     not_promised = {
-        "a": "Persistent on a durable queue is only on its way to the disk: no confirm, no promise.",
-        "c": "A confirm says that RabbitMQ has the message. But a classic queue loses transient ones in a restart.",
-        "e": "There was no confirm. Perhaps RabbitMQ has the message, perhaps not: the producer has to send it again.",
-        "f": "A persistent message is lost with its queue, and this queue is not durable.",
+        "a": "Without a confirm, the message may still have been on its way to the disk.",
+        "c": "The confirm says that RabbitMQ has the message, but a classic queue still loses transient messages.",
+        "e": "No confirm arrived, so RabbitMQ may or may not have the message. The producer has to publish it again.",
+        "f": "The queue is not durable, and a persistent message is lost along with its queue.",
     }
     letters = {str(item).strip().lower() for item in answer}
-    form = f'Answer with some of the letters a to f, like ["a", "f"]; this is {answer!r}.'
+    form = f'Answer with letters from a to f, such as ["a", "f"]. Your answer is {answer!r}.'
     expect(letters and letters <= {*"abcdef"}, form)
     for letter in sorted(letters & {*not_promised}):
         raise Wrong(f"Not ({letter}). {not_promised[letter]}")
-    expect(len(letters) == 2, "What you have is right, but there is one more. Which queues keep everything?")
-    return "Either durable, persistent and confirmed, or a quorum queue and confirmed."
+    expect(len(letters) == 2, "That case is right, but there is one more. Look at both types of queue.")
+    return "The message has to be confirmed, and either persistent in a durable queue or in a quorum queue."
 
 
 @texts.exercise
@@ -50,22 +53,34 @@ def keep(answer: Function) -> str:
         queue = lab.name("orders")  # the answer declares it
         with Trial(answer, lab.broker) as trial:
             trial.call(trial.channel(), queue, list(ORDERS), timeout=PUBLISH_TIMEOUT)
-            confirms = any(each.number for each in trial.wire.all(amqp_events.Published))
         _expect_all_published(lab, queue)
-        restart_broker(lab)
-        found = survival.fetch(lab, queue)
+        if lab.broker.can_restart:
+            restart_broker(lab)
+            found = survival.fetch(lab, queue)
+        else:
+            print("The lab can't restart this broker, so the checker works out what a restart would leave.")
+            found = _would_survive(lab, queue)
     if found is None:
         raise Wrong(
-            "RabbitMQ is running again, and the queue is gone with all its messages. What makes a queue durable?"
+            "After a restart, the queue is gone, along with all its orders. What makes a queue durable?"
         )
     kept = {message.body for message in found}
-    result = f"The queue came back with {len(kept & set(ORDERS))} of {len(ORDERS)} orders."
-    expect(kept, f"{result} The queue is durable. And the messages?")
+    result = f"After a restart, the queue still holds {len(kept & set(ORDERS))} of {len(ORDERS)} orders."
+    expect(found, f"{result} The queue is durable now, but are the messages persistent?")
     missing = set(ORDERS) - kept
-    expect(not missing, f"{result} Missing: {order_names(missing)}. Were all published in the same way?")
-    if confirms:
-        return f"{result} And your producer knew that they were safe before it returned."
-    return f"{result} One more thing: with publisher confirms your producer would know that they are safe."
+    expect(not missing, f"{result} Missing: {order_names(missing)}. Did you publish them all the same way?")
+    return result
+
+
+def _would_survive(lab: Lab, queue: str) -> list[survival.Fetched] | None:
+    """Return the messages that a restart would leave, judging by their settings; None if the queue would be gone."""
+    settings = lab.management.queue(queue)
+    if not settings.durable:
+        return None
+    found = survival.fetch(lab, queue) or []
+    if settings.type == "quorum":
+        return found
+    return [message for message in found if message.delivery_mode == DeliveryMode.Persistent.value]
 
 
 def _expect_all_published(lab: Lab, queue: str) -> None:
@@ -75,13 +90,39 @@ def _expect_all_published(lab: Lab, queue: str) -> None:
         ready, _ = lab.depth(queue)
     except QueueMissingError:
         raise Wrong(
-            "The queue is gone as soon as your connection closes, without any restart. Is it declared, and neither"
-            " exclusive nor auto-delete?"
+            "Once your connection has closed, the queue is missing, even without a restart. Make sure that you declare"
+            " it, and that it's neither exclusive nor auto-delete."
         ) from None
     except BrokerError as error:
         # Only an exclusive queue is the learner's mistake.
         if error.reply_code != RESOURCE_LOCKED:
             raise
         raise Wrong(f"No other program can use the queue. {error.what}") from None
-    wanted = f"{ready} messages are in the queue; publish each of the {len(ORDERS)} orders once."
+    wanted = (
+        f"The queue holds {plural(ready, 'message')}. Publish each of the {len(ORDERS)} orders exactly once."
+    )
     expect(ready == len(ORDERS), wanted)
+
+
+def times_sent(output: str) -> Counter[str]:
+    """Return how often a worker printed that it sent each email, by the email's body."""
+    return Counter(re.findall(r"sent (b'.*?')", output))
+
+
+def condensed(output: str) -> str:
+    """Return a worker's output in a few lines: when it connected, which emails it sent, and its errors."""
+    lines: list[str] = []
+    # Two threads print, so a line may contain parts of both.
+    for event in re.finditer(r"Waiting for tasks|sent b'\D*(\d+)", output):
+        number = event[1]
+        if number is None:
+            lines.append("connected")
+        elif lines and lines[-1].startswith("sent:"):
+            lines[-1] += f" {number}"
+        else:
+            lines.append(f"sent: {number}")
+    errors = Counter(re.findall(r"reconnecting after (\w+)", output))
+    counted = [f"{error} ({'once' if times == 1 else f'{times} times'})" for error, times in errors.items()]
+    if counted:
+        lines.append(f"Errors while reconnecting: {listed(counted)}")
+    return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""Lesson 04: exercises for a worker and a producer that connect again when their connection breaks."""
+"""Lesson 04: exercises for a worker and a producer that reconnect when their connection breaks."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def open_lab() -> Lab:
 
 def restart_broker(lab: Lab) -> None:
     """Print that RabbitMQ restarts, and restart it."""
-    print("The check restarts RabbitMQ now, for real.")
+    print("The checker is restarting RabbitMQ now.")
     lab.restart_broker()
 
 
@@ -81,8 +81,8 @@ def serve(answer: Function) -> str:
         worker = trial.start(connect, queue, work)
         trial.wait_until(lambda: len(served) >= _INTERRUPTED or worker.ended, WORK_TIMEOUT)
         worker.raise_error()
-        expect(not worker.ended, "serve(…) returned, and orders are still waiting. It should go on.")
-        few = f"After {WORK_TIMEOUT:g} s {len(served)} orders of {_INTERRUPTED} were done."
+        expect(not worker.ended, "serve(…) returned while orders were still waiting. It should keep running.")
+        few = f"After {WORK_TIMEOUT:g} s, your worker had started only {len(served)} of {_INTERRUPTED} orders."
         expect(len(served) >= _INTERRUPTED, few)
         _expect_late_acks(trial)
         restart_broker(lab)
@@ -93,20 +93,23 @@ def serve(answer: Function) -> str:
         missing = order_names({*_BEFORE_RESTART, *_AFTER_RESTART} - {*served})
         returned, running = (
             "serve(…) returned when RabbitMQ went down.",
-            "RabbitMQ has been running again for a while.",
+            "RabbitMQ has been back up for a while.",
         )
-        expect(not missing, f"{returned if worker.ended else running} No worker did {missing}.")
-        endless = "All orders were done, but serve(…) does not return when it gets the message “end”."
+        expect(
+            not missing,
+            f"{returned if worker.ended else running} These orders were never processed: {missing}.",
+        )
+        endless = "Every order was processed, but serve(…) never got to the last message, “end”."
         expect(worker.ended or END in served, endless)
         trial.wait_until(lambda: trial.quiet(SETTLING_TIME), DECODED_TIMEOUT)  # the last acknowledgement
         trial.end_program()
         left, _ = lab.depth(queue)
-    expect(not left, f"All orders were done, but {left} are in the queue again. Were they acknowledged?")
+    expect(not left, f"Every order was processed, but {left} went back to the queue. Were they acknowledged?")
     twice = [order for order in _BEFORE_RESTART if served.count(order) > 1]
     if not twice:
-        return "Every order was done, through a restart."
-    again = f"{order_names(twice)} {'was' if len(twice) == 1 else 'were'} done twice"
-    return f"Every order was done, through a restart; {again}, because RabbitMQ got no acknowledgement."
+        return "Every order was processed, despite the restart."
+    again = f"{order_names(twice)} {'was' if len(twice) == 1 else 'were'} processed twice"
+    return f"Every order was processed, despite the restart; {again}, because no ack reached RabbitMQ."
 
 
 def _expect_late_acks(trial: Trial) -> None:
@@ -116,12 +119,12 @@ def _expect_late_acks(trial: Trial) -> None:
     trial.wait_until(lambda: len(wire.all(amqp_events.Delivered)) >= _INTERRUPTED, DECODED_TIMEOUT)
     expect(
         not any(each.automatic for each in wire.all(amqp_events.Delivered)),
-        "Your consumer has auto_ack=True: RabbitMQ has sent all orders and deleted them. If the worker crashed, too,"
-        " they would be lost.",
+        "Your consumer uses auto_ack=True, so RabbitMQ has already delivered and deleted every order. If the worker"
+        " crashed now, they would be lost.",
     )
     expect(
         not trial.wait_until(lambda: wire.answered_for_good() >= _INTERRUPTED, EARLY_ACK_TIMEOUT),
-        "Your worker acknowledges an order before its work is done. If it died then, the order would be lost.",
+        "Your worker acknowledges an order before its work is done. A crash at that point would lose the order.",
     )
 
 
@@ -150,7 +153,7 @@ class _UnreliableConnections:
         """Return a new connection; raise pika's error while RabbitMQ is "down"."""
         if self._refusals:
             self._refusals -= 1
-            raise pika.exceptions.AMQPConnectionError("RabbitMQ does not answer yet")
+            raise pika.exceptions.AMQPConnectionError("RabbitMQ is not accepting connections yet")
         connection = self._trial.connect()
         opened = connection.channel
 
@@ -192,21 +195,21 @@ def deliver(answer: Function) -> str:
         trial.end_program()
         found = trial.fetch(queue, len(ORDERS))
     missing, twice = set(ORDERS) - set(found), {order for order in found if found.count(order) > 1}
-    why = "" if confirms else " Without confirms basic_publish returns before RabbitMQ has the order."
-    lost = f"Missing: {order_names(missing)}. The connection broke while it was being published.{why}"
+    why = "" if confirms else " Without confirms, basic_publish returns before RabbitMQ has the order."
+    lost = f"Missing: {order_names(missing)}. The connection broke in the middle of publishing.{why}"
     expect(not missing, lost)
     expect(
         len(twice) <= 1,
-        f"Nothing is lost, but {len(twice)} orders are in the queue twice. Publish again only what was not"
+        f"Nothing was lost, but {len(twice)} orders are in the queue twice. Republish only the orders that weren't"
         " confirmed.",
     )
     expect(
         not connections.transient,
-        "All orders are in the queue, but a restart of RabbitMQ would throw away those that are transient.",
+        "Every order is in the queue, but a restart would throw away the transient ones. Make them persistent.",
     )
-    unsure = "All orders are in the queue this time, but your producer could not know that. Where are its confirms?"
+    unsure = "Every order arrived this time, but without confirms your producer has no way of knowing that."
     expect(confirms, unsure)
     return (
-        f"Every order is in the queue, after two broken connections. {order_names(twice).capitalize()} is there twice:"
-        " it was stored, and its confirm was lost. Your producer cannot know that, so the worker has to be idempotent."
+        f"Every order arrived, despite two broken connections. {order_names(twice).capitalize()} is there twice:"
+        " RabbitMQ stored it, but the confirm was lost. Your producer can't tell, so the worker has to be idempotent."
     )

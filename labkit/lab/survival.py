@@ -1,14 +1,21 @@
 """Measure which messages survive a restart or a kill of the broker.
 
-Queues of every kind are filled, the broker is restarted or killed, and the messages that are left are fetched and
-counted. A broker that the lab cannot restart is left alone; the result is then a recorded one.
+Fill some queues, ``count`` their messages, restart the broker, and ask for the ``survivors``::
+
+    before = survival.count(lab, ["tasks"])
+    lab.restart_broker()
+    charts.survival(survival.survivors(lab, before))
+
+``Survival`` does all of that for every kind of queue and message. Where the lab cannot restart the broker, the result
+is a recorded one, and says so.
 """
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,6 +23,7 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
 
+from labkit.clients.producer import Producer
 from labkit.errors import (
     BrokerError,
     FeatureRefusedError,
@@ -24,8 +32,10 @@ from labkit.errors import (
     WaitTimeoutError,
 )
 from labkit.lab.lab import Lab
+from labkit.ledger import Ledger
 from labkit.log import ignoring, logger
 from labkit.results.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
+from labkit.waiting import becomes_true
 
 __all__ = [
     "MESSAGES",
@@ -35,8 +45,13 @@ __all__ = [
     "SurvivalMatrix",
     "Fetched",
     "Survival",
+    "Census",
+    "combinations",
+    "count",
     "fetch",
     "interrupt",
+    "survivors",
+    "survivors_of_kill",
 ]
 
 MESSAGES_OF_EACH_KIND = 100
@@ -48,6 +63,7 @@ UNCONFIRMED_AGE = 4.0  # seconds between the earlier unconfirmed messages and th
 # Right after a start AMQP answers before quorum queues have elected a leader; a busy machine needs longer.
 FETCH_TIMEOUT = 60.0  # seconds
 IDLE_INTERVAL = 0.1  # seconds in which an idle publisher serves its connection
+REQUEUE_TIMEOUT = 5.0  # seconds for the broker to put back the messages that were only looked at
 RETRY_INTERVAL = 0.3  # seconds between two attempts to read a queue
 
 QUEUES: dict[str, dict[str, Any]] = {
@@ -62,7 +78,9 @@ CONFIRMED = "confirmed"
 EARLIER, LAST = f"not confirmed,\n{UNCONFIRMED_AGE:g} s before", "not confirmed,\nthe last ones"
 KILLED = ("durable classic", "quorum")  # the queues for which a kill differs from a restart
 
-# The results on RabbitMQ 4.3.6, shown for a broker that the lab cannot restart.
+# The results that are shown for a broker that the lab cannot restart.
+RECORDED_ON = "RabbitMQ 4.3.6"
+RECORDED_NOTE = f"The lab can't restart this broker, so the result you see was recorded on {RECORDED_ON}."
 _KEPT, _LOST, _GONE = SurvivalResult(100, 100), SurvivalResult(100, 0), SurvivalResult(100, None)
 RESTART = {
     ("non-durable classic", "transient"): _GONE,
@@ -80,6 +98,137 @@ KILL = {
     ("quorum", EARLIER): _KEPT,
     ("quorum", LAST): SurvivalResult(215, 214),
 }
+
+
+def combinations(
+    lab: Lab, *, durable: Iterable[bool], delivery_mode: Iterable[int]
+) -> dict[str, tuple[bool, int]]:
+    """Return every combination of the two settings, by a queue name that describes it.
+
+    Non-durable queues are left out, with a printed note, if this RabbitMQ refuses them, as 4.3 does by default.
+    """
+    settings = list(durable)
+    modes = list(delivery_mode)
+    if not all(settings) and not _allows_non_durable_queues(lab):
+        print("This RabbitMQ doesn't allow non-durable queues, so the experiment leaves them out.")
+        settings = [setting for setting in settings if setting]
+    return {
+        f"{_durability(setting)}, {_persistence(mode)}": (setting, mode)
+        for setting in settings
+        for mode in modes
+    }
+
+
+def _allows_non_durable_queues(lab: Lab) -> bool:
+    queue = lab.name("non-durable-probe")
+    try:
+        with lab.channel("probe") as channel:
+            channel.queue_declare(queue, durable=False, arguments={"x-queue-type": "classic"})
+            channel.queue_delete(queue)
+    except FeatureRefusedError:
+        return False
+    return True
+
+
+def _durability(durable: bool) -> str:
+    return "durable" if durable else "non-durable"
+
+
+def _persistence(delivery_mode: int | None) -> str:
+    return "persistent" if delivery_mode == pika.DeliveryMode.Persistent.value else "transient"
+
+
+@dataclass(frozen=True)
+class Census:
+    """What some queues held at one moment, according to the broker. Both mappings are by queue name."""
+
+    kinds: Mapping[str, str]  # a key of QUEUES
+    messages: Mapping[str, Counter[str]]  # how many of each kind in MESSAGES
+    ledger: Ledger  # of the experiment: it records whether the broker goes down
+
+
+def count(lab: Lab, queues: Iterable[str]) -> Census:
+    """Count the persistent and the transient messages in these queues, and leave the messages there.
+
+    Raises QueueMissingError if one of the queues doesn't exist.
+    """
+    kinds = {}
+    messages = {}
+    for name in queues:
+        queue = lab.management.queue(name)
+        kinds[name] = "quorum" if queue.type == "quorum" else f"{_durability(queue.durable)} classic"
+        messages[name] = _count_by_kind(lab, name) or Counter()
+    return Census(kinds, messages, lab.ledger)
+
+
+def _count_by_kind(lab: Lab, queue: str) -> Counter[str] | None:
+    """Return how many persistent and transient messages the queue holds; None if it doesn't exist."""
+    found = fetch(lab, queue, remove=False)
+    if found is None:
+        return None
+    becomes_true(lambda: lab.depth(queue)[0] >= len(found), REQUEUE_TIMEOUT)
+    return Counter(_persistence(message.delivery_mode) for message in found)
+
+
+def survivors(lab: Lab, before: Census) -> SurvivalMatrix:
+    """Count the same queues again, and return what is left of each kind of message in each kind of queue.
+
+    If the broker wasn't restarted because the lab can't restart it, the result is a recorded one.
+    """
+    restarted = bool(before.ledger.downtimes())
+    recorded = not restarted and not lab.broker.can_restart
+    published: Counter[Cell] = Counter()
+    kept: dict[Cell, int] = {}  # has no entry if the queue is gone
+    for queue, queue_kind in before.kinds.items():
+        left = _count_by_kind(lab, queue)
+        for message_kind, number in before.messages[queue].items():
+            cell = queue_kind, message_kind
+            published[cell] += number
+            if left is not None:
+                kept[cell] = kept.get(cell, 0) + min(number, left[message_kind])
+    measured = {cell: SurvivalResult(number, kept.get(cell)) for cell, number in published.items()}
+    results = {}
+    for (queue_kind, message_kind), result in measured.items():
+        row = queue_kind
+        # "Classic" only means something next to another type of queue.
+        if "quorum" not in before.kinds.values():
+            row = queue_kind.removesuffix(" classic")
+        shown = RESTART[queue_kind, message_kind] if recorded else result
+        results[f"{row} queue", f"{message_kind} messages"] = shown
+    if recorded:
+        return SurvivalMatrix(f"After a restart (recorded on {RECORDED_ON})", results, recorded=True)
+    return SurvivalMatrix("After the restart" if restarted else "Without a restart", results)
+
+
+def survivors_of_kill(lab: Lab, producers: Iterable[Producer]) -> SurvivalMatrix:
+    """Stop producers that were publishing when the broker went down, and return how many of their messages are left.
+
+    Each producer needs a queue of its own, which this empties. For a producer that uses confirms, only the confirmed
+    messages count. If the broker wasn't killed because the lab can't kill it, the result is a recorded one.
+    """
+    went_down = bool(lab.ledger.downtimes())
+    recorded = not went_down and not lab.broker.can_restart
+    results = {}
+    for producer in producers:
+        producer.stop()
+        found = fetch(lab, producer.queue)
+        is_quorum = found is not None and lab.management.queue(producer.queue).type == "quorum"
+        row = "quorum queue" if is_quorum else "classic queue"
+        column = "confirmed messages" if producer.confirms else "unconfirmed messages"
+        published = {task.id for task in producer.workload[: producer.published]}
+        if recorded:
+            result = KILL[
+                "quorum" if is_quorum else "durable classic", CONFIRMED if producer.confirms else LAST
+            ]
+        elif found is None:
+            result = SurvivalResult(len(published), None)
+        else:
+            kept = {message.id: message for message in found if message.id in published}.values()
+            result = SurvivalResult(len(published), len(kept), sum(message.redelivered for message in kept))
+        results[row, column] = result
+    if recorded:
+        return SurvivalMatrix(f"After kill -9 (recorded on {RECORDED_ON})", results, recorded=True)
+    return SurvivalMatrix("After the outage" if went_down else "Without an outage", results)
 
 
 class Survival:
@@ -116,7 +265,7 @@ class Survival:
         WaitTimeoutError when the queues cannot be read a minute after the broker is back.
         """
         if not self.restarts:
-            return self._recorded("A graceful restart", RESTART)
+            return self._recorded("After a restart", RESTART)
         cells = [(queue, message) for queue in QUEUES for message in MESSAGES]
         sent = self._fill(self.cells)
         self._report_downtime(self.lab.restart_broker())
@@ -131,7 +280,7 @@ class Survival:
         in ``restart``.
         """
         if not self.restarts:
-            return self._recorded("A kill", KILL)
+            return self._recorded("After kill -9", KILL)
         sent = self._fill([(queue, CONFIRMED) for queue in KILLED])
         publishers = [self._publisher(EARLIER)]
         time.sleep(UNCONFIRMED_AGE)
@@ -141,7 +290,7 @@ class Survival:
             publisher.stop()
             sent |= publisher.sent
         return SurvivalMatrix(
-            "After a kill", {cell: self._count_left(cell, sent[cell]) for cell in _KILLED_CELLS}
+            "After kill -9", {cell: self._count_left(cell, sent[cell]) for cell in _KILLED_CELLS}
         )
 
     # For notebooks of the first release, which restart or kill the broker between these calls.
@@ -219,13 +368,11 @@ class Survival:
         return SurvivalResult(sent, len(different), sum(message.redelivered for message in different))
 
     def _report_downtime(self, away: float) -> None:
-        print(f"For {away:.1f} seconds nobody could connect.")
+        print(f"RabbitMQ was down for {away:.1f} seconds.")
 
     def _recorded(self, what: str, results: Mapping[Cell, SurvivalResult]) -> SurvivalMatrix:
-        print(
-            "This broker is somebody else's: the lab leaves it alone. What you see was recorded on RabbitMQ 4.3.6."
-        )
-        return SurvivalMatrix(f"{what}, as recorded", results, recorded=True)
+        print(RECORDED_NOTE)
+        return SurvivalMatrix(f"{what} (recorded on {RECORDED_ON})", results, recorded=True)
 
 
 _KILLED_CELLS: list[Cell] = [(queue, when) for queue in KILLED for when in (CONFIRMED, EARLIER, LAST)]
@@ -236,7 +383,7 @@ def interrupt(lab: Lab) -> None:
     if lab.broker.can_restart:
         lab.restart_broker()
         return
-    print("This broker is somebody else's: the lab does not restart it, and cuts the connections instead.")
+    print("The lab can't restart this broker, so it cuts the connections instead.")
     for tap in lab.taps:
         tap.cut()
 
@@ -248,23 +395,33 @@ class Fetched:
     id: str | None
     body: bytes
     redelivered: bool
+    delivery_mode: int | None = None
 
 
-def fetch(lab: Lab, queue: str, timeout: float = FETCH_TIMEOUT) -> list[Fetched] | None:
+def fetch(
+    lab: Lab, queue: str, timeout: float = FETCH_TIMEOUT, *, remove: bool = True
+) -> list[Fetched] | None:
     """Fetch and delete all messages in the queue; None if it does not exist.
 
+    With ``remove=False`` they go back to the queue, marked as redelivered.
     Tries again while the queue has no leader yet; WaitTimeoutError after ``timeout`` seconds.
     """
     found: list[Fetched] = []
     deadline = time.monotonic() + timeout
     while True:
+        if not remove:
+            found.clear()  # what a failed attempt has fetched is back in the queue
         try:
             with lab.channel("counts") as channel:
                 while True:
-                    method, properties, body = channel.basic_get(queue, auto_ack=True)
+                    method, properties, body = channel.basic_get(queue, auto_ack=remove)
                     if method is None or properties is None:
                         return found
-                    found.append(Fetched(properties.message_id, body or b"", method.redelivered))
+                    found.append(
+                        Fetched(
+                            properties.message_id, body or b"", method.redelivered, properties.delivery_mode
+                        )
+                    )
         except BrokerError as error:
             if isinstance(error, QueueMissingError) and _is_missing(lab, queue):
                 return None

@@ -99,7 +99,7 @@ def test_a_broker_that_the_lab_does_not_own_is_not_restarted_and_gives_recorded_
         assert broker.uptime() >= started
     assert restarted.recorded
     assert killed.recorded
-    assert capsys.readouterr().out.count("somebody else's") == 2
+    assert capsys.readouterr().out.count("was recorded on RabbitMQ") == 2
 
 
 def test_connections_are_cut_instead_of_restarting_a_broker_that_the_lab_does_not_own(broker):

@@ -27,8 +27,8 @@ BARRIER_TIMEOUT = 180  # seconds; a restart on a busy machine, and the time unti
     ("wrong", "said"),
     [
         (["a", "b", "d"], "on its way"),  # persistent is enough
-        (["b", "c", "d"], "loses transient ones"),  # a confirm is enough
-        (["b", "d", "e"], "send it again"),
+        (["b", "c", "d"], "loses transient messages"),  # a confirm is enough
+        (["b", "d", "e"], "publish it again"),
         (["b", "d", "f"], "not durable"),
         (["b"], "one more"),  # a quorum queue forgets transient messages
         (["d"], "one more"),
@@ -53,8 +53,11 @@ PERSISTENT = pika.BasicProperties(delivery_mode=pika.DeliveryMode.Persistent)
 keep, serve, deliver = (
     partial(variant, each) for each in (lesson_04.keep, lesson_04.serve, lesson_04.deliver)
 )
-TRANSIENT = {", properties=persistent": ""}
-DECLARE = 'channel.queue_declare(queue, durable=True, arguments={"x-queue-type": "classic"})'
+TRANSIENT = {", persistent)": ")"}
+DECLARE = "channel.queue_declare(queue, durable=True)"
+# Some brokers have another default type.
+CLASSIC = {"durable=True": 'durable=True, arguments={"x-queue-type": "classic"}'}
+QUORUM = {"durable=True": 'durable=True, arguments={"x-queue-type": "quorum"}'}
 
 # ---------------------------------------------------------------- serve
 
@@ -145,15 +148,16 @@ def as_hasty_as_it_was_given(connect, queue, orders):
 
 
 CONFIRM, GET = "channel.confirm_delivery(answers.put)", "answers.get(timeout=1)"
+ASSUMED_ACK = "pika.frame.Method(1, pika.spec.Basic.Ack())"
 
 
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
         (as_hasty_as_it_was_given, "Without confirms"),
-        (deliver({GET: ""}), "Missing: order"),
+        (deliver({GET: ASSUMED_ACK}), "Missing: order"),
         (deliver({"try:": "try:\n            left = list(orders)"}), "in the queue twice"),
-        (deliver({CONFIRM: "", GET: ""}), "Without confirms"),
+        (deliver({CONFIRM: "", GET: ASSUMED_ACK}), "Without confirms"),
         (deliver({", persistent)": ")"}), "throw away"),
     ],
 )
@@ -179,17 +183,17 @@ def test_connections_that_a_producer_left_open_are_closed(broker):
 # ---------------------------------------------------------------- with a restart
 
 ACK = "channel.basic_ack(method.delivery_tag)"
-NOT_DURABLE = keep({"durable=True": "durable=False"})
+NOT_DURABLE = keep({"durable=True": 'arguments={"x-queue-type": "classic"}'})
 ANSWERS = {  # by name: exercise, answer, whether it is right, part of the message
-    "transient": (lesson_04.keep, keep(TRANSIENT), False, "0 of 20"),
+    "transient": (lesson_04.keep, keep(CLASSIC | TRANSIENT), False, "0 of 20"),
     "half of it": (
         lesson_04.keep,
-        keep({"=persistent": "=order in orders[:10] and persistent or None"}),
+        keep(CLASSIC | {", persistent)": ", persistent if order in orders[:10] else None)"}),
         False,
         "10 of 20",
     ),
     "not durable": (lesson_04.keep, NOT_DURABLE, False, ""),  # gone, or refused by RabbitMQ 4.3
-    "quorum queue": (lesson_04.keep, keep({"classic": "quorum"} | TRANSIENT), True, "20 of 20"),
+    "quorum queue": (lesson_04.keep, keep(QUORUM | TRANSIENT), True, "20 of 20"),
     "without reconnecting": (lesson_04.serve, serve_once, False, "raised"),
     "reconnecting once": (lesson_04.serve, reconnecting_once, False, "raised"),
     "never acknowledging": (lesson_04.serve, serve({ACK: ""}), False, "acknowledged?"),
@@ -199,7 +203,7 @@ ANSWERS = {  # by name: exercise, answer, whether it is right, part of the messa
         False,
         "returned when RabbitMQ went down",
     ),
-    "with callbacks": (lesson_04.serve, with_callbacks, True, "order 4 was done twice"),
+    "with callbacks": (lesson_04.serve, with_callbacks, True, "order 4 was processed twice"),
 }
 
 
@@ -242,13 +246,39 @@ def no_restart(monkeypatch):
     monkeypatch.setattr(Lab, "restart_broker", refuse)
 
 
+@pytest.mark.parametrize("name", ["transient", "half of it", "not durable", "quorum queue"])
+def test_the_verdict_is_the_same_on_a_broker_that_the_lab_cannot_restart(
+    broker, no_restart, monkeypatch, name
+):
+    monkeypatch.setattr(type(broker), "can_restart", False)
+    exercise, answer, right, said = ANSWERS[name]
+    result = exercise.check(answer)
+    assert result.mark is (Mark.RIGHT if right else Mark.WRONG), result.message
+    assert said in result.message
+
+
+def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
+    output = (
+        "Waiting for tasks.\nstarted b'task 1 .'\nsent b'task 1 .'\nreconnecting after AMQPConnectionError: x\n"
+        "sent b'task 2 .'\nWaiting for tasks.\nredelivered b'task 2 .'\nsent b'task 2 .'\n"
+    )
+    assert lesson_04.times_sent(output) == {"b'task 1 .'": 1, "b'task 2 .'": 2}
+    assert lesson_04.condensed(output).splitlines() == [
+        "connected",
+        "sent: 1 2",
+        "connected",
+        "sent: 2",
+        "Errors while reconnecting: AMQPConnectionError (once)",
+    ]
+
+
 @pytest.mark.parametrize(
     ("exercise", "wrong", "said"),
     [
         (lesson_04.keep, keep({"in orders": "in []"}), "0 messages"),
         (lesson_04.keep, keep({"in orders": "in orders * 2"}), "40 messages"),
-        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "without any restart"),
-        (lesson_04.keep, keep({DECLARE: ""}), "without any restart"),
+        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "without a restart"),
+        (lesson_04.keep, keep({DECLARE: ""}), "without a restart"),
         (lesson_04.serve, serve({"while True:": "if False:"}), "still waiting"),
         (
             lesson_04.serve,
