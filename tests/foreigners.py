@@ -6,7 +6,7 @@ SAID = {
     "on": Kind.CONNECTED, "to": Kind.DELIVERED, "again": Kind.REDELIVERED, "ack": Kind.ACKNOWLEDGED,
     "requeue": Kind.REQUEUED, "reject": Kind.REJECTED, "dead": Kind.DEAD_LETTERED, "crash": Kind.CRASHED,
     "stop": Kind.STOPPED, "cut": Kind.DISCONNECTED, "start": Kind.STARTED, "finish": Kind.FINISHED,
-    "publish": Kind.PUBLISHED,
+    "publish": Kind.PUBLISHED, "down": Kind.BROKER_DOWN, "up": Kind.BROKER_UP,
 }  # fmt: skip
 
 
@@ -74,6 +74,22 @@ def silenced():
         (1, "a.py", "cut", "the heartbeat was missed"), (1, "b.py", "ack", 2), (1, "b.py", "again", 1),
         (3, "b.py", "ack", 1), published=2,
     )  # fmt: skip
+
+
+def outage():
+    """A worker still has three of its four tasks when the broker goes down, and gets them again after reconnecting."""
+    return ledger(
+        (0, "Ada", "on", "foreign 1"),
+        *((0, "Ada", "to", number) for number in (1, 2, 3, 4)),
+        (1, "Ada", "ack", 1),
+        (1.5, None, "down"),
+        (1.5, "Ada", "cut"),
+        (5.5, None, "up"),
+        (6, "Ada", "on", "foreign 1"),
+        *((6, "Ada", "again", number) for number in (2, 3, 4)),
+        *((5 + number, "Ada", "ack", number) for number in (2, 3, 4)),
+        published=4,
+    )
 
 
 def forgetful():

@@ -14,6 +14,8 @@ from labkit.words import listed
 ROW_HEIGHT = 0.62  # inches
 EQUAL_FACTOR = 1.05  # within it two amounts are called the same
 DOTS_DOWN, NUMBER_UP = 0.18, 0.1  # from the middle of a row, if there are dots: in rows, and in inches
+TIME_UNITS = ("seconds", "s", "milliseconds", "ms", "minutes")
+RATE_ENDINGS = ("per second", "a second", "/s")
 _COLOURS = [(BLUE, ""), (ORANGE, "//"), (GREEN, "xx"), (PURPLE, ".."), (SKY, "\\\\")]
 
 
@@ -35,7 +37,7 @@ def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: s
     few, many = min(map(len, rows.values())), max(map(len, rows.values()))
     times = f"{many}" if few == many else f"{few} to {many}"
     text = f"In {unit}: {'; '.join(f'{name}: {_with_range(values)}' for name, values in rows.items())}."
-    text += f" Each is the median of {times} measurements." if many > 1 else ""
+    text += f" Each value is the median of {times} measurements." if many > 1 else ""
     chart = Chart(title or _title(rows, unit), text)
     (panel,) = chart.panels()
     panel.rows(list(rows), max(max(values) for values in rows.values()))
@@ -46,24 +48,32 @@ def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: s
             panel.plot(values, [row + DOTS_DOWN] * len(values), "o", **dot)
         up = NUMBER_UP if len(values) > 1 else 0.0
         panel.label(median(values), row, _number(median(values)), up=up, weight="bold")
-    panel.foot(f"{unit}; a dot for each of {times} measurements" if many > 1 else unit)
+    panel.foot(f"{unit} (bar: median, dots: {times} measurements)" if many > 1 else unit)
     return chart.arrange(ROW_HEIGHT * len(rows))
 
 
 def _title(rows: Mapping[str, Sequence[float]], unit: str) -> str:
+    """Return how the largest amount compares with the smallest."""
     medians = {name: median(values) for name, values in rows.items()}
-    most, least = (choose(medians, key=lambda name: medians[name]) for choose in (max, min))
+    largest = max(medians, key=medians.__getitem__)
+    smallest = min(medians, key=medians.__getitem__)
+    unit = unit.partition(";")[0]
     if len(rows) == 1:
-        return f"{most}: {_number(medians[most])} {unit}"
-    if medians[most] <= medians[least] * EQUAL_FACTOR:
-        return f"{listed(list(rows)) if len(rows) == 2 else 'All'}: about the same, in {unit}"
-    if not medians[least]:
-        return f"{most}: {_number(medians[most])}, {least}: none, in {unit}"
-    if len(rows[most]) > 1 and min(rows[most]) <= max(rows[least]):
-        return f"No clear difference: measurements of {least} and {most} overlap"
-    times = medians[most] / medians[least]
-    counted = unit.partition(";")[0]
-    return f"{most}: {times:.{0 if times >= 9.95 else 1}f} times as many {counted} as {least}"
+        return f"{largest}: {_number(medians[largest])} {unit}"
+    if medians[largest] <= medians[smallest] * EQUAL_FACTOR:
+        names = listed([f"“{name}”" for name in rows]) if len(rows) == 2 else f"All {len(rows)}"
+        return f"{names} are about the same"
+    if not medians[smallest]:
+        return f"“{largest}” measured {_number(medians[largest])} {unit}, and “{smallest}” measured zero"
+    if len(rows[largest]) > 1 and min(rows[largest]) <= max(rows[smallest]):
+        return f"No clear difference: the measurements for “{smallest}” and “{largest}” overlap"
+    ratio = medians[largest] / medians[smallest]
+    times = f"{ratio:,.0f} times" if ratio >= 9.95 else f"{ratio:.1f} times"
+    if unit in TIME_UNITS:
+        return f"“{largest}” took {times} as long as “{smallest}”"
+    if unit.endswith(RATE_ENDINGS):
+        return f"“{largest}” was {times} as fast as “{smallest}”"
+    return f"“{largest}” had {times} as many {unit} as “{smallest}”"
 
 
 def _with_range(values: Sequence[float]) -> str:

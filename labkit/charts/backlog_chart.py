@@ -35,14 +35,16 @@ def backlog(runs: Any) -> Chart:
     if not any(course.drawable for course in courses):
         problem = next((run.loads.problem for run in given if run.loads.problem), "")
         asked = any(run.loads.samples for run in given)
-        once = "The run was over before the broker had been asked a second time."
-        reason = problem or (once if asked else "The broker was not asked in this run.")
-        return empty_chart("There is no backlog to show", f"There are too few samples for a curve: {reason}")
+        once = "The run ended before the queue was sampled a second time."
+        reason = problem or (once if asked else "The queue wasn't sampled in this run.")
+        return empty_chart(
+            "There is no backlog to show", f"There are too few samples to draw a curve. {reason}"
+        )
     if len(courses) == 1:
         return _draw(courses, courses[0].title(), courses[0].sentence(), [""])
     heads = with_names(given, [course.title() for course in courses])
     text = " ".join(with_names(given, [course.sentence() for course in courses]))
-    return _draw(courses, f"The backlog of {len(courses)} runs, on the same axes", text, heads)
+    return _draw(courses, f"The backlog in {len(courses)} runs, on the same axes", text, heads)
 
 
 class _Course:
@@ -70,23 +72,23 @@ class _Course:
             return "too few samples"
         ready, unacked = max(self.ready), max(self.unacked)
         if not ready and not unacked:
-            return "Nothing ever waited"
+            return "The queue was empty in every sample"
         if unacked and self.unacked[-1] >= 0.9 * unacked and unacked >= ready:
-            return f"Unacknowledged grew to {unacked:,} and stayed there"
+            return f"The unacknowledged count rose to {unacked:,} and stayed there"
         if unacked >= ready and not self.unacked[-1] and self.ready[-1] >= 0.9 * unacked:
-            return f"{plural(unacked, 'message')} went unacknowledged, then all were ready again"
+            return f"{plural(unacked, 'unacknowledged message')} went back to the queue"
         if not ready:
-            return f"Up to {unacked:,} unacknowledged, none ready"
+            return f"Workers held up to {plural(unacked, 'message')}, and none waited in the queue"
         if not unacked:
-            return f"Up to {ready:,} ready, none unacknowledged"
-        return f"Up to {ready:,} ready and {unacked:,} unacknowledged"
+            return f"Up to {plural(ready, 'message')} waited in the queue"
+        return f"Up to {plural(ready, 'message')} waited in the queue, and workers held up to {unacked:,}"
 
     def sentence(self) -> str:
         """Return both curves in words, and what happened meanwhile."""
         if not self.drawable:
-            return "There are too few samples for a curve."
+            return "There are too few samples to draw a curve."
         if not any(self.ready + self.unacked):
-            text = "Whenever the broker was asked, nothing was ready and nothing unacknowledged."
+            text = "No messages were ready or unacknowledged in any sample."
         else:
             text = f"Ready: {self._in_words(self.ready)}. Unacknowledged: {self._in_words(self.unacked)}."
         return " ".join([text, *self.history.trouble()])
@@ -95,7 +97,9 @@ class _Course:
         most = max(values)
         if not most:
             return "none"
-        return f"at most {most:,} (at {seconds(self.times[values.index(most)])}), {values[-1]:,} at the end"
+        return (
+            f"peaked at {most:,} after {seconds(self.times[values.index(most)])} and ended at {values[-1]:,}"
+        )
 
 
 def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Chart:
@@ -107,7 +111,7 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Ch
         panel.yaxis.set_major_locator(MaxNLocator(nbins=4, integer=True))
         panel.yaxis.set_major_formatter("{x:,.0f}")
         panel.grid(axis="y", color=FAINT)
-        panel.foot("seconds since the first task was published")
+        panel.foot("Seconds since the first task was published")
         for start, stop in course.history.downtimes:
             panel.axvspan(start, stop, **BROKER_DOWN)
         if course.drawable:
@@ -120,7 +124,9 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Ch
 
 def _draw_events(panel: Panel, course: _Course, end: float) -> int:
     """Write above the panel what happened, and return in how many lines."""
-    down = [(start, f"broker down {seconds(stop - start)}", "") for start, stop in course.history.downtimes]
+    down = [
+        (start, f"broker down for {seconds(stop - start)}", "") for start, stop in course.history.downtimes
+    ]
     line_ends: list[float] = []  # inches
     for at, words, _ in sorted([*course.history.disconnects(), *down]):
         share = at / end

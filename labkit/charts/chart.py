@@ -28,6 +28,10 @@ from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, fit, names_in
 from labkit.earlier_names import earlier_arguments, earlier_names
 
 WIDTH = 10.0  # inches
+MAX_HEIGHT = 4.9  # inches: 470 pixels, which leaves room for the lines below a chart on a 720-pixel screen
+# A compact chart has no title, and is meant to be shown about 560 pixels wide next to a text that states the result.
+COMPACT_WIDTH = 7.5  # inches
+COMPACT_MAX_HEIGHT = 2.6  # inches
 PAD = 0.12  # inches around everything
 NAME_WIDTH = 2.4  # inches that a name may take on the left
 HEAD_WIDTH = WIDTH - NAME_WIDTH - 0.5  # inches of a line above or below a panel, which has names on the left
@@ -147,10 +151,18 @@ class Chart(ManualLayout):
     """
 
     @earlier_arguments(text="sentence")
-    def __init__(self, title: str, sentence: str, body: float | None = None) -> None:
-        """``body`` is only for charts that are laid out by hand: the height below the title, in inches."""
-        self._engine = ConstrainedLayoutEngine(w_pad=PAD, h_pad=PAD, wspace=0.02, hspace=0.0)
-        super().__init__(figsize=(WIDTH, 2 * WIDTH), dpi=DPI, facecolor=PAPER, layout=self._engine)
+    def __init__(
+        self, title: str, sentence: str, body: float | None = None, *, compact: bool = False
+    ) -> None:
+        """``body`` is only for charts that are laid out by hand: the height below the title, in inches.
+
+        A ``compact`` chart is smaller and doesn't draw its title.
+        """
+        self.compact = compact
+        width = COMPACT_WIDTH if compact else WIDTH
+        h_pad = PAD / 2 if compact else PAD
+        self._engine = ConstrainedLayoutEngine(w_pad=PAD, h_pad=h_pad, wspace=0.02, hspace=0.0)
+        super().__init__(figsize=(width, 2 * WIDTH), dpi=DPI, facecolor=PAPER, layout=self._engine)
         FigureCanvasAgg(self)
         self.sentence = sentence
         self.below = ""  # HTML to put below the picture, see results.task_popups
@@ -165,6 +177,8 @@ class Chart(ManualLayout):
     def titled(self, title: str) -> Chart:
         """Return the chart with another title, for a question that its own title would answer."""
         self.title = title
+        if self.compact:
+            return self
         lines = "\n".join(fit(title, WIDTH - 3 * PAD, LARGE, bold=True))
         style: dict[str, Any] = {"fontsize": LARGE, "weight": "bold", "color": INK, "family": FONT}
         self._heading = self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)
@@ -196,8 +210,11 @@ class Chart(ManualLayout):
                 return
             legend.remove()
 
-    def arrange(self, height: float) -> Chart:
-        """Find the room for all texts around the panels, which get ``height`` inches together; return the chart."""
+    def arrange(self, height: float, min_height: float | None = None) -> Chart:
+        """Find the room for all texts around the panels, which get ``height`` inches together; return the chart.
+
+        The panels shrink as far as ``min_height`` if the chart would otherwise be too tall for a screen.
+        """
         for axis in (axis for axes in self.axes for axis in (axes.xaxis, axes.yaxis)):
             if (
                 not axis.get_label_text()
@@ -206,7 +223,11 @@ class Chart(ManualLayout):
         with without_glyph_warnings():
             self._engine.execute(self)
             rows = {round(place.y0, 4): place.height for place in (axes.get_position() for axes in self.axes)}
-            self.set_figheight(self.get_figheight() * (1 - sum(rows.values())) + height)
+            frame = self.get_figheight() * (1 - sum(rows.values()))
+            if min_height is not None:
+                room = (COMPACT_MAX_HEIGHT if self.compact else MAX_HEIGHT) - frame
+                height = min(height, max(room, min_height))
+            self.set_figheight(frame + height)
             self._engine.execute(self)
         self.set_layout_engine("none")  # so that drawing it again moves nothing
         return self
@@ -226,8 +247,9 @@ class Chart(ManualLayout):
         light = self.png()
         with darkened(self):
             pictures = [base64.b64encode(png).decode("ascii") for png in (light, self.png())]
+        below = "" if self.compact else self.below + _in_words(self.sentence)
         return {
-            "text/html": _markup(pictures, self.sentence, self.get_figwidth(), self.below),
+            "text/html": _markup(pictures, self.sentence, self.get_figwidth(), below),
             "image/png": pictures[0],
             "text/plain": str(self),
         }
@@ -240,7 +262,7 @@ class Chart(ManualLayout):
 
 
 def _markup(pictures: Sequence[str], sentence: str, width: float, below: str) -> str:
-    """Return the HTML of both pictures, of which the page shows one, and the sentence, folded."""
+    """Return the HTML of both pictures, of which the page shows one, with more HTML ``below`` them."""
     words = html.escape(sentence, quote=True)
     images = "".join(
         f'<img class="lk-{theme}" alt="{words}" src="data:image/png;base64,{picture}"'
@@ -250,9 +272,15 @@ def _markup(pictures: Sequence[str], sentence: str, width: float, below: str) ->
     room = f"margin:0; width:100%; max-width:{width * 96:.0f}px"
     return (
         f'<figure class="lk-chart lk-clickable" style="{room}">'
-        f"<style>{_THEMES}</style>{images}{below}"
+        f"<style>{_THEMES}</style>{images}{below}</figure>"
+    )
+
+
+def _in_words(sentence: str) -> str:
+    """Return the HTML of the sentence, folded."""
+    return (
         '<details style="margin:.2em 0 .2em 22px; font-size:14px; max-width:58em">'
-        f'<summary style="cursor:pointer; opacity:.8">In words</summary>{words}</details></figure>'
+        f'<summary style="cursor:pointer; opacity:.8">In words</summary>{html.escape(sentence)}</details>'
     )
 
 

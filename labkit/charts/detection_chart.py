@@ -12,8 +12,8 @@ from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import FAINT, ORANGE, SHADE, VERMILLION
 from labkit.words import seconds
 
-NOT_VISIBLE = Style("no metric shows it yet", SHADE, "\\\\")
-VISIBLE = Style("a metric shows it: the rule waits", ORANGE, "//")
+NOT_VISIBLE = Style("not yet visible in the metrics", SHADE, "\\\\")
+VISIBLE = Style("visible, alert pending", ORANGE, "//")
 ROW_HEIGHT = 0.42  # inches
 WIDEST_NAME = 3.2  # inches of a failure's name
 ALERT_MARK = 0.22  # inches between an alert's mark and its label
@@ -29,11 +29,14 @@ def detection(detections: Sequence[Detection]) -> Chart:
         raise checks.refused("detections", detections, "Give a list of labkit.alerts.Detection.")
     last = max(given, key=lambda one: one.silent)
     text = " ".join(
-        f"{one.failure[:1].upper()}{one.failure[1:]}: a metric showed it after {seconds(one.unseen)}, and {one.alert}"
-        f" was raised after {seconds(one.silent)}."
+        f"{one.failure[:1].upper()}{one.failure[1:]}: it showed up in the metrics after {seconds(one.unseen)},"
+        f" and {one.alert} fired after {seconds(one.silent)}."
         for one in given
     )
-    chart = Chart(f"Raised last, after {seconds(last.silent)}: {last.failure}", text)
+    title = f"The slowest alert took {seconds(last.silent)} to fire: {last.failure}"
+    if len(given) == 1:
+        title = f"The alert took {seconds(last.silent)} to fire: {last.failure}"
+    chart = Chart(title, text)
     (panel,) = chart.panels()
     panel.rows([one.failure for one in given], last.silent, width=WIDEST_NAME)
     for row, one in enumerate(given):
@@ -44,6 +47,6 @@ def detection(detections: Sequence[Detection]) -> Chart:
     panel.xaxis.set_major_locator(MaxNLocator(nbins=5, integer=True))
     panel.spines["bottom"].set_visible(True)
     panel.grid(axis="x", color=FAINT)
-    panel.foot("seconds since the failure")
+    panel.foot("Seconds since the failure")
     chart.key([NOT_VISIBLE, VISIBLE])
     return chart.arrange(ROW_HEIGHT * len(given))

@@ -11,9 +11,9 @@ from labkit.charts.colours import BLUE, ORANGE, VERMILLION, ink_on
 from labkit.charts.text_metrics import width_of
 from labkit.words import listed, plural
 
-ONCE = Style("once", BLUE)
+ONCE = Style("exactly once", BLUE)
 REPEATED = Style("more than once", ORANGE, "//")
-MISSING = Style("never", VERMILLION, "xx")
+MISSING = Style("missing", VERMILLION, "xx")
 ROW_HEIGHT = 0.5  # inches
 MOST_JOBS = 30
 
@@ -21,7 +21,7 @@ MOST_JOBS = 30
 def effects(found: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Chart:
     """Draw a row for each kind of effect and a column for each job, with how often the effect exists.
 
-    ``found`` has for each kind, in the singular ("mail"), how often it exists by job. ``jobs`` are all jobs, at most
+    ``found`` has for each kind, in the singular ("email"), how often it exists by job. ``jobs`` are all jobs, at most
     30. UsageError for none, or too many.
     """
     jobs = [str(job) for job in jobs]
@@ -40,7 +40,7 @@ def effects(found: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Char
             used.add(style)
             panel.barh(row, 0.94, 0.88, column + 0.03, **style.patch_style())
             if style is not ONCE:
-                ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 2}  # instead of the hatching
+                ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 4}  # instead of the hatching
                 look: dict[str, Any] = {"ha": "center", "weight": "bold", "bbox": ground}
                 panel.write(column + 0.5, row, str(count), color=ink_on(style.colour), **look)
     chart.key([style for style in (ONCE, REPEATED, MISSING) if style in used])
@@ -48,22 +48,37 @@ def effects(found: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Char
 
 
 def _title(counts: Mapping[str, Sequence[int]]) -> str:
-    repeated = {kind: sum(max(0, each - 1) for each in row) for kind, row in counts.items()}
-    missing = {kind: row.count(0) for kind, row in counts.items()}
-    parts = [
-        f"{listed([plural(number, kind) for kind, number in numbers.items() if number])} {what}"
-        for numbers, what in ((missing, "missing"), (repeated, "too many"))
-        if any(numbers.values())
-    ]
-    return ", ".join(parts) if parts else "Everything exists exactly once"
+    missing = {kind: row.count(0) for kind, row in counts.items() if 0 in row}
+    duplicates = {
+        kind: sum(count - 1 for count in row if count) for kind, row in counts.items() if max(row) > 1
+    }
+    clauses = []
+    if missing:
+        subject = listed([plural(number, kind) for kind, number in missing.items()])
+        clauses.append(f"{subject} {'is' if sum(missing.values()) == 1 else 'are'} missing")
+    if duplicates:
+        subject = listed([plural(number, f"duplicate {kind}") for kind, number in duplicates.items()])
+        clauses.append(f"there {'is' if sum(duplicates.values()) == 1 else 'are'} {subject}")
+    title = ", and ".join(clauses) or "nothing is missing or duplicated"
+    return title[0].upper() + title[1:]
 
 
 def _sentence(counts: Mapping[str, Sequence[int]], jobs: Sequence[str]) -> str:
+    """Return a sentence for each kind of effect, naming the jobs that don't have exactly one."""
     sentences = []
     for kind, row in counts.items():
-        repeated = [f"{count} of {job}" for job, count in zip(jobs, row, strict=True) if count > 1]
-        missing = [job for job, count in zip(jobs, row, strict=True) if not count]
-        parts = [listed(repeated)] * bool(repeated) + [f"none of {listed(missing)}"] * bool(missing)
-        rest = "one of each other job" if parts else "one of each job"
-        sentences.append(f"{kind}s: {', '.join([*parts, rest])}.")
-    return f"Of {plural(len(jobs), 'job')}, {' '.join(sentences)}"
+        clauses = []
+        for count in sorted(set(row) - {1}):
+            names = [job for job, job_count in zip(jobs, row, strict=True) if job_count == count]
+            amount = plural(count, kind) if count else f"no {kind}"
+            if len(names) == 1:
+                clauses.append(f"job {names[0]} has {amount}")
+            else:
+                clauses.append(f"jobs {listed(names)} {'each have' if count else 'have'} {amount}")
+        if not clauses:
+            clauses.append(f"every job has exactly one {kind}")
+        elif 1 in row:
+            clauses.append("every other job has one")
+        text = "; ".join(clauses)
+        sentences.append(f"{text[0].upper()}{text[1:]}.")
+    return " ".join(sentences)

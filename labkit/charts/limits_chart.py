@@ -9,8 +9,8 @@ from labkit.charts.chart import LABEL_GAP, Chart, Style
 from labkit.charts.colours import BLUE, VERMILLION
 from labkit.words import listed, plural
 
-COUNTED = Style("delivered, then gone", BLUE)
-NOT_COUNTED = Style("delivered forever", VERMILLION, "//")
+COUNTED = Style("a delivery that counts toward the limit", BLUE)
+NOT_COUNTED = Style("redelivered forever", VERMILLION, "//")
 ENDLESS_BOXES = 4  # for a message that never leaves
 ROW_HEIGHT, BOX_SIZE, BOX_GAP = 0.62, 0.26, 0.05  # inches
 
@@ -33,31 +33,36 @@ def limits(counts: Mapping[tuple[str, str], int | None]) -> Chart:
     for row, way in enumerate(ways):
         for column, version in enumerate(versions):
             if (way, version) not in counts:
-                panel.write(column, row, "not tried")
+                panel.write(column, row, "not tested")
                 continue
             count = counts[way, version]
             boxes = range(count or ENDLESS_BOXES)
             lefts = [column + (BOX_SIZE + BOX_GAP) * inch * number for number in boxes]
             style = (COUNTED if count else NOT_COUNTED).patch_style()
             panel.barh([row] * len(lefts), BOX_SIZE * inch, BOX_SIZE / ROW_HEIGHT, lefts, **style)
-            text, weight = (f"{count}, then gone", "normal") if count else ("forever", "bold")
+            text, weight = (f"{count}, then removed", "normal") if count else ("forever", "bold")
             panel.write(lefts[-1], row, text, right=BOX_SIZE + LABEL_GAP, weight=weight)
     return chart
 
 
 def _title(counts: Mapping[tuple[str, str], int | None], versions: Sequence[str]) -> str:
-    endless = {
-        version: [way for way, of in counts if of == version and not counts[way, of]] for version in versions
-    }
-    parts = [f"on {version} with {listed(ways)}" for version, ways in endless.items() if ways]
-    if parts:
-        return f"It goes on forever {listed(parts)}"
-    return f"On RabbitMQ {listed(versions)} all of these count towards the limit"
+    versions_by_ways: dict[tuple[str, ...], list[str]] = {}  # the ways that don't count
+    for version in versions:
+        if ways := tuple(way for way, tested in counts if tested == version and not counts[way, version]):
+            versions_by_ways.setdefault(ways, []).append(version)
+    if not versions_by_ways:
+        return f"On RabbitMQ {listed(versions)}, every failed delivery counts toward the limit"
+    clauses = [
+        f"{listed(ways)} on RabbitMQ {listed(affected)}" for ways, affected in versions_by_ways.items()
+    ]
+    return f"The delivery limit ignores {', and '.join(clauses)}"
 
 
 def _sentence(counts: Mapping[tuple[str, str], int | None]) -> str:
-    ends = [
-        f"gone after {plural(count, 'delivery', 'deliveries')}" if count else "never gone"
-        for count in counts.values()
-    ]
-    return " ".join(f"{way} on {version}: {end}." for (way, version), end in zip(counts, ends, strict=True))
+    sentences = []
+    for (way, version), count in counts.items():
+        fate = (
+            f"left the queue after {plural(count, 'delivery', 'deliveries')}" if count else "kept coming back"
+        )
+        sentences.append(f"With {way} on {version}, the message {fate}.")
+    return " ".join(sentences)

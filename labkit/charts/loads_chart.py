@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.charts import loads_findings, loads_lanes, loads_text, loads_totals
-from labkit.charts.chart import PAD, WIDTH, Chart, empty_chart
+from labkit.charts.chart import PAD, Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM
 from labkit.charts.text_metrics import FONT, SMALL, fit
@@ -21,7 +21,7 @@ NOT_SAMPLED = (
 )
 
 
-def loads(runs: Any) -> Chart:
+def loads(runs: Any, *, compact: bool = False) -> Chart:
     """Draw how many unacknowledged messages each worker held over time, how many were ready, and each worker's totals.
 
     ``runs`` is one run, or a list or dictionary of runs to draw on shared axes. All numbers come from RabbitMQ's
@@ -29,24 +29,26 @@ def loads(runs: Any) -> Chart:
     had no number are hatched. If a run is too short or the broker's statistics are too slow, the chart says so; without
     any numbers over time, or with more than 20 workers, it shows the totals alone.
 
-    Raises UsageError for anything that is not a run.
+    A ``compact`` chart of load over time is smaller and has no title. Raises UsageError for anything that is not a run.
     """
     given = chart_inputs(runs)
     if not any(run.loads.final for run in given):
         return empty_chart("There are no loads to show", _why_empty(given))
     series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
     caveat = _caveat(given, series)
+    min_height = None
     if any(len(run.workers) > MAX_LANES for run in series):
         caveat = TOO_MANY_WORKERS
         chart, height = loads_totals.draw(given)
     elif any(map(loads_findings.is_drawable, series)):
-        chart = _titled_chart(given, series)
+        chart = _titled_chart(given, series, compact)
         height = loads_lanes.draw(chart, given, series)
+        min_height = height * loads_lanes.MIN_SCALE
     else:
         chart, height = loads_totals.draw(given)
     if caveat:
         _add_caveat(chart, caveat)
-    return chart.arrange(height)
+    return chart.arrange(height, min_height)
 
 
 def _why_empty(runs: list[ChartInput]) -> str:
@@ -56,15 +58,16 @@ def _why_empty(runs: list[ChartInput]) -> str:
     return f"The broker gave no counts for any worker: {problem or 'No worker was connected when it was sampled.'}"
 
 
-def _titled_chart(runs: list[ChartInput], series: list[LoadSeries]) -> Chart:
+def _titled_chart(runs: list[ChartInput], series: list[LoadSeries], compact: bool) -> Chart:
     """Return a chart with the finding as its title, and with all its numbers in words."""
     descriptions = [
         f"{loads_findings.description(run, course)} {loads_text.sentence(run)}"
         for run, course in zip(runs, series, strict=True)
     ]
     if len(runs) == 1:
-        return Chart(loads_findings.finding(runs[0], series[0]), descriptions[0])
-    return Chart(loads_findings.comparison(runs, series), " ".join(with_names(runs, descriptions)))
+        return Chart(loads_findings.finding(runs[0], series[0]), descriptions[0], compact=compact)
+    sentence = " ".join(with_names(runs, descriptions))
+    return Chart(loads_findings.comparison(runs, series), sentence, compact=compact)
 
 
 def _caveat(runs: list[ChartInput], series: list[LoadSeries]) -> str:
@@ -86,6 +89,6 @@ def _add_caveat(chart: Chart, caveat: str) -> None:
         legend = chart.legends[0]
     else:
         legend = chart.legend(handles=[], loc="outside lower left", frameon=False, borderpad=0.2)
-    legend.set_title("\n".join(fit(caveat, WIDTH - 4 * PAD)))
+    legend.set_title("\n".join(fit(caveat, chart.get_figwidth() - 4 * PAD)))
     legend.set_alignment("left")
     legend.get_title().set(family=FONT, size=SMALL, color=ALARM, parse_math=False)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labkit.charts import loads_findings
-from labkit.charts.chart import WIDTH, Chart, Panel, Style
+from labkit.charts.chart import Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names
 from labkit.charts.colours import (
     ALARM,
@@ -32,6 +32,7 @@ RUN_ENDED = "run ended"
 
 # All in inches
 ALL_LANES_HEIGHT = 2.8  # with which the chart fits on a 720-pixel screen
+COMPACT_LANES_HEIGHT = 1.85
 MIN_LANE_HEIGHT = 0.28
 MAX_LANE_HEIGHT = 0.95
 MIN_LABELED_LANE = 0.46  # has room for a number on each step
@@ -39,6 +40,7 @@ NAME_WIDTH = 1.6
 COLUMN_GAP = 0.2
 LABEL_MARGIN = 0.05
 
+MIN_SCALE = 0.85  # how far the lanes may shrink so that a chart with much text fits on the screen
 LANE_FILL = 0.86  # the share of a lane that the highest value takes
 # The workers' lanes share the queue's scale up to the larger of these; a longer queue would flatten their curves.
 MAX_SHARED_TOP = 20  # messages
@@ -75,11 +77,11 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
     if any(load.redelivered for run in runs for load in run.loads.final.values()):
         headings.append("redelivered")
     columns = _column_widths(headings, tables)
-    scale = _scale(series, sum(lane_counts), columns)
+    scale = _scale(chart, series, sum(lane_counts), columns)
     curves = [curve for course in series for curve in (course.ready, *course.workers.values())]
     if not all(_shows_peak(curve, scale) for curve in curves):
         columns = _column_widths(["peak", *headings], tables)
-        scale = _scale(series, sum(lane_counts), columns)
+        scale = _scale(chart, series, sum(lane_counts), columns)
     panels = chart.panels(len(runs), height_ratios=lane_counts)
     for panel, run, course, table, name in zip(panels, runs, series, tables, run_names(runs), strict=True):
         _draw_run(panel, run, course, scale)
@@ -87,25 +89,28 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
         panel.tick_params(labelbottom=panel is panels[-1])
         if len(runs) > 1:
             panel.head(loads_findings.heading(name, course), scale.plot_width)
-    panels[-1].foot(_source(series, scale), WIDTH - scale.name_width - 2 * COLUMN_GAP)
-    chart.key([READY, UNACKED, NO_DATA])
+    if not chart.compact:
+        panels[-1].foot(_source(series, scale), chart.get_figwidth() - scale.name_width - 2 * COLUMN_GAP)
+    unacked = replace(UNACKED, label="unacknowledged") if chart.compact else UNACKED
+    chart.key([READY, unacked, NO_DATA])
     return scale.lane_height * sum(lane_counts)
 
 
-def _scale(series: Sequence[LoadSeries], lanes: int, columns: Mapping[str, float]) -> _Scale:
+def _scale(chart: Chart, series: Sequence[LoadSeries], lanes: int, columns: Mapping[str, float]) -> _Scale:
     worker_peak = max([1, *(curve.peak for course in series for curve in course.workers.values())])
     ready_top = max([worker_peak, *(course.ready.peak for course in series)])
     worker_top = min(ready_top, max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak))
     name_width = min(
         NAME_WIDTH, max(width_of(name) for course in series for name in ("Queue", *course.workers))
     )
+    all_lanes = COMPACT_LANES_HEIGHT if chart.compact else ALL_LANES_HEIGHT
     return _Scale(
         duration=max(course.duration for course in series),
         worker_top=worker_top,
         ready_top=ready_top,
-        lane_height=min(max(ALL_LANES_HEIGHT / lanes, MIN_LANE_HEIGHT), MAX_LANE_HEIGHT),
+        lane_height=min(max(all_lanes / lanes, MIN_LANE_HEIGHT), MAX_LANE_HEIGHT),
         name_width=name_width,
-        plot_width=WIDTH - name_width - sum(columns.values()) - 2 * COLUMN_GAP,
+        plot_width=chart.get_figwidth() - name_width - sum(columns.values()) - 2 * COLUMN_GAP,
     )
 
 

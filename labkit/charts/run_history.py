@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from collections.abc import Iterator
 from dataclasses import replace
+from operator import attrgetter
+from typing import NamedTuple
 
 from labkit.charts.chart_input import ChartInput
 from labkit.ledger import Kind, Outcome, Span
@@ -13,12 +16,25 @@ from labkit.words import called, seconds, some
 
 MOST_NAMED = 6  # events in a sentence
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
+SAME_MOMENT = 0.1  # seconds between a disconnect and the end of the deliveries that it took away
 _IF_REDELIVERED = {
     "finished": "redelivered",
     "acknowledged": "redelivered",
     "held": "held again",
     "handed over": "handed over again",
 }
+
+
+class BlindSpot(NamedTuple):
+    """A period in which a foreign worker was disconnected but still had these tasks, so it may have kept working."""
+
+    worker: str
+    start: float
+    end: float
+    task_ids: frozenset[str]
+
+    def covers(self, worker: str, at: float) -> bool:
+        return worker == self.worker and self.start - SAME_MOMENT <= at <= self.end
 
 
 def style_of(span: Span) -> str:
@@ -82,6 +98,9 @@ class RunHistory:
             for name, each in times.items()
             for start, stop in each.connected
         ]
+        self.blind_spots = self._find_blind_spots(
+            [(name, at) for at, name, one in ended if one.kind is Kind.DISCONNECTED and self.is_foreign(name)]
+        )
         self.paused = [
             (name, start - zero, min(stop - zero, end))
             for name, each in times.items()
@@ -101,6 +120,34 @@ class RunHistory:
         foreign = any(record.foreign for record in self.records.values())
         self.early_acks = ledger.early_acks(deliveries) if foreign else {}
 
+    def _find_blind_spots(self, disconnects: list[tuple[str, float]]) -> list[BlindSpot]:
+        """Return the period from each of these disconnects to the reconnect, if the worker was holding tasks."""
+        unsettled = sorted(
+            (span for span in self.spans if span.how in ("back", "unanswered")), key=attrgetter("ended")
+        )
+        ends = [span.ended for span in unsettled]
+        blind_spots = []
+        for worker, at in disconnects:
+            nearby = unsettled[bisect_left(ends, at - SAME_MOMENT) : bisect_left(ends, at + SAME_MOMENT)]
+            if task_ids := frozenset(span.task_id for span in nearby if span.worker == worker):
+                reconnects = (start for name, start, _ in self.connected if name == worker and start >= at)
+                blind_spots.append(BlindSpot(worker, at, min(reconnects, default=self.end), task_ids))
+        return [gap for gap in blind_spots if gap.end > gap.start]
+
+    def is_blind(self, worker: str, at: float) -> bool:
+        """Return True if this moment is in one of the worker's blind spots."""
+        return any(gap.covers(worker, at) for gap in self.blind_spots)
+
+    def possible_repeats(self) -> set[str]:
+        """Return the redelivered tasks that a disconnected worker may already have processed."""
+        redelivered = {span.task_id: span.delivered for span in self.spans if span.redelivered}
+        return {
+            task_id
+            for gap in self.blind_spots
+            for task_id in gap.task_ids
+            if redelivered.get(task_id, -math.inf) >= gap.start - SAME_MOMENT
+        }
+
     @property
     def rows(self) -> list[str]:
         """The workers, and other clients of which the broker closed something; each has a row."""
@@ -113,8 +160,12 @@ class RunHistory:
 
     def styles(self) -> set[str]:
         """Return the styles that its bars have."""
-        waiting = {"waiting"} if any(map(waited, self.spans)) else set()
-        return waiting | {style_of(span) for span in self.spans if span.lane is not None}
+        styles = {style_of(span) for span in self.spans if span.lane is not None}
+        if any(map(waited, self.spans)):
+            styles.add("waiting")
+        if self.blind_spots:
+            styles.add("unknown")
+        return styles
 
     def busy_shares(self) -> dict[str, float]:
         """Return by worker the share of the time in which it worked."""
@@ -139,7 +190,7 @@ class RunHistory:
         found = [
             (at, f"{called(name)} {self.crash_word(name)}", "") for name, at in dict(self.crashes).items()
         ]
-        found += [(at, f"{called(name)} left", "") for name, at in self.left]
+        found += [(at, f"{called(name)} stopped", "") for name, at in self.left]
         found += [
             (at, f"{called(name)} lost the connection", f" ({why})")
             for name, at, why in self.lost_connections
@@ -162,4 +213,4 @@ class RunHistory:
         if (held := self.early_acks.get(worker)) is None:
             return ""
         after = f"{max(1, round(held * 1000))} ms"
-        return f"acknowledges {after} after delivery: these bars are not its work, if that takes longer"
+        return f"acknowledges {after} after delivery, so the bars may not show the actual work"

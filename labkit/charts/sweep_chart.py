@@ -8,7 +8,7 @@ from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import BLUE, INK, ORANGE
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
-from labkit.words import listed, seconds
+from labkit.words import listed, prefetch_limit, seconds
 
 LONG_TASKS = Style("long tasks", BLUE)
 TINY_TASKS = Style("tiny tasks", ORANGE, "//")
@@ -30,17 +30,17 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
         )
     best_long = _best(long, lambda one: one.makespan)
     best_tiny = _best(tiny, lambda one: -one.throughput)
-    title = f"Long tasks finish soonest with {_in_words(best_long, names)}"
-    title += f", tiny ones with {_in_words(best_tiny, names)}"
+    title = f"Long tasks are fastest with {_in_words(best_long, names)}"
+    title += f"; tiny tasks are fastest with {_in_words(best_tiny, names)}"
     if best_long == best_tiny == names:
         title = "The prefetch made no difference"
     chart = Chart(title, _sentence(long, tiny))
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
     for panel, style, heading, values, labels, best in (
-        (left, LONG_TASKS, "Long, uneven tasks: time for all", [one.makespan for one in long],
+        (left, LONG_TASKS, "Long, uneven tasks: total time", [one.makespan for one in long],
          [_time(one.makespan) for one in long], best_long),
-        (right, TINY_TASKS, "Tiny tasks: done each second", [one.throughput for one in tiny],
+        (right, TINY_TASKS, "Tiny tasks: tasks per second", [one.throughput for one in tiny],
          [f"{one.throughput:,.0f}" for one in tiny], best_tiny),
     ):  # fmt: skip
         panel.rows(names, max(*values, ideal if panel is left else 0.0))
@@ -48,20 +48,24 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
         panel.barh(range(len(names)), values, 0.74, **style.patch_style())
         winner = values.index(min(values) if panel is left else max(values))
         for row, (name, value, label) in enumerate(zip(names, values, labels, strict=True)):
-            chosen = {"text": f"{label} – close" if name in best else label}
+            chosen = {"text": f"{label} (close)" if name in best else label}
             if row == winner:
-                chosen = {"text": f"{label} – best", "weight": "bold"}
+                chosen = {"text": f"{label} (best)", "weight": "bold"}
             panel.label(value, row, **chosen)
-        panel.foot("by prefetch")
+        panel.foot("One bar per prefetch")
     if ideal:
         left.axvline(ideal, color=INK, linestyle="--", linewidth=1.6)
-        left.foot(f"by prefetch; the dashed line is the ideal, {_time(ideal)}", WIDTH / 2 - 1.2)
+        left.foot(f"Dashed line: the ideal, {_time(ideal)}", WIDTH / 2 - 1.2)
     return chart.arrange(ROW_HEIGHT * len(names))
 
 
 def _prefetch(result: Result) -> str:
     prefetch = result.settings["prefetch"]
     return "no limit" if prefetch is None else f"{prefetch}"
+
+
+def _setting(result: Result) -> str:
+    return prefetch_limit(result.settings["prefetch"])
 
 
 def _best(results: Comparison, cost: Callable[[Result], float]) -> list[str]:
@@ -73,17 +77,17 @@ def _best(results: Comparison, cost: Callable[[Result], float]) -> list[str]:
 
 def _in_words(names: Sequence[str], every: Sequence[str]) -> str:
     if len(names) == len(every):
-        return "any of them"
+        return "any prefetch"
     numbers = [name for name in names if name != "no limit"]
     parts = [f"prefetch {listed(numbers, 'or')}"] if numbers else []
     return listed(parts + ["no limit"] * ("no limit" in names), "or")
 
 
 def _sentence(long: Comparison, tiny: Comparison) -> str:
-    times = listed([f"{_time(one.makespan)} with {_prefetch(one)}" for one in long])
-    rates = listed([f"{one.throughput:,.0f} with {_prefetch(one)}" for one in tiny])
+    times = listed([f"{_time(one.makespan)} with {_setting(one)}" for one in long])
+    rates = listed([f"{one.throughput:,.0f} with {_setting(one)}" for one in tiny])
     ideal = f"; the ideal is {_time(long[0].bound)}" if long[0].bound else ""
-    return f"By prefetch: the long, uneven tasks took {times}{ideal}. Tiny tasks done each second: {rates}."
+    return f"The long, uneven tasks took {times}{ideal}. Tiny tasks per second: {rates}."
 
 
 def _time(value: float) -> str:

@@ -22,15 +22,18 @@ from labkit.words import seconds
 
 ALL_ROWS = 6.4  # inches that all rows may take together
 LEAST_SCALE = 0.19  # of a row's height
+# How far rows may shrink so that the chart fits on a screen; bars in parallel lanes are lower to begin with.
+LEGIBLE_SCALE = 0.5
+LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
 SHORTEST_AXIS = 0.001  # seconds
 
 
-def timeline(runs: Any) -> Chart:
+def timeline(runs: Any, *, compact: bool = False) -> Chart:
     """Draw a row for each worker, a bar for each task with its number, and what went wrong.
 
-    ``runs`` is one run or ledger, or several to be drawn below each other with one time axis. UsageError for something
-    that is no run.
+    ``runs`` is one run or ledger, or several to be drawn below each other with one time axis. A ``compact`` chart is
+    smaller and has no title. Raises UsageError for anything that is not a run.
     """
     given = chart_inputs(runs)
     histories = [RunHistory(run) for run in given]
@@ -38,14 +41,15 @@ def timeline(runs: Any) -> Chart:
         elsewhere = " ".join(text for each in histories for text in timeline_text.unobserved(each))
         if warnings := " ".join(text for each in histories for text in timeline_text.warnings(each)):
             return empty_chart("The record of this run is incomplete", f"{elsewhere} {warnings}".lstrip())
-        title = "No worker of the lab took part" if elsewhere else "Nothing happened yet"
+        title = "Only consumers outside the lab took part" if elsewhere else "Nothing has happened yet"
         return empty_chart(title, elsewhere or "No worker was connected and no task was started in this run.")
-    titles, heads = [timeline_text.title(each) for each in histories], [""]
+    titles = [timeline_text.title(each, brief=len(histories) > 1) for each in histories]
+    heads = [""]
     sentences = [timeline_text.sentence(each) for each in histories]
     if len(histories) > 1:
         heads, sentences = with_names(given, titles), with_names(given, sentences)
         titles = [_title_of_several(run_names(given), histories)]
-    chart = Chart(titles[0], " ".join(sentences))
+    chart = Chart(titles[0], " ".join(sentences), compact=compact)
     squeezed = sum(len(each.rows) for each in histories) > MOST_HIGH_ROWS
     rows, heights = zip(*(worker_rows(each, squeezed) for each in histories), strict=True)
     scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(heights)))
@@ -64,13 +68,24 @@ def timeline(runs: Any) -> Chart:
             middle = (start + stop) / 2
             side = "left" if middle < 0.1 * end else "right" if middle > 0.9 * end else "center"
             panel.write(
-                middle, 0, f"broker down {seconds(stop - start)}", up=0.15, ha=side, weight="bold", color=GREY
+                middle,
+                0,
+                f"broker down for {seconds(stop - start)}",
+                up=0.15,
+                ha=side,
+                weight="bold",
+                color=GREY,
             )
-        room = WIDTH - 0.6 - max(map(width_of, names.values()), default=0.0)
+        room = chart.get_figwidth() - 0.8 - max(map(width_of, names.values()), default=0.0)
         panel.head(head, room, pad=28 if each.downtimes else 6)
-        panel.foot("seconds since the first task was published")
+        panel.xaxis.set_major_formatter("{x:,g} s")
+        panel.tick_params(labelbottom=panel is panels[-1])
+    if not compact:
+        panels[-1].foot("Time since the first task was published")
     chart.key(_key(histories))
-    chart.arrange(sum(heights) * scale)
+    has_lanes = any(len(place.lanes) > 1 for places in rows for place in places.values())
+    legible_scale = LEGIBLE_LANE_SCALE if has_lanes else LEGIBLE_SCALE
+    chart.arrange(sum(heights) * scale, min_height=sum(heights) * legible_scale)
     drawn = [TimelineRows(*each) for each in zip(panels, histories, rows, strict=True)]
     for one in drawn:
         one.draw()
@@ -86,11 +101,16 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     records = [record for each in histories for record in each.records.values()]
     times_unknown = any(record.evidence is Evidence.DELIVERIES for record in records)
     alike = slow.end < fast.end * 1.1 or seconds(slow.end) == seconds(fast.end)
-    if times_unknown or alike or not fast.spans:
-        return f"{len(histories)} runs on one time axis"
-    title = f"{names[order[0]]} took {seconds(fast.end)}, {names[order[-1]]} took {seconds(slow.end)}"
+    if times_unknown or not fast.spans:
+        return f"{len(histories)} runs on the same time axis"
+    if alike:
+        runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
+        return f"{runs} took about the same time"
+    title = (
+        f"“{names[order[0]]}” took {seconds(fast.end)}, while “{names[order[-1]]}” took {seconds(slow.end)}"
+    )
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > 2:
-        return f"{len(histories)} runs on one time axis: {seconds(fast.end)} to {seconds(slow.end)}"
+        return f"The {len(histories)} runs took between {seconds(fast.end)} and {seconds(slow.end)}"
     return title
 
 

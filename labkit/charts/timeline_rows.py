@@ -13,7 +13,7 @@ from matplotlib.collections import LineCollection, PolyCollection
 
 from labkit.charts.chart import BROKER_DOWN, Panel
 from labkit.charts.colours import ALARM, GREY, PALE, PAPER, ink_on
-from labkit.charts.run_history import RunHistory, style_of, waited
+from labkit.charts.run_history import BlindSpot, RunHistory, style_of, waited
 from labkit.charts.text_metrics import width_of
 from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES
 from labkit.ledger import Span
@@ -24,7 +24,12 @@ from labkit.words import plural
 ROW, LANE, MARGIN = 0.62, 0.3, 0.075
 WAITING, NOTE = 0.14, 0.26  # below the bars: tasks that wait at the worker, and a note
 LOWEST_ROW, LOWEST_BAR = 0.24, 0.2  # with text
+CROSS_WIDTH = 0.28  # of the mark of a crash
 MARK_WIDTH = 0.05  # of a task that was handed over
+HATCHED_SHARE = 0.3  # of a bar's height
+LOWEST_FOOTED_BAR = (
+    0.28  # a lower bar is hatched all over, because a foot would be too thin to show the pattern
+)
 THINNEST_GAP = 0.006  # between two bars that are not drawn as one
 MOST_LANES = 5  # the last one shows everything that would lie in further lanes
 MOST_SINGLE_BARS = 3000  # beyond, neighbours are drawn as one: they are thinner than a pixel
@@ -91,6 +96,8 @@ class TimelineRows:
         self.panel.add_collection(LineCollection(lines, colors=PALE, linewidths=1.5, zorder=0.5))
         for start, stop in history.downtimes:
             self.panel.axvspan(start, stop, zorder=0, **BROKER_DOWN)
+        for gap in history.blind_spots[:MOST_LABELS]:
+            self._draw_blind_spot(gap)
         for name, row in self.rows.items():
             hidden: list[Span] = []
             for span in self.spans[name]:
@@ -164,7 +171,41 @@ class TimelineRows:
         style, width = STYLES[name].patch_style(), np.median(stop - start) / self.second
         if name in ("finished", "acknowledged") and width < 0.06:
             style["linewidth"] = 0.0 if width < 0.02 else 0.3
-        self._boxes(start, stop, top, bottom, **style)
+        if not style["hatch"]:
+            self._boxes(start, stop, top, bottom, **style)
+            return
+        self._boxes(
+            start, stop, top, bottom, **{**style, "hatch": "", "edgecolor": STYLES[name].edge or PAPER}
+        )
+        foot = {**style, "facecolor": "none", "hatch": style["hatch"] + style["hatch"][0], "linewidth": 0}
+        hatch_top = [self._hatch_top(*edges) for edges in zip(top, bottom, strict=True)]
+        self._boxes(start, stop, hatch_top, bottom, **foot)
+
+    def _hatch_top(self, top: float, bottom: float) -> float:
+        """Return where the hatch begins on a bar with these edges."""
+        if (bottom - top) * self.scale < LOWEST_FOOTED_BAR:
+            return top
+        return bottom - (bottom - top) * HATCHED_SHARE
+
+    def _draw_blind_spot(self, gap: BlindSpot) -> None:
+        """Draw an empty, dashed bar, so that the worker doesn't look idle."""
+        lanes = self.rows[gap.worker].lanes
+        top = lanes[0][0]
+        bottom = lanes[-1][1]
+        self._boxes(
+            [gap.start], [gap.end], [top], [bottom], **STYLES["unknown"].patch_style(), linestyle="--"
+        )
+        room = (gap.end - gap.start) / self.second - 0.2
+        texts = ("disconnected, may still be working", "may still be working", "unknown", "?")
+        text = next((text for text in texts if width_of(text) <= room), None)
+        if text and not self.low and not self._has_closure_text(gap):
+            self.panel.write((gap.start + gap.end) / 2, (top + bottom) / 2, text, ha="center", zorder=4)
+
+    def _has_closure_text(self, gap: BlindSpot) -> bool:
+        """Return True if the broker's reason for closing the connection is written on this bar."""
+        return not self.history.downtimes and any(
+            gap.covers(closure.name, closure.time) for closure in self.history.closures
+        )
 
     def _draw_marks(self, name: str, spans: Sequence[Span]) -> None:
         """Draw a thin mark for each task that was handed over; marks close together are one, with their number."""
@@ -222,8 +263,13 @@ class TimelineRows:
             if width < 0.15 or (bottom - top) * self.scale < LOWEST_BAR:
                 continue
             ended_badly = span.how in ("crashed", "back", "unanswered")
-            room = width - (0.5 if ended_badly else 0.05)  # the mark of a crash takes room, too
-            label = f"{'↻ ' * (ended_badly and span.how != 'crashed' and span.redelivered)}{name_of(span.task_id)}"
+            room = width - 0.05
+            if ended_badly and self.reach - span.ended < CROSS_WIDTH * self.second:
+                room -= CROSS_WIDTH  # at the end of the axis, the mark of a crash lies on the bar
+            label = name_of(span.task_id)
+            marked = f"↻ {label}"
+            if span.how in ("back", "unanswered") and span.redelivered and width_of(marked) <= room:
+                label = marked
             paused = any(
                 name == span.worker and start < span.ended and stop > span.started
                 for name, start, stop in history.paused
@@ -232,12 +278,23 @@ class TimelineRows:
             if 0 < len(narrow := followers.get(id(span), ())) <= MOST_LABELS:
                 longer.insert(0, ", ".join([label, *map(name_of, narrow)]))
             if text := next((text for text in [*longer, label] if width_of(text) <= room), None):
-                labels.append((span, text, (top + bottom) / 2, paused))
-        for span, text, y, paused in labels if len(labels) <= MOST_LABELS else []:
-            style = STYLES[style_of(span)]
-            ground = {**GROUND, "facecolor": style.colour} if style.hatch or paused else None
-            ink, x = ink_on(style.colour), (span.started + span.ended) / 2
-            self.panel.write(x, y, text, ha="center", zorder=4, bbox=ground, color=ink)
+                labels.append((span, text, paused))
+        for span, text, paused in labels if len(labels) <= MOST_LABELS else []:
+            self._write_number(span, text, paused)
+
+    def _write_number(self, span: Span, text: str, paused: bool) -> None:
+        """Write on the plain part of the bar, or on a plain patch if a pattern covers all of it."""
+        style = STYLES[style_of(span)]
+        top, bottom = self._lane(span)
+        covered = paused
+        if style.hatch and self._hatch_top(top, bottom) == top:
+            covered = True
+        elif style.hatch:
+            bottom = self._hatch_top(top, bottom)
+        ground = {**GROUND, "facecolor": style.colour} if covered else None
+        x = (span.started + span.ended) / 2
+        y = (top + bottom) / 2
+        self.panel.write(x, y, text, ha="center", zorder=4, bbox=ground, color=ink_on(style.colour))
 
     def _narrow_followers(self, spans: Sequence[Span]) -> dict[int, list[str]]:
         """Return, by the identity of a bar, the tasks right after it whose bars are too narrow to be seen."""
@@ -268,12 +325,14 @@ class TimelineRows:
             if not any(span.started < stop and span.ended > start for span in self.spans[name]):
                 yield name, start, 0.06, [history.pause_word(name)], {"color": GREY}
         for name, at in history.left:
-            yield name, at, 0.1, ["left"], {"color": GREY}
+            yield name, at, 0.1, ["stopped"], {"color": GREY}
         closed = {one.name for one in history.closures}
         for name, at, _ in [] if history.downtimes else history.lost_connections:
-            if name not in closed:
+            if name not in closed and not history.is_blind(name, at):
                 yield name, at, 0.1, ["connection lost", "cut off"], alarm
         for one in history.closures[:MOST_CLOSURE_TEXTS]:
+            if history.downtimes and history.is_blind(one.name, one.time):
+                continue  # the outage is the reason, and is named above the bars
             code = f"{one.code} {one.reason.partition(' - ')[0]}"
             texts = [one.code_and_reason, code, str(one.code)] if one.code else ["cancelled"]
             yield one.name, one.time, 0.08, texts, {**alarm, "zorder": 5}

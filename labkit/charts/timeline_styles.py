@@ -1,7 +1,7 @@
 """Define how the bars of a timeline look.
 
 A strong bar is work. Of a foreign worker a pale bar is a task that it held, and a thin mark is a task that was handed
-over to it.
+over to it. A hatch covers only the foot of a bar, so it tells styles apart without color and leaves the number clear.
 """
 
 from __future__ import annotations
@@ -16,18 +16,19 @@ STYLES = {
     "finished": Style("done", BLUE),
     "acknowledged": Style("acknowledged", BLUE),
     "redelivered": Style("redelivered", ORANGE, "//"),
-    "crashed": Style("cut off", VERMILLION, "xx"),
+    "crashed": Style("interrupted", VERMILLION, "xx"),
     "failed": Style("failed", PURPLE, ".."),
     "rejected": Style("rejected", PURPLE, ".."),
-    "delayed": Style("to be tried again later", PURPLE, ".."),
-    "running": Style("under way", SKY),
+    "delayed": Style("retry scheduled", PURPLE, ".."),
+    "running": Style("in progress", SKY),
     "held": Style("held", LIGHT_BLUE, "", BLUE),
-    "waiting": Style("waiting at the worker", LIGHT_BLUE, "", BLUE),  # below the bars
+    "waiting": Style("in the worker's buffer", LIGHT_BLUE, "", BLUE),  # below the bars
     "held again": Style("held, redelivered", colours.LIGHT_ORANGE, "//", OCHRE),
-    "unanswered": Style("never answered", LIGHT_BLUE, "xx", BLUE),
-    "back": Style("went back to the queue", FAINT, "xx", colours.MIDDLE),
-    "handed over": Style("handed over", INK, thin=True),
-    "handed over again": Style("handed over, redelivered", OCHRE, thin=True),
+    "unanswered": Style("never acknowledged", LIGHT_BLUE, "xx", BLUE),
+    "back": Style("requeued", FAINT, "xx", colours.MIDDLE),
+    "unknown": Style("unknown", colours.PAPER, "", OCHRE),
+    "handed over": Style("delivered with auto-ack", INK, thin=True),
+    "handed over again": Style("redelivered with auto-ack", OCHRE, thin=True),
 }
 PAUSED: dict[str, Any] = {"facecolor": "none", "edgecolor": colours.CHALK, "hatch": "||", "linewidth": 0}
 # The mark of a crash, or of a client that disconnected unexpectedly

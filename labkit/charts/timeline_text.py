@@ -1,4 +1,4 @@
-"""Say in words what happened in a run: the title and the sentences of a timeline."""
+"""Describe a run in words: the title of its timeline, and the sentences that say everything the timeline shows."""
 
 from __future__ import annotations
 
@@ -17,96 +17,178 @@ from labkit.words import called, listed, natural, plural, seconds, some
 MOST_NAMED = 4  # workers, or events, that a sentence names one by one
 MOST_TASKS = 12  # task numbers in a sentence
 EQUAL_SHARES = 0.02  # shares of the time that differ by less are called the same
-LOOP_DELIVERIES = 9  # of one task, from which on the title speaks of them
+LOOP_DELIVERIES = 9  # a task that was delivered this often goes into the title
 IDLE_DIFFERENCE = 0.25  # share of the time that a worker must have worked less than another to be called idle
 
 
-def title(history: RunHistory) -> str:
-    """Return the most important thing that happened."""
-    counts, redelivered = history.ledger.counts(), _redelivered(history.spans)
-    colon = f": {redelivered}" if redelivered else ""
+def title(history: RunHistory, *, brief: bool = False) -> str:
+    """Return the most important thing that happened; ``brief`` suits a heading above one of several runs."""
+    counts = history.ledger.counts()
     crashed = list(dict(history.crashes))
-    foreign_crash = any(map(history.is_foreign, crashed))
-    who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
-    who += f" {history.crash_word(crashed[0])}" if crashed else ""
     if counts.lost:
-        lost = f"{counts.lost:,} of {plural(counts.total, 'task')} lost"
-        if foreign_crash:  # that alone loses nothing
-            return f"{lost}, and {who}"
-        return f"{who}: {lost}" if crashed else lost
+        return _loss_title(history, crashed)
     if counts.unpublished:
-        verb = "was" if counts.unpublished == 1 else "were"
-        return f"{counts.unpublished:,} of {plural(counts.total, 'task')} {verb} never published"
+        return _capitalized(f"{_share_was(counts.unpublished, counts.total)} never published")
     if history.downtimes:
-        down = sum(end - start for start, end in history.downtimes)
-        return f"The broker was down for {seconds(down)}, and {_elsewhere(history) or _nothing_lost(history)}"
+        return _outage_title(history)
     if history.closures:
-        return f"{_closures_title(history)}{colon}"
-    if foreign_crash:
-        rest = ", ".join(filter(None, [redelivered, _handed_to(history, crashed)]))
-        return f"{who}: {rest}" if rest else who
+        return _clauses(_closures_title(history), _repeats(history))
     if crashed:
-        return f"{who}, {_elsewhere(history) or 'nothing lost'}{colon}"
+        return _crash_title(history, crashed)
     if names := list(dict.fromkeys(name for name, *_ in history.lost_connections)):
         if len(names) > 1:
-            return f"{len(names)} workers lost their connections{colon}"
-        return f"{called(names[0])} lost the connection{colon}"
+            return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
+        return _clauses(f"{called(names[0])} lost the connection", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
         if after := _redelivered(span for span in history.spans if span.delivered >= at):
-            return f"{called(name)} left: {after}"
+            return f"{called(name)} stopped, and {after}"
     for task_id, times in Counter(span.task_id for span in history.spans).most_common(1):
         if times >= LOOP_DELIVERIES:
-            rest = plural(counts.done, "task was", "tasks were") if counts.done else "nothing was"
-            return f"Task {history.ledger.label(task_id)} was delivered {times:,} times, and {rest} done"
-    return _title_without_trouble(history)
+            completed = _tasks_were(counts.done) if counts.done else "no task was"
+            return f"Task {history.ledger.label(task_id)} was delivered {times:,} times, and {completed} completed"
+    return _title_without_trouble(history, brief)
 
 
-def _title_without_trouble(history: RunHistory) -> str:
-    workers, elsewhere = plural(len(history.workers), "worker"), _elsewhere(history)
-    elsewhere = f"; {elsewhere}" if elsewhere else ""
+def _clauses(first: str, *more: str) -> str:
+    """Join the clauses that aren't empty: "a; b"."""
+    return "; ".join(filter(None, [first, *more]))
+
+
+def _tasks_were(count: int) -> str:
+    return plural(count, "task was", "tasks were")
+
+
+def _share_was(count: int, total: int) -> str:
+    """Return a subject with its verb: "2 of 6 tasks were", "all 6 tasks were"."""
+    if count == total:
+        return "the only task was" if total == 1 else f"all {total:,} tasks were"
+    return f"{count:,} of {total:,} tasks {'was' if count == 1 else 'were'}"
+
+
+def _capitalized(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
+def _who_crashed(history: RunHistory, crashed: Sequence[str]) -> str:
+    who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
+    return f"{who} {history.crash_word(crashed[0])}"
+
+
+def _outage(history: RunHistory) -> str:
+    return f"The broker was down for {seconds(sum(end - start for start, end in history.downtimes))}"
+
+
+def _loss_title(history: RunHistory, crashed: Sequence[str]) -> str:
+    counts = history.ledger.counts()
+    lost = f"{_share_was(counts.lost, counts.total)} lost"
+    if any(map(history.is_foreign, crashed)):  # the disconnect isn't known to be the cause
+        return f"{_capitalized(lost)}, and {_who_crashed(history, crashed)}"
+    if crashed:
+        return f"{_who_crashed(history, crashed)}, and {lost}"
+    if history.downtimes:
+        return f"{_outage(history)}, and {lost}"
+    return _capitalized(lost)
+
+
+def _outage_title(history: RunHistory) -> str:
+    repeats = _repeats(history)
+    elsewhere = _elsewhere(history)
+    if elsewhere or (repeats and history.any_foreign):
+        return _clauses(_outage(history), repeats, elsewhere)
+    return _clauses(f"{_outage(history)}, but {_nothing_lost(history)}", repeats)
+
+
+def _crash_title(history: RunHistory, crashed: Sequence[str]) -> str:
+    who = _who_crashed(history, crashed)
+    if any(map(history.is_foreign, crashed)):
+        return _clauses(who, _repeats(history), _handed_to(history, crashed))
+    if elsewhere := _elsewhere(history):
+        return _clauses(who, _repeats(history), elsewhere)
+    return _clauses(f"{who}, but nothing was lost", _repeats(history))
+
+
+def _title_without_trouble(history: RunHistory, brief: bool) -> str:
+    workers = plural(len(history.workers), "worker")
+    elsewhere = _elsewhere(history)
     if not history.spans:
-        return f"{workers}, no task started{elsewhere}"
-    done = history.ledger.counts().done
-    if not done and all(history.records[name].evidence is Evidence.DELIVERIES for name in history.workers):
-        return f"{workers}{elsewhere}"
-    word = done_or_acknowledged(history.records.values())
-    tasks = plural(done, "task") + (f" {word}" if word != "done" else "") if done else f"no task {word}"
-    failed = sum(span.how == "failed" for span in history.spans)
-    rest = f"; {plural(failed, 'attempt')} failed" if failed else elsewhere or _idle(history)
-    return f"{workers}, {tasks} in {seconds(history.end)}{rest}"
+        return _clauses(f"{workers} connected, but no task was started", elsewhere)
+    counts = history.ledger.counts()
+    records = [history.records[name] for name in history.workers]
+    if not counts.done and all(record.evidence is Evidence.DELIVERIES for record in records):
+        received = plural(sum(record.delivered for record in records), "task")
+        return f"{workers} received {received} with automatic acks, so the outcome is unknown"
+    verb = done_or_acknowledged(history.records.values()).replace("done", "processed")
+    tasks = plural(counts.done, "task") if counts.done else "no tasks"
+    headline = f"{workers} {verb} {tasks} in {seconds(history.end)}"
+    if brief:
+        headline = f"{tasks} in {seconds(history.end)}"
+    if failed := sum(span.how == "failed" for span in history.spans):
+        return f"{headline}; {plural(failed, 'attempt')} failed"
+    return _clauses(headline, elsewhere or _idle(history))
 
 
 def _redelivered(spans: Iterable[Span]) -> str:
-    """Return how many tasks were redelivered, and how often if that is more; "" if none was."""
+    """Return how many tasks were redelivered, and how often if some came back repeatedly; "" if none was."""
     times = Counter(span.task_id for span in spans if span.redelivered)
-    often = f", {times.total():,} times" if times.total() > len(times) else ""
-    return f"{plural(len(times), 'task')} redelivered{often}" if times else ""
+    if not times:
+        return ""
+    clause = f"{_tasks_were(len(times))} redelivered"
+    if times.total() == len(times):
+        return clause
+    often = "twice" if times.total() == 2 else f"{times.total():,} times"
+    return f"{clause} {often}" if len(times) == 1 else f"{clause}, {often} in all"
+
+
+def _repeats(history: RunHistory) -> str:
+    """Return how many tasks were redelivered, and how many of them were, or may have been, processed twice."""
+    clause = _redelivered(history.spans)
+    redelivered = {span.task_id for span in history.spans if span.redelivered}
+    if possible := len(history.possible_repeats()):
+        count = possible
+        repeated = "may have been processed twice"
+    elif not history.any_foreign and (certain := len(redelivered.intersection(history.ledger.done_twice()))):
+        count = certain
+        repeated = "processed twice"
+        if count < len(redelivered):
+            repeated = f"{'was' if count == 1 else 'were'} {repeated}"
+    else:
+        return clause
+    if count == len(redelivered):
+        return f"{clause} and {repeated}"
+    return f"{clause}, and {count:,} {repeated}"
 
 
 def _closures_title(history: RunHistory) -> str:
     """Return what the broker closed."""
-    one, count = history.closures[0], len(history.closures)
-    if len({each.code_and_reason for each in history.closures}) > 1:
+    first = history.closures[0]
+    count = len(history.closures)
+    if len({closure.code_and_reason for closure in history.closures}) > 1:
         return f"The broker closed {count:,} channels or connections"
-    text = replace(one, name=called(one.name)).sentence
-    return f"{text[0].upper()}{text[1:]}{f' ({count:,} times)' if count > 1 else ''}"
+    text = _capitalized(replace(first, name=called(first.name)).sentence)
+    return f"{text} ({count:,} times)" if count > 1 else text
 
 
 def _handed_to(history: RunHistory, crashed: Sequence[str]) -> str:
-    """Return how many of the tasks with an unknown fate had been handed to these workers, if not all."""
+    """Return how many of the tasks with an unknown outcome had been delivered to these workers, if not all."""
     records = [history.records[name] for name in crashed]
-    count, every = sum(record.delivered for record in records), history.ledger.counts().handed_over
-    if count >= every or any(record.evidence is not Evidence.DELIVERIES for record in records):
+    count = sum(record.delivered for record in records)
+    total = history.ledger.counts().handed_over
+    if count >= total or any(record.evidence is not Evidence.DELIVERIES for record in records):
         return _elsewhere(history)
-    return f"{count:,} of {plural(every, 'task')} had been handed to {'it' if len(crashed) == 1 else 'them'}"
+    whom = called(crashed[0]) if len(crashed) == 1 else "they"
+    return f"{whom} had received {count:,} of the {total:,} tasks"
 
 
 def _elsewhere(history: RunHistory) -> str:
     """Return how many tasks went to clients whose work is not seen; "" if none did."""
     counts = history.ledger.counts()
-    parts = [(counts.done_elsewhere, "done elsewhere"), (counts.handed_over, "handed over, fate unknown")]
-    return listed([f"{count:,} {what}" for count, what in parts if count])
+    clauses = []
+    if counts.done_elsewhere:
+        clauses.append(f"other consumers acknowledged {plural(counts.done_elsewhere, 'task')}")
+    if counts.handed_over:
+        clauses.append(f"the outcome of {plural(counts.handed_over, 'task')} is unknown")
+    return "; ".join(clauses)
 
 
 def _nothing_lost(history: RunHistory) -> str:
@@ -114,13 +196,19 @@ def _nothing_lost(history: RunHistory) -> str:
 
 
 def _idle(history: RunHistory) -> str:
-    """Return the workers that idled, if others worked much more."""
+    """Return which workers had little to do, if others had much more."""
     busy = history.busy_shares()
     least = min(busy.values())
-    if history.any_foreign or max(busy.values()) - least < IDLE_DIFFERENCE:  # a foreign one may work unseen
+    # A worker that acknowledges before it works may be busy while it holds nothing.
+    hidden = history.early_acks or any(history.records[name].evidence is Evidence.DELIVERIES for name in busy)
+    if hidden or max(busy.values()) - least < IDLE_DIFFERENCE:
         return ""
     idle = [called(name) for name in busy if f"{busy[name]:.0%}" == f"{least:.0%}"]
-    return f"; {some(idle, 3)} idle {1 - least:.0%} of the time"
+    if not least:
+        return f"{some(idle, 3)} got none"
+    if history.any_foreign:
+        return f"{some(idle, 3)} had no task {1 - least:.0%} of the time"
+    return f"{some(idle, 3)} {'was' if len(idle) == 1 else 'were'} idle {1 - least:.0%} of the time"
 
 
 def sentence(history: RunHistory) -> str:
@@ -129,7 +217,7 @@ def sentence(history: RunHistory) -> str:
         return " ".join(
             ["No worker was connected.", *_closures(history), *unobserved(history), *warnings(history)]
         )
-    parts = [f"In {seconds(history.end)}: {'; '.join(_work(history))}."]
+    parts = [f"In {seconds(history.end)}, {'; '.join(_work(history))}."]
     parts += [*_parallel_tasks(history), *_trouble(history), *_outcomes(history), *warnings(history)]
     return " ".join(parts)
 
@@ -142,32 +230,44 @@ def warnings(history: RunHistory) -> Iterator[str]:
 
 def _work(history: RunHistory) -> Iterator[str]:
     """Yield which workers did how much, and for how much of the time."""
-    records, shares = [history.records[name] for name in history.workers], history.busy_shares()
+    records = [history.records[name] for name in history.workers]
+    shares = history.busy_shares()
     finished = Counter(span.worker for span in history.spans if span.how == "finished")
-    for evidence, did, how in (
-        (Evidence.WORK, "did", "busy"),
-        (Evidence.ANSWERS, "acknowledged", "holding tasks"),
-        (Evidence.DELIVERIES, "was handed", "acknowledged automatically"),
-    ):
+    for evidence in (Evidence.WORK, Evidence.ANSWERS, Evidence.DELIVERIES):
         names = [record.name for record in records if record.evidence is evidence]
-        counts, groups = {}, [[name] for name in names]
+        counts = {}
         for name in names:
             record = history.records[name]
             seen = record.delivered if evidence is Evidence.DELIVERIES else record.done
             counts[name] = finished[name] if evidence is Evidence.WORK else seen
         busy = [shares[name] for name in names]
-        if len(names) > MOST_NAMED or (
-            len(set(counts.values())) == 1 and max(busy) - min(busy) < EQUAL_SHARES
-        ):
-            groups = [names]
+        alike = len(set(counts.values())) == 1 and max(busy) - min(busy) < EQUAL_SHARES
+        groups = [names] if alike or len(names) > MOST_NAMED else [[name] for name in names]
         for group in groups:
-            low, high = min(counts[name] for name in group), max(counts[name] for name in group)
-            tasks = plural(high, "task") if low == high else f"{low:,} to {high:,} tasks"
-            whom = listed([called(name) for name in group])
-            whom = f"{len(group)} workers" if len(group) > MOST_NAMED else whom
-            time = f" {value_range([shares[name] for name in group], '.0%')} of the time"
-            time = "" if evidence is Evidence.DELIVERIES else time
-            yield f"{whom} {did} {tasks}{' each' if len(group) > 1 else ''}, {how}{time}"
+            yield _group_work(
+                evidence, group, [counts[name] for name in group], [shares[name] for name in group]
+            )
+
+
+def _group_work(
+    evidence: Evidence, names: Sequence[str], counts: Sequence[int], shares: Sequence[float]
+) -> str:
+    """Return a clause about workers that are described together."""
+    who = f"{len(names)} workers" if len(names) > MOST_NAMED else listed([called(name) for name in names])
+    tasks = plural(max(counts), "task")
+    if min(counts) != max(counts):
+        tasks = f"{min(counts):,} to {max(counts):,} tasks"
+    if not any(counts):
+        tasks = "no tasks"
+    elif len(names) > 1:
+        tasks += " each"
+    time = f"{value_range(shares, '.0%')} of the time"
+    was = "was" if len(names) == 1 else "were"
+    if evidence is Evidence.WORK:
+        return f"{who} processed {tasks} and {was} busy {time}"
+    if evidence is Evidence.ANSWERS:
+        return f"{who} acknowledged {tasks} and {was} holding work {time}"
+    return f"{who} received {tasks} with automatic acks"
 
 
 def _parallel_tasks(history: RunHistory) -> Iterator[str]:
@@ -176,10 +276,10 @@ def _parallel_tasks(history: RunHistory) -> Iterator[str]:
     several = [record for record in records if record.foreign and not record.lanes and record.most_held > 1]
     for record in several[:MOST_NAMED]:
         least = record.least_parallel
-        known = f", and worked on at least {least} at once" if least > 1 else ""
+        known = f" and worked on at least {least} in parallel" if least > 1 else ""
         yield f"{called(record.name)} held up to {record.most_held:,} tasks at a time{known}."
     if several:
-        yield "How many of them were worked on at once cannot be seen."
+        yield "The lab can't see exactly how many were in progress at the same time."
 
 
 def _trouble(history: RunHistory) -> Iterator[str]:
@@ -187,6 +287,11 @@ def _trouble(history: RunHistory) -> Iterator[str]:
     for name in list(history.early_acks)[:MOST_NAMED]:
         yield f"{called(name)} {history.early_ack_note(name)}."
     yield from history.trouble()
+    for gap in history.blind_spots[:MOST_NAMED]:
+        yield (
+            f"{called(gap.worker)} was disconnected from {seconds(gap.start)} to {seconds(gap.end)} while holding"
+            f" {plural(len(gap.task_ids), 'task')}, and may have kept working."
+        )
     if history.paused:
         pauses = [
             f"{called(name)} was {history.pause_word(name)} from {seconds(start)} to {seconds(end)}"
@@ -195,58 +300,61 @@ def _trouble(history: RunHistory) -> Iterator[str]:
         yield f"{some(pauses, MOST_NAMED)}."
     yield from _closures(history)
     for queue in history.ledger.circular_queues():
-        yield f"{queue} dead-letters into itself: a task that is rejected there is delivered again."
+        yield f"{queue} dead-letters into itself, so a task that is rejected there is redelivered."
 
 
 def _closures(history: RunHistory) -> Iterator[str]:
     """Yield what the broker closed, with its reason."""
-    for one in history.closures[:MOST_NAMED]:
-        yield f"At {seconds(one.time)} {replace(one, name=called(one.name)).sentence}."
+    for closure in history.closures[:MOST_NAMED]:
+        yield f"At {seconds(closure.time)} {replace(closure, name=called(closure.name)).sentence}."
     if (more := len(history.closures) - MOST_NAMED) > 0:
         yield f"It closed {more:,} more."
 
 
 def _outcomes(history: RunHistory) -> Iterator[str]:
-    """Yield what happened to tasks beside being done once; and that nothing was lost, if that was to be feared."""
-    spans, counts = history.spans, history.ledger.counts()
+    """Yield what happened to the tasks that weren't simply done once, and whether a failure lost any."""
+    spans = history.spans
+    counts = history.ledger.counts()
     if redelivered := {span.task_id: span.delivered for span in spans if span.redelivered}:
         unsure = any(
             span.how in ("back", "unanswered") and span.delivered < redelivered.get(span.task_id, 0.0)
             for span in spans
         )
-        unknown = "; whether they had been done before cannot be seen" if unsure else ""
-        yield f"Redelivered: {_tasks(history, redelivered)}{unknown}."
+        caveat = "; the lab can't see whether the work had already been done" if unsure else ""
+        yield f"Redelivered: {_tasks(history, redelivered)}{caveat}."
     if history.lost:
         yield f"Lost: {_tasks(history, history.lost)}."
     elif (history.crashes or history.downtimes) and not counts.handed_over:
         yield f"{_nothing_lost(history).capitalize()}."
     yield from unobserved(history)
-    # Two acknowledgements do not prove that a task was done twice.
-    finished = Counter(span.task_id for span in spans if span.how == "finished")
-    twice = history.ledger.done_twice() if counts.done_twice else []
-    surely = sum(finished[task_id] > 1 or not history.any_foreign for task_id in twice)
-    acknowledged = "acknowledged or done" if finished else "acknowledged"
+    yield from _done_twice(history)
+    if failed := sum(span.how == "failed" for span in spans):
+        yield f"{plural(failed, 'attempt')} failed."
     answers = history.ledger.events({Kind.REJECTED, Kind.DEAD_LETTERED}) if history.any_foreign else ()
-    last = {span.task_id: span for span in sorted(spans, key=lambda span: span.delivered)}.values()
-    for count, one, several, what in (
-        (surely, "task was", "tasks were", "done twice"),
-        (len(twice) - surely, "task was", "tasks were", f"{acknowledged} twice"),
-        (sum(span.how == "failed" for span in spans), "attempt", "attempts", "failed"),
-        (
-            sum(event.worker is not None and history.is_foreign(event.worker) for event in answers),
-            "delivery was", "deliveries were", "rejected",
-        ),
-        (sum(span.how == "unanswered" for span in last), "task was", "tasks were", "held and never answered"),
-    ):  # fmt: skip
-        if count:
-            yield f"{plural(count, one, several)} {what}."
+    if rejected := sum(event.worker is not None and history.is_foreign(event.worker) for event in answers):
+        yield f"{plural(rejected, 'delivery was', 'deliveries were')} rejected."
+    last = {span.task_id: span for span in sorted(spans, key=lambda span: span.delivered)}
+    if unanswered := sum(span.how == "unanswered" for span in last.values()):
+        yield f"{_tasks_were(unanswered)} delivered but never acknowledged."
+
+
+def _done_twice(history: RunHistory) -> Iterator[str]:
+    """Yield how many tasks were processed twice. Two acknowledgements alone don't prove that."""
+    finished = Counter(span.task_id for span in history.spans if span.how == "finished")
+    twice = history.ledger.done_twice() if history.ledger.counts().done_twice else []
+    certain = sum(finished[task_id] > 1 or not history.any_foreign for task_id in twice)
+    if certain:
+        yield f"{_tasks_were(certain)} processed twice."
+    if uncertain := len(twice) - certain:
+        yield f"{_tasks_were(uncertain)} {'acknowledged or processed' if finished else 'acknowledged'} twice."
 
 
 def unobserved(history: RunHistory) -> Iterator[str]:
     """Yield which tasks went to clients that the lab did not observe, a sentence each."""
-    for outcome, unknown in ((Outcome.DONE_ELSEWHERE, ""), (Outcome.HANDED_OVER, ", fate unknown")):
-        if task_ids := history.ledger.task_ids(outcome):
-            yield f"{outcome.value.capitalize()}{unknown}: {_tasks(history, task_ids)}."
+    if task_ids := history.ledger.task_ids(Outcome.DONE_ELSEWHERE):
+        yield f"Acknowledged by other consumers: {_tasks(history, task_ids)}."
+    if task_ids := history.ledger.task_ids(Outcome.HANDED_OVER):
+        yield f"Delivered, with an unknown outcome: {_tasks(history, task_ids)}."
 
 
 def _tasks(history: RunHistory, task_ids: Iterable[str]) -> str:

@@ -157,7 +157,7 @@ def test_rates_are_measured_in_turns_and_compared_by_their_medians(lab):
     assert published.median("one") > 0
     rates.by_way = {"a": [25.0, 60.0, 30.0], "b": [10.0, 10.0, 20.0]}
     assert rates.times("a", "b") == 3 and not rates.overlap("a", "b") and rates.overlap("a", "a")
-    assert charts.amounts(rates.by_way, "a second").title == "a: 3.0 times as many a second as b"
+    assert charts.amounts(rates.by_way, "a second").title == "“a” was 3.0 times as fast as “b”"
 
 
 @pytest.mark.night

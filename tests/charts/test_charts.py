@@ -161,6 +161,8 @@ CHARTS = {
     "loads over time, millions": lambda: charts.loads(sampled_runs.sampled(
         a=[65_535, 12, 64_000] * 20, ready=range(9_876_543, 9_876_603), final=[Load("a", 9_876_543, 9_876_543, 1)])),
     "loads, none": lambda: charts.loads(RunBuilder().build()),
+    "timeline, two runs of three": lambda: charts.timeline([even(3, 2, "short"), even(3, 6, "long")]),
+    "timeline, foreign, two runs": lambda: charts.timeline([foreigners.outage(), foreigners.killed()]),
     "timeline, even": lambda: charts.timeline(even()),
     "timeline, crash": lambda: charts.timeline(crashed()),
     "timeline, lost": lambda: charts.timeline(crashed("automatic")),
@@ -172,6 +174,7 @@ CHARTS = {
     "timeline, foreign, early": lambda: charts.timeline(foreigners.early(LONG)),
     "timeline, foreign, side by side": lambda: charts.timeline([run() for run in foreigners.ALL]),
     "comparison, foreign": lambda: charts.comparison([run() for run in foreigners.ALL]),
+    "timeline, foreign, outage": lambda: charts.timeline(foreigners.outage()),
     "timeline, none": lambda: charts.timeline(Ledger()),
     "backlog, restart": lambda: charts.backlog(restarted()),
     "backlog, crowd": lambda: charts.backlog([many(64, name=LONG), restarted()]),
@@ -486,7 +489,7 @@ def spans(chart, colour):
     """Return the bars of this colour: (left, right) in seconds, rounded."""
     found = []
     for collection in (each for axes in chart.axes for each in axes.collections):
-        if isinstance(collection, PolyCollection) and to_hex(collection.get_facecolor()[0]) == colour.lower():
+        if isinstance(collection, PolyCollection) and colour in map(to_hex, collection.get_facecolor()):
             for path in collection.get_paths():
                 xs = path.vertices[:, 0]
                 found.append((round(float(min(xs)), 2), round(float(max(xs)), 2)))
@@ -495,10 +498,12 @@ def spans(chart, colour):
 
 def test_every_task_has_a_bar_with_its_number():
     chart = charts.timeline(even(2, 3))
-    assert chart.title == "2 workers, 6 tasks in 1.5 s"
+    assert chart.title == "2 workers processed 6 tasks in 1.5 s"
     assert spans(chart, colours.BLUE) == sorted([(0, 0.5), (0.5, 1), (1, 1.5)] * 2)
     assert {str(number) for number in range(1, 7)} <= set(words(chart))
-    assert chart.sentence == ("In 1.5 s: worker-1 and worker-2 did 3 tasks each, busy 100% of the time.")
+    assert chart.sentence == (
+        "In 1.5 s, worker-1 and worker-2 processed 3 tasks each and were busy 100% of the time."
+    )
 
 
 def test_a_task_too_short_for_a_bar_is_named_on_the_one_before_it():
@@ -510,40 +515,43 @@ def test_a_task_too_short_for_a_bar_is_named_on_the_one_before_it():
 def test_an_idle_worker_is_in_the_title():
     builder = RunBuilder().joins("a", "b").published(4)
     builder.does("a", 1, 0.1, 2.1).does("a", 3, 2.1, 4.1).does("b", 2, 0.1, 0.3).does("b", 4, 0.3, 0.5)
-    assert charts.timeline(builder.build()).title == "2 workers, 4 tasks in 4.0 s; b idle 90% of the time"
+    assert (
+        charts.timeline(builder.build()).title
+        == "2 workers processed 4 tasks in 4.0 s; b was idle 90% of the time"
+    )
     title = charts.timeline(builder.joins("c", "d").does("b", 5, 0.5, 4.0).build()).title
-    assert title.endswith("; c and d idle 100% of the time"), "both of them"
+    assert title.endswith("; c and d got none"), "both of them"
 
 
 def test_a_chart_with_a_question_as_its_title_does_not_show_the_answer():
     chart = charts.timeline(crashed()).titled("What happened here?")
     assert chart.title == "What happened here?"
     assert "What happened here?" in words(chart)
-    assert not any("nothing lost" in text for text in words(chart))
+    assert not any("nothing was lost" in text for text in words(chart))
 
 
 def test_a_crash_with_manual_acks_shows_what_was_redelivered():
     chart = charts.timeline(crashed())
-    assert chart.title == "worker-2 crashed, nothing lost: 2 tasks redelivered"
+    assert chart.title == "worker-2 crashed, but nothing was lost; 2 tasks were redelivered"
     assert spans(chart, colours.ORANGE) == [(3.1, 4.1), (4.1, 5.1)]
     assert spans(chart, colours.VERMILLION) == [(0.6, 1.0)]
-    assert {"done", "redelivered", "cut off", "crash"} <= set(words(chart))
+    assert {"done", "redelivered", "interrupted", "crash"} <= set(words(chart))
     assert "worker-2 crashed at 1.0 s. Redelivered: tasks 4 and 6. No task was lost." in chart.sentence
 
 
 def test_a_crash_with_automatic_acks_names_the_lost_tasks():
     chart = charts.timeline(crashed("automatic"))
-    assert chart.title == "worker-2 crashed: 2 of 6 tasks lost"
+    assert chart.title == "worker-2 crashed, and 2 of 6 tasks were lost"
     assert "lost: 4, 6" in words(chart)
     assert "Lost: tasks 4 and 6." in chart.sentence
 
 
 def test_a_downtime_is_shaded_with_its_length():
     chart = charts.timeline(restarted())
-    assert chart.title == "The broker was down for 5.0 s, and no task was lost"
+    assert chart.title == "The broker was down for 5.0 s, but no task was lost; 2 tasks were redelivered"
     shade = [patch for patch in chart.axes[0].patches if patch.get_hatch() == "\\\\"]
     assert [(round(one.get_x(), 2), round(one.get_x() + one.get_width(), 2)) for one in shade] == [(1, 6)]
-    assert "broker down 5.0 s" in words(chart)
+    assert "broker down for 5.0 s" in words(chart)
     assert "The broker was down from 1.0 s to 6.0 s." in chart.sentence
 
 
@@ -552,22 +560,42 @@ def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
         RunBuilder().joins("a", "b").published(2).does("a", 1, 0.2, 0.8).does("b", 1, 0.9, 1.2, again=True)
     )
     chart = charts.timeline(builder.does("b", 2, 1.3, 1.6, how=Kind.FAILED).build())
-    assert "1 task was done twice. 1 attempt failed." in chart.sentence
+    assert "1 task was processed twice. 1 attempt failed." in chart.sentence
     assert spans(chart, colours.PURPLE) == [(1.2, 1.5)]
 
 
 def test_runs_side_by_side_share_the_time_axis():
     chart = charts.timeline([even(2, 2, "short"), even(2, 6, "long")])
-    assert chart.title == "short took 1.0 s, long took 3.0 s"
+    assert chart.title == "“short” took 1.0 s, while “long” took 3.0 s"
     first, second = (axes.get_xlim() for axes in chart.axes[:2])
     assert first == second
     left = [axes.get_position().x0 for axes in chart.axes[:2]]
     assert left[0] == pytest.approx(left[1])
 
 
+@pytest.mark.parametrize(
+    "name", ["loads over time, two runs", "timeline, two runs of three", "timeline, foreign, two runs"]
+)
+def test_a_chart_of_two_runs_fits_on_a_small_screen(name):
+    assert drawn(name).get_figheight() * 96 <= 480  # CSS pixels, at the chart's full width
+
+
+def test_no_number_lies_on_a_hatch():
+    (panel,) = drawn("timeline, crash").axes
+    hatches = [
+        path.get_extents(panel.transData)
+        for boxes in panel.findobj(PolyCollection)
+        if boxes.get_hatch()
+        for path in boxes.get_paths()
+    ]
+    numbers = [text.get_window_extent() for text in panel.texts if text.get_text().isdigit()]
+    assert len(hatches) == 3 and len(numbers) == 7
+    assert not any(number.overlaps(hatch) for number in numbers for hatch in hatches)
+
+
 def test_workers_without_tasks_have_a_row():
     chart = charts.timeline(RunBuilder().joins("a", "b").build())
-    assert chart.title == "2 workers, no task started"
+    assert chart.title == "2 workers connected, but no task was started"
     assert {"a", "b"} <= set(words(chart))
 
 
@@ -604,7 +632,7 @@ def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
 def test_the_curve_has_the_values_of_the_samples():
     run = ready((-0.5, 0, 0), (0.05, 0, 0), (0.6, 5, 3), (1.1, 2, 4), (2.1, 0, 0)).build()
     chart = charts.backlog(run)
-    assert chart.title == "Up to 5 ready and 4 unacknowledged"
+    assert chart.title == "Up to 5 messages waited in the queue, and workers held up to 4"
     ready_line, held_line = (
         [(round(x, 2), y) for x, y in zip(line.get_xdata(), line.get_ydata(), strict=True)]
         for line in chart.axes[0].lines if line.get_marker() == "o"
@@ -612,23 +640,23 @@ def test_the_curve_has_the_values_of_the_samples():
     assert ready_line == [(0, 0), (0.5, 5), (1, 2), (2, 0)]
     assert held_line == [(0, 0), (0.5, 3), (1, 4), (2, 0)]
     assert chart.sentence == (
-        "Ready: at most 5 (at 0.5 s), 0 at the end. Unacknowledged: at most 4 (at 1.0 s), 0 at the end."
+        "Ready: peaked at 5 after 0.5 s and ended at 0. Unacknowledged: peaked at 4 after 1.0 s and ended at 0."
     )
 
 
 def test_the_title_says_that_unacknowledged_messages_grew_or_were_requeued():
     builder = ready((0.1, 0, 0), (1.1, 0, 10), (2.1, 0, 20), (3.1, 20, 0))
     chart = charts.backlog(builder.at(2.6, Kind.STOPPED, None, "w").build())
-    assert chart.title == "20 messages went unacknowledged, then all were ready again"
-    assert {"w left", "20 ready", "0 unacknowledged"} <= set(words(chart))
-    assert chart.sentence.endswith(" w left at 2.5 s.")
+    assert chart.title == "20 unacknowledged messages went back to the queue"
+    assert {"w stopped", "20 ready", "0 unacknowledged"} <= set(words(chart))
+    assert chart.sentence.endswith(" w stopped at 2.5 s.")
     chart = charts.backlog(ready((0.1, 0, 0), (1.1, 0, 10), (2.1, 0, 20)).build())
-    assert chart.title == "Unacknowledged grew to 20 and stayed there"
+    assert chart.title == "The unacknowledged count rose to 20 and stayed there"
 
 
 def test_the_backlog_has_a_gap_while_the_broker_is_down():
     chart = charts.backlog(restarted())
-    assert "broker down 5.0 s" in words(chart)
+    assert "broker down for 5.0 s" in words(chart)
     assert "The broker was down from 1.0 s to 6.0 s." in chart.sentence
     curve = next(line for line in chart.axes[0].lines if line.get_drawstyle() == "steps-post")
     assert any(value != value for value in curve.get_ydata())  # a gap is not a number
@@ -637,9 +665,9 @@ def test_the_backlog_has_a_gap_while_the_broker_is_down():
 @pytest.mark.parametrize(
     ("draw", "run", "text"),
     [
-        (charts.backlog, ready(), "The broker was not asked in this run."),
-        (charts.backlog, ready((0.1, 1, 1)), "The run was over before the broker had been asked a second time."),
-        (charts.backlog, ready((0.1, 0, 0), (1, 0, 0)), "Whenever the broker was asked, nothing was ready and"),
+        (charts.backlog, ready(), "The queue wasn't sampled in this run."),
+        (charts.backlog, ready((0.1, 1, 1)), "The run ended before the queue was sampled a second time."),
+        (charts.backlog, ready((0.1, 0, 0), (1, 0, 0)), "No messages were ready or unacknowledged"),
         (charts.comparison, RunBuilder(), "No task was finished in any of these runs."),
         (charts.loads, RunBuilder().joins("w").counted(problem="Nothing answers."), "for any worker: Nothing answers."),
     ],

@@ -40,59 +40,60 @@ def tasks_of_two(*events):
 SAID = {
     "done elsewhere": (
         ledger_after(Kind.DONE_ELSEWHERE, Kind.DONE_ELSEWHERE),
-        "1 worker, 1 task in 1.0 s; 2 done elsewhere",
-        "Done elsewhere: tasks 2 and 3.",
+        "1 worker processed 1 task in 1.0 s; other consumers acknowledged 2 tasks",
+        "Acknowledged by other consumers: tasks 2 and 3.",
     ),
     "a crash, and a task with an unknown fate": (
         ledger_after(Kind.HANDED_OVER, crash=True),
-        "Ada crashed, 1 handed over, fate unknown",
-        "Ada crashed at 1.1 s. Handed over, fate unknown: task 2.",
+        "Ada crashed; the outcome of 1 task is unknown",
+        "Ada crashed at 1.1 s. Delivered, with an unknown outcome: task 2.",
     ),
     "a crash, and nothing lost": (
         ledger_after(Kind.DONE_ELSEWHERE, crash=True),
-        "Ada crashed, 1 done elsewhere",
-        "No task was lost. Done elsewhere: task 2.",
+        "Ada crashed; other consumers acknowledged 1 task",
+        "No task was lost. Acknowledged by other consumers: task 2.",
     ),
     "a killed client": (
         foreigners.killed(),
-        "worker.py 2 disconnected unexpectedly: 1 task redelivered",
-        "In 6.0 s: worker.py acknowledged 3 tasks, holding tasks 100% of the time; worker.py 2 acknowledged 1 task, "
-        "holding tasks 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
-        "Redelivered: task #4; whether they had been done before cannot be seen. No task is known to be lost.",
+        "worker.py 2 disconnected unexpectedly; 1 task was redelivered",
+        "In 6.0 s, worker.py acknowledged 3 tasks and was holding work 100% of the time; worker.py 2 acknowledged "
+        "1 task and was holding work 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
+        "Redelivered: task #4; the lab can't see whether the work had already been done. "
+        "No task is known to be lost.",
     ),
     "a loop is one task": (
         foreigners.ledger(
             (0, "a", "on", "foreign"), (0, None, "publish", 1), (0.5, "a", "to", 1), (0.6, "a", "requeue", 1),
             *((n, "a", *event) for n in range(1, 51) for event in (("again", 1), ("requeue", 1))), (60, "a", "cut"),
         ),
-        "a lost the connection: 1 task redelivered, 50 times",
+        "a lost the connection; 1 task was redelivered 50 times",
         "a lost the connection at 60.0 s (for an unknown reason).",
     ),
     "automatic acknowledgements prove nothing": (
         foreigners.handed_over(),
-        "auto.py disconnected unexpectedly: 1 task redelivered, 14 handed over, fate unknown",
-        "auto.py was handed 14 tasks, acknowledged automatically",
+        "auto.py disconnected unexpectedly; 1 task was redelivered; the outcome of 14 tasks is unknown",
+        "auto.py received 14 tasks with automatic acks",
     ),
     "a swallowed acknowledgement": (
         foreigners.swallowed(),
-        "a.py lost the connection: 1 task redelivered",
-        "Redelivered: task #2; whether they had been done before cannot be seen.",
+        "a.py lost the connection; 1 task was redelivered and may have been processed twice",
+        "Redelivered: task #2; the lab can't see whether the work had already been done.",
     ),
     "a rejected task": (
         foreigners.ledger(
             (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "reject", 1), (2, "a", "crash"), published=1
         ),
-        "1 of 1 task lost, and a disconnected unexpectedly",
+        "The only task was lost, and a disconnected unexpectedly",
         "Lost: task #1. 1 delivery was rejected.",
     ),
     "nothing is acknowledged": (
         foreigners.forgetful(),
-        "1 worker, no task acknowledged in",
-        "003.py acknowledged 0 tasks, holding tasks 100% of the time.",
+        "1 worker acknowledged no tasks in",
+        "003.py acknowledged no tasks and was holding work 100% of the time.",
     ),
     "what a crashed client had": (
         tasks_of_two((1, "one", "crash"), (2, "two", "to", 7)),
-        "one disconnected unexpectedly: 3 of 7 tasks had been handed to it",
+        "one disconnected unexpectedly; one had received 3 of the 7 tasks",
         "one disconnected unexpectedly at",
     ),
     "a client leaves before it acknowledges": (
@@ -101,14 +102,14 @@ SAID = {
             (0, "b", "to", 3), (1, "a", "ack", 1), (1.1, "a", "stop"), (2, "b", "ack", 3), (2, "b", "again", 2),
             (3, "b", "ack", 2), published=3,
         ),
-        "a left: 1 task redelivered",
-        "a left at 1.1 s. Redelivered: task #2",
+        "a stopped, and 1 task was redelivered",
+        "a stopped at 1.1 s. Redelivered: task #2",
     ),
-    "the lab's clean-up": (foreigners.cleared_away(), "1 worker, 1 task acknowledged in 2.0 s", "of the time."),
+    "the lab's clean-up": (foreigners.cleared_away(), "1 worker acknowledged 1 task in 2.0 s", "of the time."),
     "workers of both kinds": (
         foreigners.two_at_once(),
-        "2 workers, 4 tasks done or acknowledged in 3.0 s",
-        "Ada did 1 task, busy 100% of the time; node acknowledged 3 tasks, holding tasks",
+        "2 workers processed or acknowledged 4 tasks in 3.0 s",
+        "Ada processed 1 task and was busy 100% of the time; node acknowledged 3 tasks and was holding work",
     ),
     "a redelivery loop": (
         foreigners.ledger(
@@ -116,8 +117,8 @@ SAID = {
             *((at + late, "ada", what, 1) for at in range(30) for late, what in ((0, "again"), (0.5, "requeue"))),
             published=5,
         ),
-        "Task #1 was delivered 30 times, and nothing was done",
-        "ada acknowledged 0 tasks",
+        "Task #1 was delivered 30 times, and no task was completed",
+        "ada acknowledged no tasks",
     ),
 }  # fmt: skip
 
@@ -133,10 +134,10 @@ def test_title_and_sentence_say_what_happened(name):
 @pytest.mark.parametrize(
     ("run", "never"),
     [
-        (foreigners.handed_over, ["lost", "done", "busy", "idle", "did"]),
-        (foreigners.cleared_away, ["unexpectedly", "crashed", "left"]),
-        (foreigners.two_at_once, ["once"]),  # the parallelism was given
-        (foreigners.swallowed, ["twice", "crashed"]),
+        (foreigners.handed_over, ["lost", "done", "busy", "idle", "processed"]),
+        (foreigners.cleared_away, ["unexpectedly", "crashed", "stopped"]),
+        (foreigners.two_at_once, ["parallel"]),  # the parallelism was given
+        (foreigners.swallowed, ["crashed"]),
     ],
 )
 def test_nothing_is_said_that_the_ledger_cannot_know(run, never):
@@ -145,7 +146,7 @@ def test_nothing_is_said_that_the_ledger_cannot_know(run, never):
 
 def test_a_timeline_without_workers_says_that_tasks_were_done_elsewhere():
     events = [(0.0, Kind.PUBLISHED, "t-1", None, None), (1.0, Kind.DONE_ELSEWHERE, "t-1", None, None)]
-    assert timeline(Ledger.from_events(events)).title == "No worker of the lab took part"
+    assert timeline(Ledger.from_events(events)).title == "Only consumers outside the lab took part"
 
 
 # ---------------------------------------------------------------- clients outside the lab
@@ -161,12 +162,37 @@ def test_times_of_tasks_that_wait_in_a_client_are_on_the_charts_time_axis():
 
 
 def test_the_sentence_has_the_parallelism_that_the_acknowledgements_prove():
-    held = "celery held up to 5 tasks at a time, and worked on at least 2 at once. How many of them"
+    held = "celery held up to 5 tasks at a time and worked on at least 2 in parallel. The lab can't see"
     assert held in texts_of(foreigners.several())[1]
     in_turn = foreigners.ledger(
         (0, "a", "on", "foreign"), (0, "a", "to", 1), (0, "a", "to", 2), (1, "a", "ack", 1)
     )
-    assert "a held up to 2 tasks at a time. How many of them" in texts_of(in_turn)[1]
+    assert "a held up to 2 tasks at a time. The lab can't see" in texts_of(in_turn)[1]
+
+
+def test_a_disconnected_worker_that_holds_tasks_is_shown_as_unknown_and_not_as_idle():
+    chart = timeline(foreigners.outage())
+    assert (
+        chart.title
+        == "The broker was down for 4.0 s; 3 tasks were redelivered and may have been processed twice"
+    )
+    assert "Ada was disconnected from 1.5 s to 6.0 s while holding 3 tasks" in chart.sentence
+    assert {"unknown", "disconnected, may still be working"} <= set(words(chart))
+
+
+def test_a_worker_that_holds_nothing_during_an_outage_is_not_shown_as_unknown():
+    ledger = foreigners.ledger(
+        (0, "Ada", "on", "foreign 1"),
+        (0, "Ada", "to", 1),
+        (1, "Ada", "ack", 1),
+        (2, None, "down"),
+        (2, "Ada", "cut"),
+        (5, None, "up"),
+        published=1,
+    )
+    chart = timeline(ledger)
+    assert chart.title == "The broker was down for 3.0 s, but no task is known to be lost"
+    assert "unknown" not in words(chart)
 
 
 def test_two_acknowledgements_are_not_called_done_twice():
@@ -178,7 +204,7 @@ def test_two_acknowledgements_are_not_called_done_twice():
 
 def test_a_worker_that_disconnects_at_the_end_is_not_mentioned():
     rows = (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "ack", 1), (1.1, "a", "stop")
-    assert "left" not in texts_of(foreigners.ledger(*rows, published=1))[1]
+    assert "stopped" not in texts_of(foreigners.ledger(*rows, published=1))[1]
 
 
 def test_the_sentence_has_the_start_and_the_end_of_a_pause():
@@ -219,13 +245,13 @@ def test_the_legend_only_has_styles_that_occur():
     assert keys(foreigners.killed) >= {
         "acknowledged",
         "redelivered",
-        "never answered",
+        "never acknowledged",
         "disconnected unexpectedly",
     }
     assert "held" in keys(foreigners.several) and "held, redelivered" in keys(foreigners.several)
-    assert {"handed over", "handed over, redelivered"} <= keys(foreigners.handed_over)
-    assert {"done / acknowledged", "waiting at the worker"} <= keys(foreigners.two_at_once)
-    assert not {"handed over", "held", "crash"} & keys(foreigners.killed)
+    assert {"delivered with auto-ack", "redelivered with auto-ack"} <= keys(foreigners.handed_over)
+    assert {"done / acknowledged", "in the worker's buffer"} <= keys(foreigners.two_at_once)
+    assert not {"delivered with auto-ack", "unknown", "held", "crash"} & keys(foreigners.killed)
 
 
 def test_the_timeline_has_the_reason_of_every_closure_also_for_publishers():
@@ -253,7 +279,7 @@ def test_a_worker_that_acknowledges_at_once_is_marked_on_the_timeline():
     ]
     chart = timeline(foreigners.ledger((0, "a.py", "on", "foreign 1"), *one_by_one, published=3))
     written = set(words(chart))
-    assert any("acknowledges 2 ms after delivery: these bars are not its work" in text for text in written)
+    assert any("acknowledges 2 ms after delivery, so the bars may not show" in text for text in written)
     assert "acknowledges 2 ms after delivery" in chart.sentence
 
 
@@ -267,8 +293,8 @@ def test_a_task_that_two_workers_did_is_counted_once_and_called_done_twice():
     events += [(2.0, Kind.DISCONNECTED, None, "Ada", None), (4.0, Kind.ACKNOWLEDGED, "t-1", "Ben", None)]
     events.sort(key=lambda event: event[0])
     chart = timeline(Ledger.from_events(events))
-    assert chart.title == "Ada lost the connection: 1 task redelivered"
-    assert chart.sentence.endswith("1 task was done twice.")
+    assert chart.title == "Ada lost the connection; 1 task was redelivered and processed twice"
+    assert chart.sentence.endswith("1 task was processed twice.")
 
 
 def test_what_happened_before_the_first_task_is_on_no_chart():

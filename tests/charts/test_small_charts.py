@@ -16,10 +16,10 @@ def test_the_sentence_has_the_range_of_each_amount():
     )
     assert chart.sentence == (
         "In messages a second: auto: 10,000 (from 9,000 to 12,000); one by one: 1,000 (from 900 to 1,100). "
-        "Each is the median of 3 measurements."
+        "Each value is the median of 3 measurements."
     )
-    assert chart.title == "auto: 10 times as many messages a second as one by one"
-    assert "messages a second; a dot for each of 3 measurements" in words(chart)
+    assert chart.title == "“auto” was 10 times as fast as “one by one”"
+    assert "messages a second (bar: median, dots: 3 measurements)" in words(chart)
 
 
 def test_a_single_number_has_no_range():
@@ -31,18 +31,26 @@ def test_a_single_number_has_no_range():
 @pytest.mark.parametrize(
     ("measured", "title"),
     [
-        ({"classic": [90, 91], "quorum": [89, 92]}, "classic and quorum: about the same, in tasks"),
-        ({"a": 100, "b": 101, "c": 99}, "All: about the same, in tasks"),
-        ({"classic": 90, "quorum": 100}, "quorum: 1.1 times as many tasks as classic"),  # never 0.9 times
-        ({"a": 9.96, "b": 1}, "a: 10 times as many tasks as b"),
-        ({"a": [2, 5, 6], "b": [1, 1, 3]}, "No clear difference: measurements of b and a overlap"),
-        ({"a": 3, "b": 0}, "a: 3, b: none, in tasks"),
-        ({"a": 0, "b": [0, 0]}, "a and b: about the same, in tasks"),
+        ({"classic": [90, 91], "quorum": [89, 92]}, "“classic” and “quorum” are about the same"),
+        ({"a": 100, "b": 101, "c": 99}, "All 3 are about the same"),
+        (
+            {"classic": 90, "quorum": 100},
+            "“quorum” had 1.1 times as many tasks as “classic”",
+        ),  # never 0.9 times
+        ({"a": 9.96, "b": 1}, "“a” had 10 times as many tasks as “b”"),
+        ({"a": [2, 5, 6], "b": [1, 1, 3]}, "No clear difference: the measurements for “b” and “a” overlap"),
+        ({"a": 3, "b": 0}, "“a” measured 3 tasks, and “b” measured zero"),
+        ({"a": 0, "b": [0, 0]}, "“a” and “b” are about the same"),
         ({"a": [1, 2, 3]}, "a: 2 tasks"),
     ],
 )
 def test_the_title_has_the_ratio_and_never_one_below_1(measured, title):
     assert charts.amounts(measured, "tasks").title == title
+
+
+def test_a_ratio_of_times_says_how_long_it_took():
+    chart = charts.amounts({"1 worker": 8.4, "3 workers": 3}, "seconds; less is better")
+    assert chart.title == "“1 worker” took 2.8 times as long as “3 workers”"
 
 
 def test_the_number_stands_at_the_end_of_its_bar_and_the_dots_below_it():
@@ -66,12 +74,12 @@ SLOW = Detection("a forgotten acknowledgement", "NothingAcknowledged", true=0.0,
 
 def test_the_sentence_has_the_times_of_each_failure():
     chart = charts.detection([QUICK, SLOW])
-    assert chart.title == "Raised last, after 6.0 s: a forgotten acknowledgement"
+    assert chart.title == "The slowest alert took 6.0 s to fire: a forgotten acknowledgement"
     assert (
-        "A wrong name: a metric showed it after 0.4 s, and Unroutable was raised after 0.4 s."
+        "A wrong name: it showed up in the metrics after 0.4 s, and Unroutable fired after 0.4 s."
         in chart.sentence
     )
-    assert "showed it after 2.5 s, and NothingAcknowledged was raised after 6.0 s." in chart.sentence
+    assert "after 2.5 s, and NothingAcknowledged fired after 6.0 s." in chart.sentence
 
 
 def test_the_bars_are_as_long_as_the_delays():
@@ -89,24 +97,28 @@ def cells(chart):
 
 
 @pytest.mark.parametrize(
-    ("mails", "title"),
+    ("emails", "title"),
     [
-        ({"1": 1, "2": 1, "3": 1}, "Everything exists exactly once"),
-        ({"1": 1, "2": 3, "3": 1}, "2 mails too many"),
-        ({"1": 2, "2": 0, "3": 1}, "1 mail missing, 1 mail too many"),  # three mails all the same
-        ({}, "3 mails missing"),
+        ({"1": 1, "2": 1, "3": 1}, "Nothing is missing or duplicated"),
+        ({"1": 1, "2": 3, "3": 1}, "There are 2 duplicate emails"),
+        (
+            {"1": 2, "2": 0, "3": 1},
+            "1 email is missing, and there is 1 duplicate email",
+        ),  # three emails all the same
+        ({}, "3 emails are missing"),
     ],
 )
-def test_the_title_counts_what_is_wrong(mails, title):
-    chart = charts.effects({"picture": dict.fromkeys("123", 1), "mail": mails}, ["1", "2", "3"])
+def test_the_title_counts_what_is_wrong(emails, title):
+    chart = charts.effects({"picture": dict.fromkeys("123", 1), "email": emails}, ["1", "2", "3"])
     assert chart.title == title
-    assert sorted(cells(chart)) == sorted(str(mails.get(job, 0)) for job in "123" if mails.get(job, 0) != 1)
+    assert sorted(cells(chart)) == sorted(str(emails.get(job, 0)) for job in "123" if emails.get(job, 0) != 1)
 
 
 def test_the_sentence_names_the_jobs():
-    chart = charts.effects({"sale": {"1": 1, "2": 2}, "mail": {"1": 1}}, range(1, 4))
+    chart = charts.effects({"sale": {"1": 1, "2": 2}, "email": {"1": 1}}, range(1, 4))
     assert chart.sentence == (
-        "Of 3 jobs, sales: 2 of 2, none of 3, one of each other job. mails: none of 2 and 3, one of each other job."
+        "Job 3 has no sale; job 2 has 2 sales; every other job has one. "
+        "Jobs 2 and 3 have no email; every other job has one."
     )
 
 
@@ -122,8 +134,8 @@ def test_the_sentence_names_the_jobs():
         ),
         *(lambda wrong=wrong: charts.detection(wrong) for wrong in ([], [1], "x")),
         lambda: charts.effects({}, ["1"]),
-        lambda: charts.effects({"mail": {}}, []),
-        lambda: charts.effects({"mail": {}}, range(31)),
+        lambda: charts.effects({"email": {}}, []),
+        lambda: charts.effects({"email": {}}, range(31)),
     ],
 )
 def test_anything_else_is_refused(draw):

@@ -404,7 +404,7 @@ def test_the_sweep_says_which_prefetch_was_best_for_long_and_for_tiny_tasks(comp
     for result in comparison:
         assert f"{result.makespan:.2f} s" in chart.sentence
         assert f"{result.throughput:,.0f}" in chart.sentence
-    assert chart.title.startswith("Long tasks finish soonest with prefetch 1")
+    assert chart.title.startswith("Long tasks are fastest with prefetch 1")
     assert chart.png().startswith(b"\x89PNG")
 
 
