@@ -16,7 +16,6 @@ from pathlib import Path
 
 import psutil
 
-from labkit.commands import presentation
 from labkit.errors import SetupError
 from labkit.log import ignoring
 from labkit.setup import bootstrap, jupyter_settings, lesson_copies, processes
@@ -126,7 +125,6 @@ def jupyterlab(
     """Run JupyterLab on loopback during this block, apart from the user's own Jupyter; then end it with its kernels."""
     state_directory()  # other users cannot read it
     HOME.mkdir(parents=True, exist_ok=True)
-    settings = presentation.SETTINGS if presentation.CSS in options else "settings"
     # Without the user's own configuration of Jupyter: passwords, kernels, open workspaces.
     environment = {
         **os.environ,
@@ -134,7 +132,7 @@ def jupyterlab(
         "JUPYTER_DATA_DIR": str(HOME / "data"),
         "JUPYTER_RUNTIME_DIR": str(RUNTIME),
         LAUNCHER: launcher(),
-        "JUPYTERLAB_SETTINGS_DIR": str(HOME / settings),
+        "JUPYTERLAB_SETTINGS_DIR": str(HOME / "settings"),
         "JUPYTERLAB_WORKSPACES_DIR": str(HOME / "workspaces"),
         "JUPYTER_PREFER_ENV_PATH": "1",
         **jupyter_settings.VARIABLES,

@@ -1,40 +1,56 @@
-"""Configure JupyterLab for a projector: notebooks open as slides, in type that is readable from the last row."""
+"""Configure JupyterLab for a projector: notebooks open as slides.
+
+The slides' keys and style are part of the lab's extension, in ``labkit/setup/jupyter/labextensions``.
+"""
 
 from __future__ import annotations
 
 import json
 import shutil
-from pathlib import Path
 
+from labkit.errors import UsageError
 from labkit.setup import bootstrap
-from labkit.setup.lesson_copies import MINE, NOTEBOOKS
+from labkit.setup.lesson_copies import MINE, NOTEBOOKS, Copies
 
 HOME = bootstrap.STATE / "jupyter"
-SETTINGS = "projector"  # the folder of its settings, apart from those of the usual JupyterLab
-CSS = "--LabApp.custom_css=True"
-CHOSEN = {
+# Settings and open tabs are kept apart, so that the usual JupyterLab doesn't start as slides afterward.
+SETTINGS = "projector"
+WORKSPACES = HOME / "projector-workspaces"
+OWN_SETTINGS = f"--LabApp.user_settings_dir={HOME / SETTINGS}"
+PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
     "jupyterlab-slideshow/plugin": {"active": True},
-    "@jupyterlab/apputils-extension/themes": {
-        "overrides": {"code-font-size": "18px", "content-font-size1": "22px", "ui-font-size1": "15px"}
-    },
+    # Slides need this mode, and JupyterLab fails if it is switched on while a notebook is loading.
+    "@jupyterlab/notebook-extension/tracker": {"windowingMode": "none"},
+    "@jupyterlab/apputils-extension/themes": {},  # resets the font sizes that earlier releases set here
 }
 NOTES = MINE / "speaker-notes.html"
+KEYS = (
+    "Space or PageDown runs the slide's next cell, then moves on. PageUp goes back.\n"
+    "E edits the code. Esc leaves the slides, and Alt+P returns to them."
+)
+
+
+def first_page(lesson: str) -> str:
+    """Return JupyterLab's page for a lesson such as "05". Raises UsageError if there is no such lesson."""
+    names = Copies().file_names(lesson)
+    if len(names) > 1:
+        raise UsageError("A presentation starts with one lesson.", do="Name it, as in --present 05.")
+    return f"lab/tree/{MINE.name}/{names[0]}"
 
 
 def options() -> list[str]:
-    """Write settings, style and speaker's notes; return the options with which JupyterLab uses them."""
+    """Write the settings and the speaker's notes, and return the options that make JupyterLab use them."""
     from labkit.handout import speaker_notes
 
-    for plugin, wanted in CHOSEN.items():
+    for plugin, settings in PLUGIN_SETTINGS.items():
         path = HOME / SETTINGS / f"{plugin}.jupyterlab-settings"
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(json.dumps(wanted))
-    style = HOME / "config" / "custom" / "custom.css"
-    style.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copyfile(Path(__file__).with_suffix(".css"), style)
+        path.write_text(json.dumps(settings))
+    # A tab from the last presentation would be shown instead of the lesson that was asked for.
+    shutil.rmtree(WORKSPACES, ignore_errors=True)
     MINE.mkdir(exist_ok=True)
     NOTES.write_text(speaker_notes(sorted(NOTEBOOKS.glob("*.ipynb"))), encoding="utf-8")
-    return [CSS]
+    return [OWN_SETTINGS, f"--LabApp.workspaces_dir={WORKSPACES}"]
 
 
 def notes_url(url: str, page: str) -> str:

@@ -26,16 +26,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_option(parser, "--port N", port, arguments.port)
     parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
     parser.add_argument(
-        "--present", action="store_true", help="for a projector: notebooks as slides, in large type"
+        "--present",
+        nargs="?",
+        const="00",
+        metavar="LESSON",
+        help="show the lessons as slides for a projector, starting with this one (default: 00)",
     )
 
 
 def run(args: argparse.Namespace) -> int:
     """Set the lab up, run the broker and JupyterLab, and return after Ctrl-C or SIGTERM."""
-    if not args.present:
+    if args.present is None:
         return serve(args, "JupyterLab", FIRST_PAGE, [WITHOUT_VOILA])
+    page = presentation.first_page(args.present)  # before the installation, which can take minutes
     arguments.ensure_environment(args)
-    return serve(args, "JupyterLab", FIRST_PAGE, [WITHOUT_VOILA, *presentation.options()])
+    return serve(args, "JupyterLab", page, [WITHOUT_VOILA, *presentation.options()])
 
 
 def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str] = ()) -> int:
@@ -68,11 +73,13 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
         url = jupyter_servers.wait_until_ready(jupyter, page)
         try:
             say(f"\n  {name:<16}  {url}")
-            if presentation.CSS in options:
+            if presentation.OWN_SETTINGS in options:
                 say(f"  Speaker's notes   {presentation.notes_url(url, page)}")
             say(f"  Management page   {broker.management_url or 'not known for this broker'}")
             if broker.password_file:
                 say(f"                    user {broker.username}, the password is in {broker.password_file}")
+            if presentation.OWN_SETTINGS in options:
+                say(f"\n{presentation.KEYS}")
             say(
                 "\nCtrl-C ends JupyterLab"
                 + (" and RabbitMQ." if ours else "; RabbitMQ ran before and keeps running.")

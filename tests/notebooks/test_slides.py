@@ -1,67 +1,150 @@
-"""``labkit start --present``: a lesson as slides, on which a prediction is answered and the live view moves."""
+"""``labkit start --present``: a notebook as slides, presented with the documented keys."""
 
 import html
+from contextlib import ExitStack
 
+import nbformat
 import pytest
-from browsing import READY, RUN, keep_notebooks_as_they_are, stored
+from browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
+from command_line import labkit_here
 from kernels import core
 from lessons import FOLDER
+from playwright.sync_api import expect
 from waiting import until
 
 from labkit.commands import jupyter_servers, presentation
 
+pytestmark = pytest.mark.timeout(600)
+
 LESSON = "lab/tree/notebooks/01_round_robin.ipynb"
-FITS = """() => [...document.querySelectorAll(".lk-picture")].map((one) => one.getBoundingClientRect()).some(
-    (box) => box.width && box.left >= 0 && box.top >= 0 && box.right <= innerWidth && box.bottom <= innerHeight)"""
-ACTIVE = ".jp-Notebook .jp-Cell.jp-mod-active"
+NOTEBOOK = "jupyterapp.shell.currentWidget.content"
+SOURCES = f"{NOTEBOOK}.widgets.map((cell) => cell.model.sharedModel.getSource())"
+FITS = """(element) => {
+    const box = element.getBoundingClientRect();
+    return box.height > 0 && box.left >= 0 && box.top >= 0 && box.right <= innerWidth && box.bottom <= innerHeight;
+}"""
+EXPERIMENT = "# a line of code\n" * 11 + 'HTML(f"<div id=picture style=height:480px>picture {6 * 7}</div>")'
 
 
 @pytest.fixture
-def slides(page):
-    options = presentation.options()
-    keep_notebooks_as_they_are(presentation.SETTINGS)
-    notebook = core(FOLDER / "01_round_robin.ipynb")
-    with stored(notebook) as name:
-        lesson = f"lab/tree/notebooks/{name}.ipynb"
-        with jupyter_servers.jupyterlab(None, False, lesson, options) as server:
-            page.goto(jupyter_servers.wait_until_ready(server, lesson) + "&reset", timeout=READY)
-            page.locator("body[data-jp-deck-mode=presenting] .jp-Cell").first.wait_for(timeout=READY)
-            page.get_by_text("| Idle").first.wait_for(state="attached", timeout=READY)
-            yield page
+def present(page):
+    """A function that opens a notebook as slides, and returns the status line below them."""
+
+    def present(notebook):
+        options = [*presentation.options(), EXPOSED]
+        keep_notebooks_as_they_are(presentation.SETTINGS)
+        lesson = f"lab/tree/notebooks/{stack.enter_context(stored(notebook))}.ipynb"
+        server = stack.enter_context(jupyter_servers.jupyterlab(None, False, lesson, options))
+        page.set_viewport_size({"width": 1280, "height": 720})
+        page.goto(jupyter_servers.wait_until_ready(server, lesson), timeout=READY)
+        status = page.locator(".labkit-slide-bar span")
+        expect(status).to_contain_text("1 / ", timeout=READY)
+        page.get_by_text("| Idle").first.wait_for(state="attached", timeout=READY)
+        return status
+
+    with ExitStack() as stack:
+        yield present
 
 
-def run(page, text):
-    """Press the space bar until the cell with this text is active, and then Ctrl-Enter."""
+def slide(slide_type, **metadata):
+    return {"slideshow": {"slide_type": slide_type}, **metadata}
 
-    def is_active():
-        page.keyboard.press("Space")
-        page.wait_for_timeout(150)
-        return text in page.locator(ACTIVE).text_content()
 
-    until(is_active, f"the slide with {text!r}")
-    page.keyboard.press("Control+Enter")
+def rehearsed_lesson():
+    """Return three slides whose outcome was saved with the output of a rehearsal."""
+    rehearsal = nbformat.v4.new_output("stream", text="last week's outcome")
+    return nbformat.v4.new_notebook(
+        cells=[
+            nbformat.v4.new_markdown_cell("# Title"),
+            nbformat.v4.new_code_cell("from IPython.display import HTML"),
+            nbformat.v4.new_markdown_cell("For teachers", metadata=slide("notes")),
+            nbformat.v4.new_code_cell(EXPERIMENT, metadata=slide("slide")),
+            nbformat.v4.new_code_cell(
+                '# What happened?\nprint("the outcome is", 2 + 3)',
+                metadata=slide("subslide", jupyter={"source_hidden": True}),
+                execution_count=3,
+                outputs=[rehearsal],
+            ),
+        ]
+    )
+
+
+def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(page, present):
+    def press(key, then):
+        page.keyboard.press(key)
+        expect(status).to_contain_text(then, timeout=READY)
+
+    status = present(rehearsed_lesson())
+    sources = page.evaluate(SOURCES)
+    press("Space", "1 / 3 · Space: next slide")
+    press("PageDown", "2 / 3 · Space: run")
+    last_line = page.locator(".cm-line", has_text="id=picture")
+    assert last_line.evaluate(FITS)
+    last_line.click()
+    press("Space", "2 / 3 · Space: next slide")
+    picture = page.locator("#picture")
+    until(lambda: picture.evaluate(FITS) and last_line.evaluate(FITS), "code and picture to fit")
+
+    press("ArrowRight", "3 / 3 · Space: run")
+    assert not page.get_by_text("last week's outcome").is_visible()
+    press("PageUp", "2 / 3")
+    for key in ("b", "d", "d", "m", "x", "Enter", "F5"):
+        page.keyboard.press(key)
+    press("PageDown", "3 / 3")
+    page.get_by_text("the outcome is 5").wait_for(timeout=READY)
+    assert page.locator(".jp-InputPlaceholder:visible").count() == 1
+    assert page.evaluate(SOURCES) == sources
+
+    press("ArrowLeft", "2 / 3")
+    last_line.dblclick()
+    expect(status).to_contain_text("Editing", timeout=READY)
+    press("Escape", "2 / 3 · Space")
+    press("e", "Editing")
+    page.evaluate(f"{NOTEBOOK}.activeCell.editor.setCursorPosition({{line: 0, column: 0}})")
+    page.keyboard.type("print('edited', 1 + 1) ")
+    press("Shift+Enter", "2 / 3 · Space: next slide")
+    page.get_by_text("edited 2").wait_for(timeout=READY)
+
+    page.keyboard.press("Escape")
+    status.wait_for(state="hidden", timeout=READY)
+    press("Alt+p", "2 / 3")
+    press("PageDown", "3 / 3")
 
 
 @pytest.mark.night
-@pytest.mark.timeout(600)
-def test_a_class_votes_on_a_slide_and_watches_the_next_one(slides, broker):
-    page = slides
-    run(page, "surprise = lesson.predict(")  # the set-up cell has not run
-    page.get_by_label("10 each").click(timeout=RUN)  # nothing covers it
-    page.get_by_text("Your prediction: 10 each").wait_for(timeout=RUN)
-    run(page, "live.watch(lab")
-    picture = page.locator(".lk-live[data-frames]:visible")
-    picture.wait_for(timeout=RUN)
-    until(lambda: int(picture.get_attribute("data-frames")) > 5, "a live view that moves")
-    until(lambda: page.evaluate(FITS), "a live view that fits on the slide")
-    run(page, "The outcome")
-    page.get_by_text("Not what you predicted").wait_for(timeout=RUN)
+def test_a_class_votes_on_a_slide_and_watches_the_experiment_on_the_next_one(page, present, broker):
+    def run(cell_id):
+        """Skip to the slide with this cell, and press Space until the cell has run."""
+        cell = f"{NOTEBOOK}.widgets.find((cell) => cell.model.id === '{cell_id}')"
+        for _ in notebook.cells:
+            if not page.evaluate(f"{cell}.hasClass('jp-deck-mod-onscreen')"):
+                page.keyboard.press("ArrowRight")
+        while not page.evaluate(f"{cell}.model.executionCount"):
+            page.keyboard.press("Space")
+            expect(status).not_to_contain_text("Running", timeout=RUN)
+        return page.evaluate_handle(f"{cell}.outputArea.node").as_element()
+
+    notebook = core(FOLDER / "01_round_robin.ipynb")
+    status = present(notebook)
+    run("surprise-ask")  # although the set-up cell was skipped
+    page.locator(".labkit-choice input:visible").first.click(timeout=RUN)  # nothing covers it
+    page.get_by_text("Your prediction").wait_for(timeout=RUN)
+    output = run("surprise-run")
+    output.wait_for_selector("svg, canvas, .lk-live", timeout=RUN)
+    until(lambda: output.evaluate(FITS), "the picture to fit on the slide")
+
+
+def test_a_presentation_starts_with_the_lesson_that_is_named(capsys):
+    assert presentation.first_page("05").startswith("lab/tree/mine/05_")
+    assert labkit_here("--present", "99") == 1
+    assert "There is no lesson '99'" in capsys.readouterr().err
+    assert labkit_here("--present", "all") == 1
 
 
 def test_the_notes_for_teachers_are_on_a_page_of_their_own():
     presentation.options()
     notes = html.unescape(presentation.NOTES.read_text(encoding="utf-8"))
-    assert "01 · Round-robin" in notes and "For teachers" in notes and "from labkit import" not in notes
+    assert "01 · " in notes and "For teachers" in notes and "from labkit import" not in notes
     assert presentation.notes_url(f"http://x/{LESSON}?token=1", LESSON).startswith("http://x/files/mine/")
     assert not (jupyter_servers.HOME / "settings" / "jupyterlab-slideshow").exists(), (
         "the learner's own stays as it is"

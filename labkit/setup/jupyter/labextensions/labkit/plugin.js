@@ -1,4 +1,5 @@
 // What the lab adds to every JupyterLab that it starts.
+import { addPresenting } from "./presenting.js";
 import { addStepping } from "./stepping.js";
 
 /** Close the Launcher that JupyterLab opens next to the notebook that the address asks for. */
@@ -23,6 +24,7 @@ export default {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
       if (!app.commands.hasCommand("notebook:run-cell")) return;
       addStepping(app);
+      addPresenting(app);
       closeFirstLauncher(app.shell);
     });
   },

@@ -1,0 +1,51 @@
+// Scale each slide so that it fills the screen and, if possible, fits on it.
+import { scrollerOf } from "./scrolling.js";
+
+const DESIGN_WIDTH = 1280; // pixels of the screen that slides.css is written for
+const DESIGN_HEIGHT = 720;
+const MIN_SCALE = 0.7; // smaller text is unreadable in a classroom, so a taller slide scrolls instead
+const SCALE_STEP = 0.02;
+
+/** Keep the notebook's current slide fitted. Returns `refit()`, to call for a new slide, and `stop()`. */
+export function fitSlides(notebook) {
+  const scroller = scrollerOf(notebook);
+  const slide = notebook.node.querySelector(".jp-WindowedPanel-viewport");
+  let scale = 1;
+  let frame = 0;
+
+  function apply() {
+    const screenScale = Math.min(innerWidth / DESIGN_WIDTH, innerHeight / DESIGN_HEIGHT);
+    document.body.style.setProperty("--labkit-slide-zoom", scale * screenScale);
+  }
+
+  // A slide only ever shrinks while it is shown, so a picture that changes its height doesn't make it pulse.
+  function shrink() {
+    const room = scroller.clientHeight / slide.getBoundingClientRect().height;
+    if (room < 1 && scale > MIN_SCALE) {
+      scale = Math.max(MIN_SCALE, Math.min(scale * room, scale - SCALE_STEP));
+      apply();
+    }
+  }
+
+  function refit() {
+    scale = 1;
+    apply();
+    shrink();
+  }
+
+  const sizes = new ResizeObserver(() => {
+    cancelAnimationFrame(frame);
+    frame = requestAnimationFrame(shrink);
+  });
+  sizes.observe(slide);
+  window.addEventListener("resize", refit);
+  refit();
+  return {
+    refit,
+    stop() {
+      sizes.disconnect();
+      cancelAnimationFrame(frame);
+      window.removeEventListener("resize", refit);
+    },
+  };
+}
