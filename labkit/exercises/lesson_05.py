@@ -16,6 +16,13 @@ from labkit.tap import amqp_events
 texts = Texts("lesson_05")
 before, pager = texts.questions("before", "pager")
 
+HIGHEST_LOW_PREFETCH = 5
+
+
+def low_or_high(prefetch_count: int | None) -> str:
+    """Return "low" or "high" for a prefetch count; None and 0 mean no limit."""
+    return "low" if prefetch_count and prefetch_count <= HIGHEST_LOW_PREFETCH else "high"
+
 
 @texts.exercise
 def subscribe(answer: Function) -> str:
@@ -32,18 +39,20 @@ def subscribe(answer: Function) -> str:
         trial.consume(until=lambda: len(busy.bodies + quick.bodies) >= 6, function=both)
         subscribed = trial.wire.all(amqp_events.Subscribed)[0]
     held, done = len(busy.bodies), len(quick.bodies)
-    counts = f"The first worker, always busy, was sent {held} of 6 tasks; the second did {done}."
+    counts = f"The first worker, which never finishes, got {held} of 6 tasks, and the second did {done}."
     if not subscribed.prefetch:
-        automatic = ", and what does RabbitMQ count" if subscribed.automatic else ""
-        why = f"RabbitMQ had no limit. Which line should limit it, is that line early enough{automatic}?"
-    else:
         why = (
-            "The limit is early enough. But it is for unacknowledged messages, and there are none here. Why?"
+            "The worker had no limit when it subscribed (a prefetch count of 0 means no limit)."
+            " Which line sets the limit, and does it come early enough?"
         )
+        if subscribed.automatic:
+            why += " Also, which messages count toward the limit?"
+    else:
+        why = "The limit is set in time, but it counts unacknowledged messages, and this worker has none. Why not?"
     expect(held < 6, f"{counts} {why}")
-    expect(held <= 1, f"{counts} The first should not get more than one at a time.")
-    expect(done == 5, f"{counts} The second has to do the others.")
-    return f"{counts} RabbitMQ does not send to a busy worker any more."
+    expect(held <= 1, f"{counts} The first shouldn't get more than one at a time.")
+    expect(done == 5, f"{counts} The second should do all the others.")
+    return f"{counts} RabbitMQ no longer delivers to a busy worker."
 
 
 # Two workers, and a broker with a latency of 10 ms each way. With prefetch 2 each worker gets at most 2 tasks in more
@@ -61,7 +70,7 @@ MEASUREMENTS = 3
 @texts.exercise
 def prefetch(answer: int) -> str:
     if not isinstance(answer, int) or isinstance(answer, bool) or not 0 <= answer <= 65535:
-        raise Wrong(f"A prefetch is a whole number from 1 to 65535, or 0 for no limit; this is {answer!r}.")
+        raise Wrong(f"A prefetch count is a whole number up to 65535 (0 means no limit), not {answer!r}.")
     throughput, ratio = 0.0, float("inf")
     for _ in range(MEASUREMENTS):  # another program on this machine can only make a measurement worse
         measured = _measure(answer)
@@ -70,14 +79,14 @@ def prefetch(answer: int) -> str:
         if fast and fair:
             break
     said = (
-        f"Measured with prefetch {answer or 'without a limit'}: {throughput:.0f} tiny tasks a second"
-        f" ({'enough' if fast else f'{TINY_GOAL} are wanted'}), and the uneven ones in {ratio:.2f} times the best"
-        f" possible ({'good enough' if fair else f'{LONG_GOAL:.2f} is the limit'})."
+        f"With {f'a prefetch of {answer}' if answer else 'no limit'}, the workers did {throughput:.0f} thumbnails"
+        f" per second (goal: at least {TINY_GOAL}), and the videos took {ratio:.2f} times the best possible time"
+        f" (goal: at most {LONG_GOAL:.2f})."
     )
-    again = "Is something else at work on this machine? Then check once more."
+    again = "If this machine is busy with something else, check again."
     expect(fast or fair, f"{said} {again}")
-    expect(fast, f"{said} The workers wait for the next task to arrive. {again}")
-    expect(fair, f"{said} One worker holds tasks that the other could do.")
+    expect(fast, f"{said} The workers spend their time waiting for the next task to arrive. {again}")
+    expect(fair, f"{said} One worker holds tasks that the other could be doing.")
     return said
 
 
@@ -96,23 +105,25 @@ def _measure(prefetch: int) -> tuple[float, float]:
 def idle(answer: Mapping[str, str] | Sequence[str]) -> str:
     answers = list(answer.values()) if isinstance(answer, Mapping) else list(answer)
     if len(answers) != 3 or not all(isinstance(each, str) for each in answers):
-        raise Wrong(f"Three texts are wanted: a name and two letters; this is {answer!r}.")
+        raise Wrong(f"Give three strings, a name and two letters, not {answer!r}.")
     who, where, cure = (each.strip().lower() for each in answers)
-    no_bar = f"Which worker has no task from beginning to end? Not {answers[0]}: look for the row without a single bar."
+    no_bar = f"It isn't {answers[0]}. Look for the row without a single bar."
     expect(who == "cleo", no_bar)
-    letters = "The second and third answers are letters from the lists."
+    letters = "The second and third answers should be letters from the lists."
     wrong_places = {
-        "a": "The queue had none ready: look how many each worker was sent. Cleo would have got a ready one at once.",
+        "a": "The queue had none ready, or Cleo would have gotten one immediately. Count the other workers' tasks.",
         "c": "When Cleo subscribed, most of the tasks were still to be done.",
-        "d": "All twelve were done in the end; none was lost.",
+        "d": "All twelve were done in the end, so none was lost.",
     }
     expect(where == "b", wrong_places.get(where, letters))
     wrong_cures = {
-        "a": "Another worker would get as little as Cleo, from an empty queue.",
-        "c": "With auto_ack=True there is no limit at all: Ada would have had all twelve, and Ben none.",
-        "d": "Cleo had no task at all. However fast a worker is, that does not help.",
+        "a": "A fourth worker would find the same empty queue as Cleo.",
+        "c": "With auto_ack=True there's no limit at all, so Ada would have gotten all twelve.",
+        "d": "However fast Cleo's machine is, she has no task to run on it.",
     }
     expect(cure in ("b", "e"), wrong_cures.get(cure, letters))
     if cure == "b":
-        return "Ada would have held one task, and the others would have waited in the queue, for any worker."
-    return "If all three had subscribed first, each would get four tasks. Ada's heavy one still delays her other three."
+        return (
+            "Ada would have held one task, and the others would have waited in the queue for any free worker."
+        )
+    return "Each worker would get four tasks, though Ada's long one would still delay her other three."

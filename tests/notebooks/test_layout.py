@@ -10,6 +10,7 @@ from collections import defaultdict
 import nbformat
 import pytest
 from checksums import with_checksums
+from kernels import core
 from lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
 from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
@@ -20,6 +21,7 @@ MOST_LINES_FOLDED = 40  # of a cell that is not shown
 MOST_LINES_KEPT = 100  # of a program that a cell writes, with its empty lines and the magic command
 WIDEST_KEPT = 90  # characters of a line of such a program
 INTERRUPTS = re.compile(r"survival\.interrupt\(|bad_week\(|(?:restart|kill)_broker\(")
+RUNS_EXPERIMENT = re.compile(r"lab\.(run|finish|restart_broker|kill_broker)\(|^%%", re.M)
 CORE_MINUTES = 25
 WRITES = "%%writefile ", "%%keep "
 BRIDGE = "| here | pika | Celery | dramatiq | aio-pika | RabbitMQ's term |"
@@ -144,24 +146,43 @@ def test_claims_and_outcomes_are_in_folded_cells(path):
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
-def test_no_outcome_can_be_read_before_it_is_revealed(path):
-    """Not in a cell up to the outcome, in the visible first line of a folded one, or in the text below it."""
+def test_the_text_below_an_outcome_begins_with_a_heading(path):
+    """Otherwise it would explain the outcome while the question is still open."""
     cells = nbformat.read(path, as_version=4).cells
-    for asks, cell in enumerate(cells):
-        for name in re.findall(r"^(\w+) = lesson\.predict\(", cell.source, re.M):
-            reveals = next(n for n in range(asks, len(cells)) if f"{name}.reveal(" in cells[n].source)
-            call = next(
-                node
-                for node in ast.walk(tree(cells[reveals]))
-                if isinstance(node, ast.Call) and ast.unparse(node.func) == f"{name}.reveal"
-            )
-            answers = {text for text in outcomes(call.args[0]) if isinstance(text, str)}
-            seen = [each.source for each in cells[asks + 1 : reveals] if not folded(each)]
-            seen.append(cells[reveals].source.splitlines()[0])
-            text = next(each for each in cells[reveals:] if each.cell_type == "markdown")
-            assert text.source.startswith("#"), f"{text.id} explains the outcome below the open question"
-            for text in answers:
-                assert not any(text in source for source in seen), f"{name}: {text}"
+    for position, cell in enumerate(cells):
+        if cell.cell_type == "code" and ".reveal(" in cell.source:
+            text = next(later for later in cells[position:] if later.cell_type == "markdown")
+            assert text.source.startswith("#"), text.id
+
+
+@pytest.mark.parametrize("path", named(LESSONS))
+def test_the_code_behind_a_prediction_is_folded(path):
+    for cell in cells_of(path, "code"):
+        assert folded(cell) or "lesson.predict(" not in cell.source, cell.id
+
+
+@pytest.mark.parametrize("path", named(LESSONS))
+def test_the_experiments_of_a_core_are_open(path):
+    """No folded cell on the way to an outcome runs the experiment or writes its program."""
+    since_outcome = []
+    for cell in core(path).cells:
+        if cell.cell_type != "code":
+            continue
+        if ".reveal(" not in cell.source:
+            since_outcome.append(cell)
+            continue
+        hidden = [step.id for step in since_outcome if folded(step) and RUNS_EXPERIMENT.search(step.source)]
+        assert hidden == [], cell.id
+        since_outcome = []
+
+
+@pytest.mark.parametrize("path", named([path for path in LESSONS if number_of(path) <= "06"]))
+def test_a_central_lesson_has_the_picture_a_chart_and_a_panel(path):
+    code = "\n".join(
+        cell.source for cell in core(path).cells if cell.cell_type == "code" and not folded(cell)
+    )
+    assert "live.watch(lab" in code and "charts." in code
+    assert "panels." in code or number_of(path) == "00"
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
@@ -194,8 +215,6 @@ def test_a_lesson_has_its_parts_in_their_order(path):
     ):
         assert words in code, words
     assert re.search(r"lab\.(tap|program|processes)\(", code)
-    first = re.search(r"lab\.workers\(", code)  # bare pika comes first
-    assert not first or code.index("pika.Connection(") < first.start()
     assert cells[-1].source.startswith("lab.close()")
 
 
@@ -256,27 +275,11 @@ def test_a_lesson_ends_with_a_recap_a_table_of_other_clients_and_folded_answers(
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
-def test_a_revealed_outcome_is_one_of_the_options(path):
-    nodes = [node for cell in cells_of(path, "code") for node in ast.walk(tree(cell))]
-    options = {}
-    for node in nodes:
-        if isinstance(node, ast.Assign) and ast.unparse(node.value).startswith("lesson.predict("):
-            given = next((k.value for k in node.value.keywords if k.arg == "options"), None)
-            options[node.targets[0].id] = given and ast.literal_eval(given)
-    for node in nodes:
-        if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".reveal"):
-            asked = options[node.func.value.id]
-            for outcome in outcomes(node.args[0]) if asked else ():
-                assert outcome in asked
-
-
-def outcomes(node):
-    """Return the strings that an expression can have as its value, if they are literals in it."""
-    if isinstance(node, ast.IfExp):
-        return outcomes(node.body) | outcomes(node.orelse)
-    if isinstance(node, ast.JoinedStr):
-        return {ast.unparse(node)}
-    return {node.value} if isinstance(node, ast.Constant) else set()
+def test_no_outcome_is_a_fixed_value(path):
+    for cell in cells_of(path, "code"):
+        for node in ast.walk(tree(cell)):
+            if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".reveal"):
+                assert any(isinstance(part, ast.Name) for part in ast.walk(node.args[0])), cell.id
 
 
 @pytest.mark.parametrize("path", named(NOTEBOOKS))

@@ -15,12 +15,12 @@ QOS, CONSUME = "channel.basic_qos(prefetch_count=1)", "channel.basic_consume(que
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({QOS: ""}, "sent 6 of 6"),
+        ({QOS: ""}, "got 6 of 6"),
         ({QOS: "", CONSUME: f"{CONSUME}; {QOS}"}, "early enough"),
-        ({CONSUME: f"{CONSUME[:-1]}, auto_ack=True)"}, "is for unacknowledged messages"),
-        ({QOS: "", CONSUME: f"{CONSUME[:-1]}, auto_ack=True); {QOS}"}, "what does RabbitMQ count"),  # both
-        ({"count=1": "count=0"}, "sent 6 of 6"),
-        ({QOS: "channel.connection.channel().basic_qos(prefetch_count=1)"}, "sent 6 of 6"),
+        ({CONSUME: f"{CONSUME[:-1]}, auto_ack=True)"}, "counts unacknowledged messages"),
+        ({QOS: "", CONSUME: f"{CONSUME[:-1]}, auto_ack=True); {QOS}"}, "which messages count"),  # both
+        ({"count=1": "count=0"}, "got 6 of 6"),
+        ({QOS: "channel.connection.channel().basic_qos(prefetch_count=1)"}, "got 6 of 6"),
         ({"count=1": "count=2"}, "more than one"),
         ({CONSUME: ""}, "subscribe"),
         ({CONSUME: f"{CONSUME}; channel.start_consuming()"}, "start_consuming"),
@@ -46,7 +46,7 @@ def test_a_prefetch_that_misses_a_goal_is_refused_with_the_measurement(wrong, sa
     result = lesson_05.prefetch.check(wrong)
     assert result.mark is Mark.WRONG
     # On a machine that is always busy every prefetch misses both goals, and the message says so.
-    assert said in result.message or "something else at work" in result.message
+    assert said in result.message or "busy with something else" in result.message
 
 
 @pytest.mark.parametrize("wrong", [-1, 5.0, "5", True, 70000, [5]])
@@ -82,8 +82,8 @@ def test_a_right_prefetch_is_measured_again_if_the_machine_was_busy(monkeypatch)
         ({"who": "Cleo", "where": "b", "cure": "c"}, "no limit at all"),
         ({"who": "Cleo", "where": "b", "cure": "d"}, "However fast"),
         ({"who": "Cleo", "where": "b", "cure": "prefetch"}, "letters"),
-        ({"who": "Cleo", "where": "b"}, "Three texts"),
-        ({"who": "Cleo", "where": ..., "cure": "b"}, "Three texts"),
+        ({"who": "Cleo", "where": "b"}, "three strings"),
+        ({"who": "Cleo", "where": ..., "cure": "b"}, "three strings"),
     ],
 )
 def test_a_wrong_explanation_of_the_idle_worker_is_refused(wrong, said):

@@ -11,6 +11,7 @@ from labkit.lab import Lab
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.program_versions import LESSONS as LESSON_OF
 
+NEW_MARKER = re.compile(r"# (new|--- (end of )?new ---)$", re.M)
 PROGRAMS = ("producer.py", "worker.py")
 MOST_NEW_LINES, MOST_LINES = 12, 80  # in one lesson, and of both programs together; empty ones do not count
 
@@ -54,7 +55,7 @@ class Kept:
         return self.lab.program(self.folder / "worker.py", names=[name], consumers=self.queue)[0]
 
     def publish(self, count):
-        """Run the producer until it has published at least ``count`` mails; return the numbers of all."""
+        """Run the producer until it has published at least ``count`` emails; return the numbers of all."""
         (producer,) = self.lab.program(self.folder / "producer.py")
         until(lambda: len(numbers(producer, "published|confirmed")) >= count, lambda: producer.output)
         producer.stop()
@@ -62,8 +63,8 @@ class Kept:
 
 
 def numbers(program, words):
-    """Return the numbers of the mails of which the program said this, in order."""
-    return [int(number) for number in re.findall(rf"^(?:{words}) .*?mail (\d+)", program.output, re.M)]
+    """Return the numbers of the emails of which the program said this, in order."""
+    return [int(number) for number in re.findall(rf"^(?:{words}) .*?email (\d+)", program.output, re.M)]
 
 
 @pytest.fixture
@@ -73,7 +74,9 @@ def kept(stage, broker, tmp_path):
 
 
 def lines(text):
-    return [line.strip() for line in text.splitlines() if line.strip()]
+    """Return the lines of code, without the markers of new lines."""
+    stripped = (NEW_MARKER.sub("", line).strip() for line in text.splitlines())
+    return [line for line in stripped if line]
 
 
 def test_lesson_00_begins_with_both_programs():
@@ -86,14 +89,14 @@ def test_each_lesson_adds_few_lines_to_a_program_and_marks_them():
         for name in PROGRAMS:
             new = [line for line in lines(programs[name]) if line not in known]
             assert len(new) <= MOST_NEW_LINES, f"{stage}, {name}: {new}"
-            assert stage == "00" or not new or "# new" in programs[name], f"{stage}, {name}"
+            assert stage == "00" or not new or NEW_MARKER.search(programs[name]), f"{stage}, {name}"
             known |= set(new)
 
 
 @every_stage
 def test_both_programs_are_short_and_do_not_import_the_lab(stage):
     text = "\n".join(STAGES[stage].values())
-    assert len(lines(text.replace("# new", ""))) <= MOST_LINES
+    assert len(lines(text)) <= MOST_LINES
     assert "labkit" not in text and "BlockingConnection" not in text
     for name in PROGRAMS:
         compile(STAGES[stage][name], name, "exec")
@@ -109,7 +112,7 @@ def test_a_program_is_recognised_as_the_lessons_own(stage):
 
 
 @stages_from("00")
-def test_two_workers_send_each_of_the_producers_mails_once(kept):
+def test_two_workers_send_each_of_the_producers_emails_once(kept):
     ada, ben = kept.worker("Ada"), kept.worker("Ben")
     published = kept.publish(6)
     until(lambda: {*numbers(ada, "sent|rejected"), *numbers(ben, "sent|rejected")} == {*published}, "all")
@@ -123,7 +126,7 @@ def test_kill_9_in_the_middle_of_a_task_loses_nothing(kept):
     ben = kept.worker("Ben")
     published = kept.publish(4)
     ben.kill()
-    held = set(numbers(ben, "begin")) - set(numbers(ben, "sent"))
+    held = set(numbers(ben, "started")) - set(numbers(ben, "sent"))
     ada = kept.worker("Ada")
     until(lambda: set(numbers(ben, "sent") + numbers(ada, "sent")) == set(published), lambda: ada.output)
     assert held <= set(numbers(ada, "sent"))

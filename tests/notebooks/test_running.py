@@ -9,10 +9,12 @@ from random import Random
 
 import nbformat
 import pytest
+from changing import text_of
 from kernels import client_of, core, interrupt, kernel_of, problems, run
 from lessons import LESSONS, named, number_of
 
 from labkit import management
+from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.lesson_file import HEADING
 
 NIGHT_SEEDS = 5
@@ -29,6 +31,8 @@ for measure in (costs.publishing, costs.working, costs.computing):
 RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
 LONG = re.compile(r"judge\(|bad_week\(|lab\.(restart|kill)_")
 MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
+# Such a note would also mean that the lesson's self-checks could not fail.
+MISTAKEN_FOR_CHANGED = re.compile(r"^You changed", re.M)
 WAITS = re.compile(r"lab\.(run|finish|publish|wait)\(")
 # An experiment that no cell has waited for: its workers are still at work.
 LEFT = """from labkit import tasks
@@ -107,6 +111,9 @@ def test_a_notebook_runs_in_a_kernel(path, seed, broker, tmp_path, request):
         for cell in in_any_order(cells, f"{path.stem} {seed}", seed == ALL_TWICE):
             run(client, cell)
     assert problems(notebook) == []
+    for cell in cells:
+        shown = text_of(cell) if cell.cell_type == "code" else ""
+        assert NOT_READY not in shown and not MISTAKEN_FOR_CHANGED.search(shown), f"{cell.id}: {shown}"
     if number_of(path) in PLOT_LOADS:
         core_ids = {cell.id for cell in core(path).cells}
         (chart,) = (cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)

@@ -1,0 +1,32 @@
+"""Lesson 05 runs the learner's own programs, and gives a true answer when the learner changes them."""
+
+import re
+
+import pytest
+from changing import learner_in
+
+pytestmark = pytest.mark.night
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    with learner_in("05", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+def test_prefetch_0_in_the_learners_worker_saves_nothing(learner):
+    shown = learner.outcome("prefetch-outcome", {"worker": ("prefetch_count=1", "prefetch_count=0")})
+    assert float(re.search(r"What happened: (?:about )?([\d.]+) seconds", shown)[1]) >= 8
+    assert "You changed worker.py, so" in shown
+
+
+def test_basic_qos_works_once_it_comes_first(learner):
+    consume = 'channel.basic_consume("tasks", work)\n'
+    shown = learner.outcome("where-outcome", {"where-code": [(consume, ""), ("input(", consume + "input(")]})
+    assert re.search(r"What happened: (3 each|Ada \d, Ben \d)", shown)
+    assert "You changed misplaced.py, so" in shown
+
+
+def test_a_crash_returns_as_many_tasks_as_the_prefetch_allows(learner):
+    shown = learner.outcome("crash-outcome", {"crash-run": ("prefetch=10", "prefetch=4")})
+    assert re.search(r"What happened: [34] tasks", shown)
