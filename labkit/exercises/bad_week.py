@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 
-from labkit import lesson
+from labkit import checks, lesson
 from labkit.clients.program import Program
 from labkit.exercises.shop import Shop, shop
 from labkit.lab import Lab, survival
@@ -13,6 +14,7 @@ from labkit.results.run import Run
 
 QUEUE = "orders"  # service.py declares it
 ORDERS = 24
+MIN_ORDERS = 16  # enough for each fault to hit an order in progress
 
 
 def start_service(lab: Lab, program: str, *names: str) -> list[Program]:
@@ -23,33 +25,48 @@ def start_service(lab: Lab, program: str, *names: str) -> list[Program]:
     return lab.program("service.py", len(names), arguments=[module], names=names, consumers=QUEUE)
 
 
-def bad_week(lab: Lab, program: str) -> tuple[Shop, Run]:
-    """Let three workers do 24 orders, kill one, lose an acknowledgement of another, and restart the broker.
+def bad_week(
+    lab: Lab,
+    program: str,
+    *,
+    orders: int = ORDERS,
+    kill_worker: bool = True,
+    drop_ack: bool = True,
+    restart_broker: bool = True,
+) -> tuple[Shop, Run]:
+    """Run three workers on ``orders`` orders while the chosen faults happen, and return the shop and the run.
 
-    The mail server lets the workers wait before each of these, so that it strikes them in the middle of an order.
+    The faults kill Ada, drop one of Ben's acknowledgements, and restart the broker. The mail server stalls the workers
+    before each fault, so that it hits them in the middle of an order.
     """
+    checks.whole("orders", orders, least=MIN_ORDERS)
     open_shop, tap = shop(lab), lab.tap()
     ada, *_ = start_service(lab, program, "Ada", "Ben", "Cleo")
-    lab.publish(QUEUE, open_shop.orders(ORDERS))
+    lab.publish(QUEUE, open_shop.orders(orders))
     lab.wait(lambda: len(open_shop.mails) > 3, "the first mails")
     with open_shop.stalled():
         lab.wait(lambda: open_shop.busy == 3, "an order in the hands of each worker")
-        ada.kill()
-        tap.swallow_ack("Ben")
-    lost = {Kind.DISCONNECTED, Kind.CRASHED}
-    lab.wait(
-        lambda: "Ben" in {event.worker for event in tap.ledger.events(lost)}, "Ben to lose his connection"
-    )
-    with open_shop.stalled():
-        lab.wait(lambda: open_shop.busy > 0, "a worker in the middle of an order")
-        survival.interrupt(lab)
+        if kill_worker:
+            ada.kill()
+        if drop_ack:
+            tap.swallow_ack("Ben")
+    if drop_ack:
+        lost = {Kind.DISCONNECTED, Kind.CRASHED}
+        lab.wait(
+            lambda: "Ben" in {event.worker for event in tap.ledger.events(lost)}, "Ben to lose his connection"
+        )
+    if restart_broker:
+        with open_shop.stalled():
+            lab.wait(lambda: open_shop.busy > 0, "a worker in the middle of an order")
+            survival.interrupt(lab)
     start_service(lab, program, "Dora")
     return open_shop, lab.finish()
 
 
 def orders_struck(run: Run) -> dict[str, set[str]]:
     """Return by fault the orders that a worker had in a bad week when it struck, and that were delivered again."""
-    ack_lost = run.ledger.connection_times()["Ben"].disconnects[0].time
+    disconnects = run.ledger.connection_times()["Ben"].disconnects
+    ack_lost = disconnects[0].time if disconnects else math.inf
     struck: dict[str, set[str]] = {"kill": set(), "lost ack": set(), "restart": set()}
     earlier: dict[str | None, tuple[str | None, float]] = {}  # by order: who had it, and since when
     for event in run.ledger.events({Kind.DELIVERED, Kind.REDELIVERED}):

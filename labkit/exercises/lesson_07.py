@@ -6,7 +6,11 @@ import html
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from queue import Empty, SimpleQueue
 from typing import Any
+
+import pika
 
 from labkit import tasks
 from labkit.brokers.faults import can_alarm, memory_alarm
@@ -19,6 +23,7 @@ from labkit.exercises.texts import Texts
 from labkit.lab import Lab
 from labkit.lesson import card, html_lines
 from labkit.lesson.asking import ask
+from labkit.log import ignoring
 from labkit.waiting import becomes_true
 from labkit.words import natural
 
@@ -28,6 +33,48 @@ PUBLISH_TIMEOUT = 20.0  # seconds that a learner's function may take to publish 
 ALARM_DURATION = 10.0  # seconds, at most
 STORED_TIMEOUT = 15.0  # seconds after an alarm in which a blocked message is stored
 _MESSAGES, _PER_SECOND = 1500, 5  # enough for five minutes
+ANSWER_TIMEOUT = 10.0  # seconds to wait for RabbitMQ's answer to a publish
+ANSWERS = {"Basic.Ack": "a confirm", "Basic.Nack": "a nack", "Basic.Return": "a return"}
+
+
+def wait_for_answers(answers: SimpleQueue[str], timeout: float = ANSWER_TIMEOUT) -> list[str]:
+    """Return RabbitMQ's answers to one publish: everything up to its ack or nack, or until ``timeout`` seconds pass."""
+    received: list[str] = []
+    with ignoring(Empty):
+        while not received or received[-1] == "Basic.Return":
+            received.append(answers.get(timeout=timeout))
+    return received
+
+
+def describe_answers(received: Sequence[str]) -> str:
+    """Return answers in words, such as "a return, then a confirm"."""
+    return ", then ".join(ANSWERS.get(answer, answer) for answer in received) or "no answer"
+
+
+def peek(lab: Lab, queue: str) -> list[tuple[pika.BasicProperties, bytes]]:
+    """Return the properties and body of each ready message, oldest first, and leave the messages in the queue."""
+    messages = []
+    with lab.channel() as channel:  # closing the channel requeues them
+        while True:
+            _, properties, body = channel.basic_get(queue)
+            if properties is None:
+                break
+            messages.append((properties, body or b""))
+    return messages
+
+
+def settled_depth(lab: Lab, queue: str, expected: int) -> int:
+    """Return the number of ready messages, after giving the ``expected`` number time to arrive."""
+    becomes_true(lambda: lab.depth(queue)[0] >= expected, ANSWER_TIMEOUT)
+    return lab.depth(queue)[0]
+
+
+def set_aside(filename: str) -> None:
+    """Rename a file left by an earlier run, if there is one. It may be the learner's, so it's never deleted."""
+    path = Path(filename)
+    if path.exists():
+        renamed = path.rename(path.with_stem(f"{path.stem}-{int(time.time())}"))
+        print(f"The existing {path} was renamed to {renamed}.")
 
 
 def keep_publishing(lab: Lab, name: str, routing_key: str) -> None:

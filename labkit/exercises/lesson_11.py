@@ -14,9 +14,9 @@ from labkit.errors import WaitTimeoutError
 from labkit.exercises.bad_week import bad_week, orders_struck, start_service
 from labkit.exercises.closed_port import closed_port
 from labkit.exercises.exercise import Wrong, expect
-from labkit.exercises.shop import Shop, shop
+from labkit.exercises.shop import Effects, Shop, shop
 from labkit.exercises.texts import Texts
-from labkit.words import brief, listed
+from labkit.words import brief, listed, plural
 
 __all__ = ["bad_week", "orders_struck", "shop", "start_service"]  # the notebook finds them here
 
@@ -31,6 +31,27 @@ orders.do(order_id, json.loads(body))"""
 texts = Texts("lesson_11")
 before, pager = texts.questions("before", "pager")
 on_call_question = pager  # its name in an earlier release
+
+
+def describe_damage(effects: Effects, orders: int) -> str:
+    """Return what is wrong with the effects of orders 1 to ``orders``, or "nothing"."""
+    problems = []
+    if describe_missing(effects, orders) != "nothing":
+        problems.append("some orders were never done")
+    repeated = [f"{kind}s" for kind, counts in effects.items() if max(counts.values(), default=0) > 1]
+    if repeated:
+        problems.append(f"some {listed(repeated)} exist several times")
+    return ", and ".join(problems) or "nothing"
+
+
+def describe_missing(effects: Effects, orders: int) -> str:
+    """Return which effects of orders 1 to ``orders`` don't exist, such as "one sale and 2 mails", or "nothing"."""
+    missing = []
+    for kind, counts in effects.items():
+        absent = sum(not counts[str(order)] for order in range(1, orders + 1))
+        if absent:
+            missing.append(f"one {kind}" if absent == 1 else plural(absent, kind))
+    return listed(missing) if missing else "nothing"
 
 
 # ---------------------------------------------------------------- once

@@ -16,6 +16,15 @@ texts = Texts("lesson_12")
 before, pager = texts.questions("before", "pager")
 
 
+def describe_factor(factor: float, low: float, high: float) -> str:
+    """Return the range that a measured factor falls into: "less than 2", "2 to 10" or "more than 10"."""
+    if factor < low:
+        return f"less than {low:g}"
+    if factor > high:
+        return f"more than {high:g}"
+    return f"{low:g} to {high:g}"
+
+
 def in_memory(lab: Lab, queue: str) -> set[str]:
     """Return how many messages of the queue are in memory, as a learner may write it: "5000", "5,000"."""
     row = lab.management.get(f"queues/{quote(lab.broker.vhost, safe='')}/{quote(queue, safe='')}")

@@ -22,14 +22,14 @@ FALLS = 30  # per cent by which the consumer capacity falls while a learner look
 SEED = 4  # gives orders that wait about as long as in a very long run
 
 
-def orders(busy: float, lasts: float = DURATION) -> RecordedWorkload:
-    """Return orders that keep four workers ``busy`` for this share of the time (0.9 is 90 %); the last one arrives
-    after ``lasts`` seconds.
+def orders(busy: float, lasts: float = DURATION, *, workers: int = WORKERS) -> RecordedWorkload:
+    """Return ``lasts`` seconds of orders that keep the ``workers`` ``busy`` for this share of the time (0.9 is 90%).
 
     They arrive at random moments and take different times, 0.1 s on average. Each call returns the same orders.
     """
     checks.number("busy", busy, above=0, most=0.95)
-    count = round(busy * WORKERS * lasts / SECONDS)
+    checks.whole("workers", workers, least=1)
+    count = round(busy * workers * lasts / SECONDS)
     random = np.random.default_rng(SEED)
     work, gaps = random.exponential(1.0, count), random.exponential(1.0, count)
     arrivals = np.cumsum(gaps) - gaps[0]

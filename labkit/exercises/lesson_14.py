@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from http import HTTPStatus
 from pathlib import Path
 
 import requests
@@ -30,6 +31,14 @@ def serve(lab: Lab) -> str:
     (web,) = lab.program("web.py", arguments=[port])
     web.wait_for("Running on")
     return f"http://{LOOPBACK}:{port}"
+
+
+def describe_response(response: requests.Response) -> str:
+    """Return the HTTP status as the predictions word it, such as "202 Accepted"."""
+    status = HTTPStatus(response.status_code)
+    if status is HTTPStatus.SERVICE_UNAVAILABLE:
+        return "503, try again later"
+    return f"{status.value} {status.phrase}"
 
 
 def show_until_done(address: str) -> None:

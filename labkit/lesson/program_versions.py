@@ -12,9 +12,10 @@ DIGESTS = {  # by lesson
     "05": "fdffce051c58 f633368aa40b 4e45754ffe74 5f0637ec0e3c 89be3ad67de6 d5c711423df3",
     "06": "001de3664866 076d3cb9ac37 115e1f5d5c54 26330516eefc 4e3842d5f0aa 534661fb31a2 58ce3e125101"
     " 60442a5dd539 688f7350edfb 896820668c27",
-    "07": "4075bf76fc34 7707cac835bc 7eba8fa5c822 9e87e0d253fc a92633c472a2 d87f9310af5a ddb700bc6a16",
+    "07": "4075bf76fc34 7707cac835bc 7eba8fa5c822 9e87e0d253fc a92633c472a2 d87f9310af5a ddb700bc6a16"
+    " 99c4345b16ed a29b83b7d185",
     "11": "195ced74ffdc 1f3f3f6ff1c8 248d1a906291 71acaccfed41 9b09a0866359 b3873ef4f1ec c9319bcee719"
-    " ed9654ac7f09",
+    " ed9654ac7f09 09ba2fab3e03",
 }
 
 LESSONS = {digest: lesson for lesson, digests in DIGESTS.items() for digest in digests.split()}

@@ -111,11 +111,11 @@ def watch_py(tmp_path, monkeypatch, lab):
     (program,) = written(NOTEBOOK, "watch.py")
     monkeypatch.chdir(tmp_path)
     Path("watch.py").write_text(program + "\n", encoding="utf-8")
-    lab.queue("mails")
+    lab.queue("emails")
 
 
 def test_watch_py_exits_with_1_if_waiting_tasks_do_not_get_fewer(lab, watch_py):
-    lab.publish("mails", tasks.equal(5))
+    lab.publish("emails", tasks.equal(5))
     (watch,) = lab.program("watch.py")
     until(lambda: watch.exit_code is not None, lambda: watch.output)
     assert watch.exit_code == 1 and "ALERT" in watch.output
@@ -124,8 +124,8 @@ def test_watch_py_exits_with_1_if_waiting_tasks_do_not_get_fewer(lab, watch_py):
 def test_watch_py_raises_no_alert_for_an_idle_or_healthy_queue(lab, watch_py):
     (watch,) = lab.program("watch.py")
     until(lambda: watch.output.count("ready 0 consumers 0") > 5, "six lines about an idle queue")
-    lab.workers(1, "mails", names=["Ada"], loads=False)
-    lab.publish("mails", tasks.steady(60, 0.1), wait=False)
+    lab.workers(1, "emails", names=["Ada"], loads=False)
+    lab.publish("emails", tasks.steady(60, 0.1), wait=False)
     until(lambda: watch.output.count("consumers 1") > 5, "six lines about Ada's work")
     assert watch.exit_code is None and "ALERT" not in watch.output
 
