@@ -1,4 +1,4 @@
-"""Lesson 00: a check of the set-up, and exercises: a worker's function, publishing, fetching."""
+"""Lesson 00: a check of the setup, and exercises on the worker's function, publishing and fetching."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import io
 import json
 import platform
 import time
+from collections.abc import Iterable
 from importlib.metadata import version
 from typing import Any
 
@@ -41,7 +42,7 @@ def all_is_well(lab: Lab) -> None:
     if body != b"there and back":
         raise WaitTimeoutError(
             f"A message was not delivered within {MESSAGE_TIMEOUT:g} s.",
-            do="Run `python3 -m labkit doctor` in a terminal: it looks for the reason.",
+            do="Run `python3 -m labkit doctor` in a terminal to find out why.",
             limit=MESSAGE_TIMEOUT,
         )
     milliseconds = (time.perf_counter() - began) * 1000
@@ -50,46 +51,79 @@ def all_is_well(lab: Lab) -> None:
         f"RabbitMQ {running} ({lab.broker.kind}) at {lab.broker.address()}",
         tested_versions(running),
         f"Python {platform.python_version()}, pika {version('pika')}",
-        f"A message went there and back in {milliseconds:.0f} ms.",
+        f"A test message made the round trip in {milliseconds:.0f} ms.",
     ]
     _, address = page(lab, "overview")
     style = "color:inherit; text-decoration:underline"
-    link = f'<a href="{html.escape(address)}" target="_blank" style="{style}">Its management page</a>'
+    link = f'<a href="{html.escape(address)}" target="_blank" style="{style}">Open the management UI</a>'
     lines = [html.escape(row) for row in rows] + ([link] if address else [])
     show("\n".join(["✔ All is well", *rows]), card("right", "✔ All is well", "<br>".join(lines)))
 
 
+def queue_lengths(lab: Lab, queues: Iterable[str]) -> dict[str, int]:
+    """Return how many messages are ready in each queue."""
+    return {queue: lab.depth(queue)[0] for queue in queues}
+
+
 @texts.exercise
 def work(answer: Function) -> str:
-    mails = [b"mail 1", b"mail 2", "mail to Jürgen".encode()]
+    emails = [b"email 1", b"email 2", "email to Jürgen".encode()]
+    output = io.StringIO()
+    received: list[bytes] = []
+    acknowledged_early: list[bytes] = []
+
+    def is_printed(email: bytes) -> bool:
+        return email.decode() in output.getvalue() or str(email) in output.getvalue()
 
     @functools.wraps(answer)
     def worker(channel: Any, queue: str, _: Function) -> None:
-        channel.basic_consume(queue, answer)
+        acknowledge = channel.basic_ack
 
-    with contextlib.redirect_stdout(io.StringIO()) as printed:
-        report = try_worker(worker, mails)
-    for mail in mails:
+        # The traffic can't show whether the ack came before or after the print.
+        @functools.wraps(acknowledge)
+        def basic_ack(*arguments: Any, **named: Any) -> None:
+            if not is_printed(received[-1]):
+                acknowledged_early.append(received[-1])
+            acknowledge(*arguments, **named)
+
+        def on_message(channel: Any, method: Any, properties: Any, body: bytes) -> None:
+            received.append(body)
+            answer(channel, method, properties, body)
+
+        channel.basic_ack = basic_ack
+        channel.basic_consume(queue, on_message)
+
+    with contextlib.redirect_stdout(output):
+        report = try_worker(worker, emails)
+    for email in emails:
         expect(
-            mail.decode() in printed.getvalue() or str(mail) in printed.getvalue(),
-            f"pika called work for {mail.decode()!r}, and that was not printed: it is the last argument.",
+            is_printed(email),
+            f"Your function received {email.decode()!r}, but that email was not printed. It's in the last argument.",
         )
-    expect(not report.refused, "All mails were printed. But they were rejected, which means: not done.")
+    expect(
+        not acknowledged_early,
+        "Your function acknowledges the email before printing it. If the worker crashed between those two steps,"
+        " RabbitMQ would already have deleted an email that was never sent. Do the work first.",
+    )
+    expect(
+        not report.refused,
+        "The emails were printed, but then they were rejected, which tells RabbitMQ that the work failed.",
+    )
     expect(
         not report.left,
-        f"All mails were printed, and {report.left} of {len(mails)} go back to the queue when the worker ends:"
-        " RabbitMQ was not told the numbers of those that are done.",
+        f"The emails were printed, but {report.left} of {len(emails)} went back to the queue when the worker stopped."
+        " RabbitMQ needs to be told which deliveries are done.",
     )
-    return f"pika called it for each of {len(mails)} mails. All were printed, and the queue is empty."
+    return f"Your function printed and then acknowledged all {len(emails)} emails, and the queue is empty."
 
 
-_TASKS = ("mail 7", "Grüße …", "")
+_TASKS = ("email 7", "Grüße …", "")
 
 
 def _expect_task(task: str, body: bytes) -> None:
     """Raise Wrong unless the body is this text, plain or as JSON, which earlier versions of the lesson asked for."""
     accepted = (task.encode(), json.dumps(task).encode(), json.dumps(task, ensure_ascii=False).encode())
-    expect(body in accepted, f"{body!r} was published, and it should have been the text {task!r}.")
+    expect(body in accepted, f"{body!r} was published, but it should have been the task, {task!r}.")
 
 
 @texts.exercise
@@ -101,12 +135,14 @@ def send(answer: Function) -> str:
             bodies = trial.fetch(queue, 1)
             expect(
                 channel.is_open,
-                "Your function has closed its connection: it is called again for the next task.",
+                "Your function closed the connection. Leave it open, because the next task needs it too.",
             )
-            expect(bodies, "The queue is empty: the message went into no queue. Which name does it have?")
+            expect(
+                bodies, "The queue is empty, so the message was dropped. Which queue name did you publish to?"
+            )
             _expect_task(task, bodies[0])
-            expect(len(bodies) == 1, "There are two messages in the queue, and one was to be sent.")
-    return f"{len(_TASKS)} tasks were sent, and {len(_TASKS)} are in the queue."
+            expect(len(bodies) == 1, f"The queue holds {len(bodies)} messages. Publish each task only once.")
+    return f"All {len(_TASKS)} tasks arrived in the queue."
 
 
 @texts.exercise
@@ -116,18 +152,16 @@ def there_and_back(answer: Function) -> str:
         for number, task in enumerate(_TASKS, 1):
             found = trial.call(channel, queue, task)
             sent = [each.message.body for each in trial.wire.all(amqp_events.Published)]
-            expect(len(sent) >= number, "Nothing was published: the task has to go through RabbitMQ.")
+            expect(len(sent) >= number, "Nothing was published. The task has to go through RabbitMQ.")
             _expect_task(task, sent[number - 1])
             expect(
                 found is not None,
-                "The function returned nothing. Did the message arrive, and is there a return?",
+                "Your function returned nothing. Is the return statement missing?",
             )
             expect(
                 not isinstance(found, bytes),
-                f"The function returned {found!r}: make a string of these bytes.",
+                f"Your function returned the bytes {found!r}. Decode them into a string.",
             )
-            expect(found == task, f"{task!r} was sent, and {found!r} was returned.")
-            expect(not trial.fetch(queue), "A message was left in the queue. Publish once, fetch once.")
-    return (
-        "RabbitMQ carried bytes. pika made them from the text, and your function made a text from them again."
-    )
+            expect(found == task, f"The task was {task!r}, but your function returned {found!r}.")
+            expect(not trial.fetch(queue), "A message was left in the queue. Publish once, and fetch once.")
+    return "pika encoded the string, RabbitMQ carried the bytes, and your function decoded them again."

@@ -17,6 +17,7 @@ from labkit.exercises.reconnecting import deliver as deliver
 from labkit.exercises.reconnecting import serve as serve
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab, survival
+from labkit.management.api_objects import Queue
 from labkit.waiting import becomes_true
 from labkit.words import listed, plural
 
@@ -25,6 +26,7 @@ before, pager = texts.questions("before", "pager")
 on_call_question = pager  # its name in an earlier release
 ARRIVAL_TIMEOUT = 2.0  # seconds until all published messages must be in the queue
 PUBLISH_TIMEOUT = 20.0  # seconds that a learner's function may take to publish a few messages
+NOT_DURABLE = "The queue is not durable, so a restart would delete it, along with all its orders."
 
 # The answer of RabbitMQ 4.3.6 to the declaration of a transient queue, unless its configuration permits them.
 REFUSAL = "541 INTERNAL_ERROR - Feature `transient_nonexcl_queues` is deprecated. …"
@@ -54,16 +56,15 @@ def keep(answer: Function) -> str:
         with Trial(answer, lab.broker) as trial:
             trial.call(trial.channel(), queue, list(ORDERS), timeout=PUBLISH_TIMEOUT)
         _expect_all_published(lab, queue)
+        settings = lab.management.queue(queue)
+        # There is no need to make the learner wait for a restart to find this out.
+        expect(settings.durable, NOT_DURABLE)
         if lab.broker.can_restart:
             restart_broker(lab)
-            found = survival.fetch(lab, queue)
+            found = survival.fetch(lab, queue) or []
         else:
             print("The lab can't restart this broker, so the checker works out what a restart would leave.")
-            found = _would_survive(lab, queue)
-    if found is None:
-        raise Wrong(
-            "After a restart, the queue is gone, along with all its orders. What makes a queue durable?"
-        )
+            found = _would_survive(lab, settings)
     kept = {message.body for message in found}
     result = f"After a restart, the queue still holds {len(kept & set(ORDERS))} of {len(ORDERS)} orders."
     expect(found, f"{result} The queue is durable now, but are the messages persistent?")
@@ -72,13 +73,10 @@ def keep(answer: Function) -> str:
     return result
 
 
-def _would_survive(lab: Lab, queue: str) -> list[survival.Fetched] | None:
-    """Return the messages that a restart would leave, judging by their settings; None if the queue would be gone."""
-    settings = lab.management.queue(queue)
-    if not settings.durable:
-        return None
-    found = survival.fetch(lab, queue) or []
-    if settings.type == "quorum":
+def _would_survive(lab: Lab, queue: Queue) -> list[survival.Fetched]:
+    """Return the messages of a durable queue that a restart would leave, judging by their settings."""
+    found = survival.fetch(lab, queue.name) or []
+    if queue.type == "quorum":
         return found
     return [message for message in found if message.delivery_mode == DeliveryMode.Persistent.value]
 

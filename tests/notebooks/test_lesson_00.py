@@ -21,7 +21,7 @@ def test_all_is_well_confirms_a_working_lab(lab, capsys):
     lesson_00.all_is_well(lab)
     said = capsys.readouterr().out
     assert said.startswith("✔ All is well\nRabbitMQ ")
-    assert "there and back" in said
+    assert "round trip" in said
 
 
 def test_all_is_well_raises_the_error_if_the_management_api_does_not_answer(lab, monkeypatch, capsys):
@@ -42,7 +42,8 @@ work = partial(variant, lesson_00.work)
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        (work({ACK: "pass"}), "3 of 3 go back to the queue"),
+        (work({ACK: "pass"}), "3 of 3 went back to the queue"),
+        (work({ACK: "pass", 'print("sent", body)': f'{ACK}; print("sent", body)'}), "before printing it"),
         (work({"method.delivery_tag": ""}), "which message you mean"),
         (work({ACK: f"{ACK}; {ACK}"}), "acknowledged twice"),
         (work({ACK: "channel.basic_reject(method.delivery_tag, requeue=False)"}), "were rejected"),
@@ -86,7 +87,7 @@ def sent_by(publish):
         ('channel.basic_publish(queue, "", task)', "404 NOT_FOUND"),
         ('channel.basic_publish("", "queue", task)', "The queue is empty"),
         ('channel.basic_publish("", queue, "task")', "b'task' was published"),
-        (f"channel.{PUBLISH}; channel.{PUBLISH}", "two messages"),
+        (f"channel.{PUBLISH}; channel.{PUBLISH}", "2 messages"),
         (f"channel.{PUBLISH}; channel.connection.close()", "closed"),
     ],
 )
@@ -119,10 +120,10 @@ def test_a_task_that_arrives_is_accepted(publish, broker):
     ("changes", "said"),
     [
         ({"channel." + PUBLISH: "return task"}, "through RabbitMQ"),
-        ({"body.decode()": "body"}, "make a string of these bytes"),
+        ({"body.decode()": "body"}, "Decode them"),
         ({GET: "return task"}, "left in the queue"),
         ({"return ": ""}, "returned nothing"),
-        ({"body.decode()": "str(body)"}, "was returned"),
+        ({"body.decode()": "str(body)"}, "but your function returned"),
         ({PUBLISH: 'basic_publish("", "task", task)'}, "AttributeError"),
     ],
 )

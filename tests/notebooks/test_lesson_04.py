@@ -2,7 +2,6 @@
 
 import threading
 import time
-import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
@@ -11,9 +10,8 @@ import nbformat
 import pika
 import pytest
 from answers import accepted, refused, variant
-from pika.exceptions import AMQPConnectionError, AMQPError, ConnectionClosedByBroker
+from pika.exceptions import AMQPConnectionError, AMQPError
 
-from labkit import brokers
 from labkit.exercises import Mark, lesson_04
 from labkit.lab import Lab
 from labkit.setup import bootstrap
@@ -106,7 +104,7 @@ def with_callbacks(connect, queue, work):
 def as_mortal_was_given(connect, queue, work):
     notebook = nbformat.read(bootstrap.ROOT / "notebooks/04_durability.ipynb", as_version=4)
     (cell,) = (cell.source for cell in notebook.cells if "def mortal" in cell.source)
-    exec(cell, names := {})
+    exec(cell, names := {"time": time})
     names["mortal"](connect, queue, work)
 
 
@@ -192,7 +190,6 @@ ANSWERS = {  # by name: exercise, answer, whether it is right, part of the messa
         False,
         "10 of 20",
     ),
-    "not durable": (lesson_04.keep, NOT_DURABLE, False, ""),  # gone, or refused by RabbitMQ 4.3
     "quorum queue": (lesson_04.keep, keep(QUORUM | TRANSIENT), True, "20 of 20"),
     "without reconnecting": (lesson_04.serve, serve_once, False, "raised"),
     "reconnecting once": (lesson_04.serve, reconnecting_once, False, "raised"),
@@ -207,24 +204,10 @@ ANSWERS = {  # by name: exercise, answer, whether it is right, part of the messa
 }
 
 
-def refuses_transient_queues(broker):
-    """Return True if this RabbitMQ closes the connection instead of declaring a non-durable queue (4.3)."""
-    connection = brokers.connect(broker.parameters("test"))
-    name = f"test-transient-{uuid.uuid4().hex[:8]}"
-    try:
-        connection.channel().queue_declare(name, durable=False)
-        connection.channel().queue_delete(name)
-    except ConnectionClosedByBroker:
-        return True
-    connection.close()
-    return False
-
-
 @pytest.fixture(scope="module")
 def results(broker):
     """The results of all answers that need a restart: their checks wait for each other, and share one."""
-    waiting = len(ANSWERS) - refuses_transient_queues(broker)
-    together = threading.Barrier(waiting, action=lambda: broker.restart(say=lambda text: None))
+    together = threading.Barrier(len(ANSWERS), action=lambda: broker.restart(say=lambda text: None))
     with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(len(ANSWERS)) as pool:
         patch.setattr(Lab, "restart_broker", lambda lab: together.wait(BARRIER_TIMEOUT))
         checks = {name: pool.submit(row[0].check, row[1]) for name, row in ANSWERS.items()}
@@ -246,7 +229,7 @@ def no_restart(monkeypatch):
     monkeypatch.setattr(Lab, "restart_broker", refuse)
 
 
-@pytest.mark.parametrize("name", ["transient", "half of it", "not durable", "quorum queue"])
+@pytest.mark.parametrize("name", ["transient", "half of it", "quorum queue"])
 def test_the_verdict_is_the_same_on_a_broker_that_the_lab_cannot_restart(
     broker, no_restart, monkeypatch, name
 ):
@@ -275,6 +258,7 @@ def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
 @pytest.mark.parametrize(
     ("exercise", "wrong", "said"),
     [
+        (lesson_04.keep, NOT_DURABLE, ""),  # RabbitMQ 4.3 refuses the queue, with its own words
         (lesson_04.keep, keep({"in orders": "in []"}), "0 messages"),
         (lesson_04.keep, keep({"in orders": "in orders * 2"}), "40 messages"),
         (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "without a restart"),

@@ -66,7 +66,8 @@ def test_a_beginner_needs_the_stated_minutes(path, estimated):
     assert deeper == sum(int(each) for each in re.findall(r"^### .*\((\d+) minutes?\)$", sections, re.M))
 
 
-def test_lesson_00_introduces_at_most_20_names():
+def test_lesson_00_introduces_at_most_26_names():
+    """About a dozen are pika's and Python's; the rest run and draw the open experiments."""
     names = set()
     for cell in core(FOLDER / "00_start_here.ipynb"):
         if folded(cell):
@@ -76,4 +77,4 @@ def test_lesson_00_introduces_at_most_20_names():
         ):
             names |= {node.attr} if isinstance(node, ast.Attribute) else set()
             names |= {node.arg} if isinstance(node, ast.keyword) else set()
-    assert len(names) <= 20, names
+    assert len(names) <= 26, names

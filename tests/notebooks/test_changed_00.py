@@ -1,0 +1,31 @@
+"""Lesson 00 gives a true answer when the learner changes an experiment."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = pytest.mark.night
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    with learner_in("00", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+@pytest.mark.parametrize(
+    ("outcome", "experiment", "edit", "answer"),
+    [
+        ("outcome-late", "run-two", ("email 6", "email 2"), "all of them"),
+        ("outcome-late", "run-two", ('(ada,) = lab.program("worker.py"', "# "), "none: she's too late"),
+        ("outcome-copies", "publish-order", ('"fanout"', '"direct"'), "in neither queue"),
+        ("outcome-copies", "publish-order", ('"statistics"]', '"statistics", "audit"]'), "in 3 of 3 queues"),
+        ("topic-outcome", "topic-run", ('"order.*"', '"#"'), "3"),
+        ("spike-outcome", "spike-run", ("size=15", "size=45"), "more than 15 tasks"),
+        ("typo-outcome", "typo-run", ('"", "helo"', '"", "hello"'), "it reaches the queue hello"),
+        ("typo-outcome", "typo-run", ('"", "helo"', '"helo", ""'), "the producer gets an error"),
+    ],
+)
+def test_a_changed_experiment_gets_its_own_outcome(learner, outcome, experiment, edit, answer):
+    shown = learner.outcome(outcome, {experiment: edit})
+    assert f"What happened: {answer}\n" in shown
+    assert YOUR_VERSION in shown

@@ -1,0 +1,70 @@
+"""Lesson 04 gives a true answer when the learner changes an experiment, or when the broker is different."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = pytest.mark.night
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    if not broker.can_restart:
+        pytest.skip("Only the lab's own broker may be restarted.")
+    with learner_in("04", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+def test_the_result_describes_the_queues_and_messages_as_they_really_were(learner):
+    edits = [("delivery_mode=delivery_mode", "delivery_mode=1"), ("range(1, 6)", "range(1, 3)")]
+    shown = learner.outcome("restart-outcome", {"restart-run": edits})
+    assert "durable queue, transient messages: messages lost" in shown
+    assert "persistent messages: kept" not in shown
+    assert YOUR_VERSION in shown
+    chart = learner.run("restart-chart")
+    assert "After the restart, no message survived" in chart
+    assert "kept 0 of 4 transient messages" in chart
+
+
+def test_nothing_is_lost_without_a_restart(learner):
+    chart = learner.outcome("restart-chart", {"restart-run": ("lab.restart_broker()", "pass")})
+    assert "Without a restart, every message survived" in chart
+
+
+def test_the_learners_own_producer_loses_transient_emails(learner):
+    shown = learner.outcome("own-outcome", {"producer": ("delivery_mode=2", "delivery_mode=1")})
+    assert "What happened: none of them" in shown
+    assert YOUR_VERSION in shown
+
+
+def test_a_prefetch_of_one_leaves_at_most_one_duplicate(learner):
+    subscribe = 'channel.basic_consume("tasks", work)'
+    edit = (subscribe, f"channel.basic_qos(prefetch_count=1); {subscribe}")
+    shown = learner.outcome("again-claims", {"robust-worker": edit})
+    assert "What happened: one\n" in shown or "What happened: none\n" in shown
+
+
+def test_both_types_of_queue_keep_persistent_messages(learner):
+    shown = learner.outcome("quorum-outcome", {"quorum-run": ("persistent=False", "persistent=True")})
+    assert "What happened: both" in shown
+
+
+@pytest.mark.parametrize(
+    ("outcome", "answer"),
+    [
+        ("restart-outcome", "durable queue, transient messages: messages lost"),
+        ("quorum-outcome", "What happened: the quorum queue"),
+        ("kill-outcome", "What happened: all of them"),
+    ],
+)
+def test_a_broker_that_the_lab_cannot_restart_gives_a_result_that_is_labeled_as_recorded(
+    broker, tmp_path, monkeypatch, outcome, answer
+):
+    monkeypatch.setenv("LABKIT_BROKER", "remote")
+    monkeypatch.setenv("LABKIT_AMQP_URL", broker.amqp_url)
+    monkeypatch.setenv("LABKIT_MANAGEMENT_URL", broker.management_url)
+    uptime = broker.uptime()
+    with learner_in("04", tmp_path) as learner:
+        shown = learner.outcome(outcome)
+    assert answer in shown
+    assert "was recorded on RabbitMQ" in shown
+    assert broker.uptime() >= uptime
