@@ -1,4 +1,4 @@
-"""Lesson 02, automatic acknowledgement: questions, and exercises on what is lost and how to find it."""
+"""Lesson 02, automatic acknowledgement: what its experiments measure, its questions, and its exercises."""
 
 from __future__ import annotations
 
@@ -11,7 +11,10 @@ from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.harness import ARRIVAL_TIMEOUT, Trial
 from labkit.exercises.released import lost as lost
 from labkit.exercises.texts import Texts
+from labkit.exercises.worker_logs import read_logs as read_logs
 from labkit.lab import Lab
+from labkit.results.run import Run
+from labkit.words import some
 
 texts = Texts("lesson_02")
 before, pager = texts.questions("before", "pager")
@@ -20,6 +23,21 @@ before, pager = texts.questions("before", "pager")
 def cut_off_unread(lab: Lab, seconds: int) -> int:
     """Shorten the time after which RabbitMQ cuts off clients that read nothing; return that time in seconds."""
     return faults.cut_off_unread(lab.broker, seconds)
+
+
+def lost_tasks(run: Run) -> str:
+    """Return which tasks were lost: "none", "task 3", "tasks 3 to 10" or "tasks 6, 8 and 10"."""
+    task_ids = run.ledger.task_ids()
+    lost = run.ledger.lost()
+    labels = [run.ledger.label(task_id) for task_id in lost]
+    if not lost:
+        return "none"
+    if len(lost) == 1:
+        return f"task {labels[0]}"
+    consecutive = task_ids.index(lost[-1]) - task_ids.index(lost[0]) == len(lost) - 1
+    if consecutive and len(lost) > 2:
+        return f"tasks {labels[0]} to {labels[-1]}"
+    return f"tasks {some(labels)}"
 
 
 def start_two(lab: Lab, queue: str) -> Callable[[], list[str]]:
@@ -38,16 +56,16 @@ def letter(channel, method, properties, body):
     channel.basic_ack(method.delivery_tag)
     send_letter(body)
 
-def mail(channel, method, properties, body):
-    send_mail(body)
+def email(channel, method, properties, body):
+    send_email(body)
 
 connection = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"]))
 channel = connection.channel()
 channel.queue_declare("letters", durable=True)
-channel.queue_declare("mails", durable=True)
+channel.queue_declare("emails", durable=True)
 channel.basic_consume("letters", letter)
-channel.basic_consume("mails", mail, True)
-input("Waiting for letters and mails.")
+channel.basic_consume("emails", email, True)
+input("Waiting for letters and emails.")
 """
 program = "\n".join(f"{number:>2}  {line}" for number, line in enumerate(PROGRAM.splitlines(), start=1))
 
@@ -55,43 +73,45 @@ program = "\n".join(f"{number:>2}  {line}" for number, line in enumerate(PROGRAM
 def _numbers(answer: object, what: str, of: str) -> tuple[int, ...]:
     """Return the answer without duplicates, sorted; raise Wrong unless it is a list of whole numbers."""
     if isinstance(answer, Mapping | str) or not isinstance(answer, Iterable):
-        raise Wrong(f"{what} should be a list of {of} numbers; this is {answer!r}.")
+        raise Wrong(f"{what} should be a list of {of} numbers, but it is {answer!r}.")
     numbers = list(answer)
     if any(not isinstance(number, int) or isinstance(number, bool) for number in numbers):
-        raise Wrong(f"{what} should hold nothing but {of} numbers; this is {answer!r}.")
+        raise Wrong(f"{what} should contain only {of} numbers, but it is {answer!r}.")
     return tuple(sorted(set(numbers)))
 
 
 @texts.exercise
 def risky(answer: Iterable[int]) -> str:
     numbers = _numbers(answer, "risky", "line")
-    expect(set(numbers) <= {*range(1, program.count("\n") + 2)}, "There is no line with such a number.")
+    expect(set(numbers) <= {*range(1, program.count("\n") + 2)}, "The program has no line with that number.")
     expect(
         not {3, 6} & set(numbers),
-        "A letter or a mail can be lost while it is sent. But which line had RabbitMQ delete it before that?",
+        "The worker can crash while it is sending. But which line let RabbitMQ delete the message before that?",
     )
-    expect(12 not in numbers, "Line 12 subscribes as it should. When are the letters acknowledged?")
-    expect(numbers != (2,), "Line 2 is one: it loses letters. What loses the mails?")
-    expect(numbers != (13,), "Line 13 is one, and hard to see: it loses mails. What loses the letters?")
+    expect(12 not in numbers, "Line 12 subscribes correctly. When are the letters acknowledged?")
+    expect(numbers != (2,), "Line 2 is right: it loses letters. Which line loses the emails?")
+    expect(numbers != (13,), "Well spotted: line 13 loses emails. Which line loses the letters?")
     expect(
         numbers == (2, 13),
-        "When does RabbitMQ delete a message? Look for the two lines that make it do so too early.",
+        "RabbitMQ deletes a message once it is acknowledged. Which two lines make that happen too early?",
     )
-    return "Letters are acknowledged before the work. For mails, the third argument of basic_consume is auto_ack."
+    return "Line 2 acknowledges letters before the work. In line 13, the third argument of basic_consume is auto_ack."
 
 
 @texts.exercise
 def gone(answer: Iterable[int]) -> str:
     numbers = _numbers(answer, "gone", "task")
-    expect(not any(number % 2 for number in numbers), "The odd tasks are Ada's, and she did not crash.")
-    add_up = "Add up Ben's seconds, task by task: what is finished by 0.9, and what is not?"
+    expect(
+        not any(number % 2 for number in numbers), "The odd-numbered tasks are Ada's, and she didn't crash."
+    )
+    add_up = "Add up Ben's times, task by task. Which tasks has he finished after 0.9 seconds?"
     said = {
-        (2, 4, 6, 8, 10, 12): "Not all of them: in 0.9 seconds Ben finished some tasks.",
-        (6,): "That is the task that he was working on. What else had RabbitMQ sent to him already?",
-        (8, 10, 12): "He had not begun those. And what happened to the task that was begun and not finished?",
+        (2, 4, 6, 8, 10, 12): "Not all of them: Ben finished some tasks in those 0.9 seconds.",
+        (6,): "That's the task he was working on. What else had RabbitMQ already delivered to him?",
+        (8, 10, 12): "Those are the tasks he hadn't started. What about the one he was working on?",
     }
     expect(numbers == (6, 8, 10, 12), said.get(numbers, add_up))
-    return "2 and 4 were done after 0.6 seconds. He was working on 6, and 8, 10 and 12 had already been sent to him."
+    return "Ben had finished tasks 2 and 4. He was working on task 6, with tasks 8, 10 and 12 waiting in his memory."
 
 
 @texts.exercise
@@ -109,18 +129,18 @@ def peek(answer: Function) -> str:
         kept = ready()
         trial.end_program()
         left, order = ready(), trial.fetch(queue)
-    expect(seen is not None, "peek(…) returned nothing. Did you forget return, or print instead?")
-    expect(seen in (b"first", "first"), f"The first message is b'first'; peek(…) returned {seen!r}.")
-    expect(left == 3, f"Of 3 messages {left} are left: the one that you looked at is gone for good.")
+    expect(seen is not None, "peek(…) returned nothing. Did you forget return, or print the body instead?")
+    expect(seen in (b"first", "first"), f"The first message is b'first', but peek(…) returned {seen!r}.")
+    expect(
+        left == 3, f"The queue is down to {left} of its 3 messages. The one you peeked at is gone for good."
+    )
     expect(
         kept == 3,
-        f"While your program is running, {kept} of 3 are ready: it still holds one. Put it back: with basic_nack and"
-        " requeue=True, or by closing the channel.",
+        f"After peek(…) returns, the queue has only {kept} of its 3 messages ready, because your channel still holds"
+        " one. Put it back by calling basic_nack with requeue=True, or by closing the channel.",
     )
     expect(
         order == bodies,
-        f"The order in the queue is now {order}: a message that is published again is a new message, at the end.",
+        f"The order is now {order}. A republished message is a new message, so it goes to the back of the queue.",
     )
-    return (
-        "All three are in the queue, in their order. You have seen the first one, and no worker has noticed."
-    )
+    return "You read the first message, and all three are still in the queue in their original order."

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import INTO_ITSELF
-from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, foreign_mode
+from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, foreign_mode, mode_of
 from labkit.tap import amqp_events
 from labkit.tap.traffic_recorder import HeldDelivery, Tag, TrafficRecorder, routing_keys
 
@@ -94,7 +94,7 @@ class ConnectionRecorder:
         manual = [one for one in self.consumers.values() if not one.automatic]
         if not manual:
             if not self.is_worker:
-                self.session.change_mode(FOREIGN_AUTO_ACK)
+                self.session.change_mode(self.recorder.auto_ack_mode)
             return
         one_by_one = len(manual) == 1 and manual[0].prefetch == 1
         if self.session.mode != FOREIGN or not (self.held or len(self.consumers) > 1):
@@ -140,7 +140,7 @@ class ConnectionRecorder:
         if not event.automatic:
             self.held[tag] = HeldDelivery(task_id, number, event)
             self._held_tags[event.message.fingerprint] = tag
-        elif self.session.mode != FOREIGN_AUTO_ACK:
+        elif not mode_of(self.session.mode).auto_ack:
             self.session.handed_over(task_id, number)
 
     # --- answers -----------------------------------------------------------------------------

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import ssl
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 import pika
@@ -13,6 +14,7 @@ from labkit import checks
 from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
+from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
 from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
@@ -115,6 +117,18 @@ class Tap(TcpProxy):
                 connection.observer.report_if_opaque()
 
         self.call(follow)
+
+    @contextlib.contextmanager
+    def work_reported(self) -> Iterator[None]:
+        """Within the block, expect the caller to record when new auto_ack consumers start and finish their tasks.
+
+        Their tasks then count as in flight, and as lost after a crash, instead of as handed over.
+        """
+        self._recorder.auto_ack_mode = AUTO_ACK
+        try:
+            yield
+        finally:
+            self._recorder.auto_ack_mode = FOREIGN_AUTO_ACK
 
     # --- what it knows -----------------------------------------------------------------------
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple, TypeAlias
 from labkit import checks
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger.evidence import FOREIGN_AUTO_ACK
 from labkit.ledger.ledger import MAX_GAPS
 from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
@@ -62,6 +63,7 @@ class TrafficRecorder:
         bindings than the tap: it is to call ``update_topology``.
         """
         self.parallel = parallel
+        self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
         self._record_in(ledger)
         self.queues: TaskQueues = TaskQueues(queues)
         self.request_topology = request_topology

@@ -8,6 +8,52 @@ from waiting import until
 
 from labkit import management, tasks
 from labkit.exercises import Mark, lesson_02, recorded_runs
+from labkit.ledger import Kind, Ledger
+from labkit.results.run import Run
+
+# ---------------------------------------------------------------- what the experiments measure
+
+AUTO_ACK_WORKER = """\
+import os, time, pika
+
+def work(channel, method, properties, body):
+    print("started", body)
+    time.sleep(600 if b"task 3" in body else 0)
+    print("sent", body)
+
+channel = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"])).channel()
+channel.basic_consume("logged", work, auto_ack=True)
+time.sleep(600)
+"""
+
+
+def test_a_workers_log_shows_which_tasks_a_crash_has_lost(lab):
+    def start(name):
+        lab.publish(lab.queue("logged"), tasks.equal(5))
+        return lab.program([sys.executable, "-c", AUTO_ACK_WORKER], names=[name], consumers="logged")[0]
+
+    with lab.tap():
+        with lesson_02.read_logs(lab):
+            ben = start("Ben")
+            until(lambda: len(lab.ledger.spans()) == 3, lambda: f"Ben's third task: {ben.output}")
+            ben.kill()
+        run = lab.finish()
+        assert run.counts.done == 2
+        assert lesson_02.lost_tasks(run) == "tasks 3 to 5"
+
+        start("Ada")
+        until(lambda: lab.ledger.counts().handed_over == 5, "the tap to stop relying on logs")
+
+
+@pytest.mark.parametrize(
+    ("lost", "said"),
+    [("", "none"), ("2", "task 2"), ("23", "tasks 2 and 3"), ("124", "tasks 1, 2 and 4")],
+)
+def test_lost_tasks_are_only_described_as_a_range_if_they_are_one(lost, said):
+    events = [(0.0, Kind.PUBLISHED, task_id, None, None) for task_id in "1234"]
+    events += [(1.0, Kind.LOST, task_id, None, None) for task_id in lost]
+    assert lesson_02.lost_tasks(Run("crash", Ledger.from_events(events))) == said
+
 
 # ---------------------------------------------------------------- risky
 
@@ -15,15 +61,15 @@ from labkit.exercises import Mark, lesson_02, recorded_runs
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ([2], "What loses the mails?"),
-        ([13], "What loses the letters?"),
+        ([2], "Which line loses the emails?"),
+        ([13], "Which line loses the letters?"),
         ([3], "before that"),
         ([2, 6], "before that"),
-        ([12, 13], "subscribes as it should"),
+        ([12, 13], "subscribes correctly"),
         ([2, 10, 13], "too early"),
         ([2, 15], "no line"),
         ("2, 13", "list of line numbers"),
-        ([True], "nothing but line numbers"),
+        ([True], "only line numbers"),
     ],
 )
 def test_lines_that_lose_nothing_or_an_incomplete_list_are_refused(wrong, said):
@@ -44,8 +90,8 @@ def test_the_two_lines_may_be_given_in_any_order(right):
     assert lesson_02.risky.check(right).mark is Mark.RIGHT
 
 
-def test_the_given_program_loses_letters_and_mails_by_exactly_the_two_lines(lab):
-    """Kill the program while it sends its first letter and its first mail, as it is, and with both lines repaired."""
+def test_the_given_program_loses_letters_and_emails_by_exactly_the_two_lines(lab):
+    """Kill the program while it sends its first letter and its first email, as it is, and with both lines repaired."""
     assert _left_when_killed(lab, lesson_02.PROGRAM) == (0, 0)
     lines = lesson_02.PROGRAM.splitlines()
     lines[12] = lines[12].replace(", True", "")
@@ -54,7 +100,7 @@ def test_the_given_program_loses_letters_and_mails_by_exactly_the_two_lines(lab)
 
 
 def _left_when_killed(lab, program: str) -> tuple[int, int]:
-    """Return how many letters and mails are in their queues after the program was killed while it sent one of each."""
+    """Return how many letters and emails are in their queues after the program was killed while it sent one of each."""
     before = """\
 import os, time, pika
 
@@ -62,18 +108,18 @@ def send_letter(body):
     print("sends", body)
     time.sleep(60)
 
-send_mail = send_letter
+send_email = send_letter
 """
-    program = program.replace('channel.basic_consume("mails"', 'connection.channel().basic_consume("mails"')
-    queues = {name: lab.queue(name) for name in ("letters", "mails")}
+    program = program.replace('channel.basic_consume("emails"', 'connection.channel().basic_consume("emails"')
+    queues = {name: lab.queue(name) for name in ("letters", "emails")}
     for name, queue in queues.items():
         program = program.replace(f'"{name}"', repr(queue))
         lab.publish(queue, tasks.equal(1))
     (worker,) = lab.program([sys.executable, "-c", before + program])
-    until(lambda: worker.output.count("sends") == 2, lambda: f"a letter and a mail: {worker.output}")
+    until(lambda: worker.output.count("sends") == 2, lambda: f"a letter and a email: {worker.output}")
     worker.kill()
     until(lambda: not any(lab.depth(queue)[1] for queue in queues.values()), "RabbitMQ has noticed")
-    return lab.depth(queues["letters"])[0], lab.depth(queues["mails"])[0]
+    return lab.depth(queues["letters"])[0], lab.depth(queues["emails"])[0]
 
 
 # ---------------------------------------------------------------- gone
@@ -82,14 +128,14 @@ send_mail = send_letter
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ([6], "sent to him already"),
-        ([8, 10, 12], "begun and not finished"),
+        ([6], "already delivered to him"),
+        ([8, 10, 12], "the one he was working on"),
         ([2, 4, 6, 8, 10, 12], "Not all"),
         ([5, 6, 8], "Ada's"),
         ([4, 6, 8, 10, 12], "Add up"),
         ([8], "Add up"),
         ("6, 8, 10, 12", "list of task numbers"),
-        (["6", "8"], "nothing but task numbers"),
+        (["6", "8"], "only task numbers"),
     ],
 )
 def test_a_wrong_list_of_lost_tasks_is_refused(wrong, said):
@@ -116,7 +162,7 @@ NACK, GET = "channel.basic_nack(method.delivery_tag, requeue=True)", "channel.ba
         ({NACK: "channel.basic_ack(method.delivery_tag)"}, "gone for good"),
         ({"requeue=True": "requeue=False"}, "gone for good"),
         ({NACK: ""}, "still holds one"),
-        ({NACK: 'channel.basic_ack(1); channel.basic_publish("", queue, body)'}, "published again"),
+        ({NACK: 'channel.basic_ack(1); channel.basic_publish("", queue, body)'}, "republished"),
         ({"return": "print", "print body": "print(body)"}, "returned nothing"),
         ({"return body": "return 3"}, "The first message is"),
     ],

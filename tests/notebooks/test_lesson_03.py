@@ -14,6 +14,18 @@ ACK_FIRST = {"do(body)": f"{ACK}; do(body)", f"    {ACK}\n\n": "\n"}
 
 
 @pytest.mark.parametrize(
+    ("times", "said"),
+    [
+        ([1], "1 email: one per task"),
+        ([1, 2, 1, 1], "5 emails: 1 duplicate"),
+        ([0, 3, 1, 0], "4 emails: 2 missing and 2 duplicates"),
+    ],
+)
+def test_missing_emails_and_duplicates_do_not_cancel_out(times, said):
+    assert lesson_03.describe_emails(dict(zip("1234", times, strict=False))) == said
+
+
+@pytest.mark.parametrize(
     ("changes", "said"),
     [
         ({ACK: "", **AUTOMATIC}, "4 of 6 were never done"),

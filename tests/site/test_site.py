@@ -76,15 +76,15 @@ def test_a_prediction_is_answered_on_the_page(site, page):
     page.add_init_script("delete Crypto.prototype.randomUUID")  # as on a web server without HTTPS
     page.on("request", lambda request: asked.append(request.url))
     page.goto(f"{site[1]}notebooks/02_lost_messages.html")
-    outcome = page.locator(".cell_output").get_by_text("RabbitMQ deletes a message as soon as it has sent it")
+    outcome = page.locator(".cell_output").get_by_text("deletes a message as soon as it has delivered it")
     assert not outcome.is_visible()
-    page.get_by_label("7: those that he had not begun").check()
+    page.get_by_label("7: the tasks he hadn't started").check()
     outcome.wait_for()
     assert (
         page.get_by_text("You predicted")
         .locator("..")
         .inner_text()
-        .endswith("7: those that he had not begun")
+        .endswith("7: the tasks he hadn't started")
     )
     text = page.locator("article").inner_text()
     assert not re.search(r"checks? passed|Not attempted|made a prediction yet", text)
@@ -115,7 +115,7 @@ def test_charts_follow_the_theme_and_keep_their_size_on_a_phone(site, page):
     page.set_viewport_size({"width": 390, "height": 800})
     page.emulate_media(color_scheme="dark")
     page.goto(f"{site[1]}notebooks/02_lost_messages.html")
-    page.get_by_label("7: those that he had not begun").check()
+    page.get_by_label("7: the tasks he hadn't started").check()
     shown = page.locator(".lk-chart img:visible").first
     assert "lk-dark" in shown.get_attribute("class")
     assert shown.bounding_box()["width"] >= 600

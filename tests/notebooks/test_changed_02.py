@@ -1,0 +1,55 @@
+"""Lesson 02 gives a true answer when the learner changes an experiment."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = pytest.mark.night
+
+KILL = "ben.kill()  # kill -9"
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    with learner_in("02", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+def test_a_longer_backlog_loses_more_tasks(learner):
+    edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1")]
+    shown = learner.outcome("kill-outcome", {"kill-run": edits})
+    assert "What happened: none" in shown
+    assert YOUR_VERSION in shown
+    assert "20 of 20 tasks lost" in learner.run("kill-chart")
+
+
+def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
+    learner.outcome("kill-outcome", {"kill-run": [(KILL, ""), ("equal(10, cost=15)", "equal(8, cost=8)")]})
+    assert "Ben did 8 tasks" in learner.run("kill-chart")
+
+
+def test_a_deployment_during_the_last_task_loses_only_that_task(learner):
+    edits = [("equal(10, cost=15)", "equal(1, cost=600)"), ("task 3", "task 1")]
+    assert "What happened: task 1\n" in learner.outcome("deploy-outcome", {"deploy-run": edits})
+
+
+def test_an_ack_without_auto_ack_closes_nothing(learner):
+    shown = learner.outcome("error-outcome", {"error-run": ("auto_ack=True", "auto_ack=False")})
+    assert "What happened: nothing" in shown
+
+
+def test_a_later_crash_loses_fewer_tasks(learner):
+    edits = [("crash_in=3", "crash_in=9"), ("cost=5", "cost=1")]
+    assert "What happened: 2 tasks" in learner.outcome("two-outcome", {"two-run": edits})
+
+
+def test_a_prefetch_limit_leaves_the_backlog_in_the_queue(learner):
+    shown = learner.outcome("reads-outcome", {"reads-run": ('ack="automatic"', "prefetch=1")})
+    assert "What happened: 499" in shown
+
+
+def test_without_auto_ack_the_tasks_return_to_the_queue(learner):
+    learner.run("worker-file", (", auto_ack=True", ""))
+    shown = learner.outcome("kill-outcome")
+    learner.run("worker-file")
+    assert "What happened: 10\n" in shown
+    assert YOUR_VERSION in shown

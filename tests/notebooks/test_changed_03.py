@@ -1,0 +1,54 @@
+"""Lesson 03 gives a true answer when the learner changes an experiment."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = pytest.mark.night
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    with learner_in("03", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+def test_a_third_worker_leaves_ben_fewer_tasks_to_give_back(learner):
+    edits = [
+        ('"Ben"], consumers', '"Ben", "Cleo"], consumers'),
+        ("equal(10, cost=12)", "equal(3, cost=30)"),
+        ("time.sleep(3)", 'lab.programs["Ben"].wait_for("started")'),
+    ]
+    shown = learner.outcome("kill-claims", {"kill": edits})
+    assert "What happened: 1 task" in shown
+    assert YOUR_VERSION in shown
+
+
+def test_a_crash_before_the_email_goes_out_causes_no_duplicate(learner):
+    edits = [('wait_for("sent")', 'wait_for("started")'), ("equal(4,", "equal(2,")]
+    assert "What happened: 2 emails: one per task" in learner.outcome("gap-outcome", {"gap-run": edits})
+
+
+def test_a_late_ack_loses_nothing(learner):
+    edits = [('ack_when="before", crash_in', "crash_in"), ("cost=6", "cost=1")]
+    assert "What happened: nothing" in learner.outcome("early-claims", {"early": edits})
+
+
+def test_fewer_payments_give_smaller_totals(learner):
+    shown = learner.outcome("twice-claims", {"twice-run": ("equal(6)", "equal(2)")})
+    assert "What happened: list 30, dictionary 20" in shown
+
+
+def test_a_worker_that_acknowledges_leaves_an_empty_queue(learner):
+    edits = [('ack="forgotten"', 'ack="manual"'), ("count = 20", "count = 3")]
+    assert "What happened: 0 tasks" in learner.outcome("forgotten-claims", {"forgotten": edits})
+
+
+def test_a_longer_heartbeat_timeout_lets_both_workers_finish(learner):
+    edits = [("heartbeat = 1", "heartbeat = 60"), ("cost=40", "cost=1"), ("sleep(13)", "sleep(3)")]
+    shown = learner.outcome("beats-claims", {"beats-run": edits})
+    assert "What happened: worker.py once, older.py once" in shown
+
+
+def test_a_task_is_not_redelivered_while_the_network_works(learner):
+    shown = learner.outcome("silent-claims", {"silent-run": ("lab.taps[-1].silence(holder)", "0")})
+    assert "What happened: never" in shown
