@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from itertools import groupby
@@ -145,7 +146,14 @@ class TimelineRows:
         size = min(20.0, ROW * self.scale * 45 + 8)  # points
         half = size / 72 / 2 * self.second
         for name, at in self.history.crashes:
-            if name in self.rows:
+            if name not in self.rows:
+                continue
+            if (
+                self._next_start(name, at) < at + 2 * half
+            ):  # a full-size mark would hide the next bar's number
+                top = self.rows[name].lanes[0][0]
+                self.panel.plot(at, top, markersize=size * 0.65, zorder=5, clip_on=False, **CROSS)
+            else:
                 x = max(at, min(at + half, self.reach - half))  # after the bar that the crash has ended
                 self.panel.plot(x, self.rows[name].middle, markersize=size, zorder=5, clip_on=False, **CROSS)
         closures, half = self.history.closures, LOWEST_ROW / 2 / self.scale
@@ -354,8 +362,13 @@ class TimelineRows:
 
     def _room_after(self, worker: str, at: float) -> float:
         """Return the inches between this moment and the worker's next bar."""
-        starts = [span.started for span in self.spans[worker]]
-        return (min([*starts[bisect_right(starts, at) :][:1], self.reach]) - at) / self.second
+        return (min(self._next_start(worker, at), self.reach) - at) / self.second
+
+    def _next_start(self, worker: str, at: float) -> float:
+        """Return when the worker's first bar after this moment starts; infinity if there is none."""
+        spans = self.spans[worker]
+        following = bisect_right(spans, at, key=attrgetter("started"))
+        return spans[following].started if following < len(spans) else math.inf
 
 
 def merge_neighbours(start: Any, stop: Any, row: Any, gap: float) -> tuple[Any, Any, Any]:

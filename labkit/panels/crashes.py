@@ -7,7 +7,7 @@ from typing import Any
 from labkit.lab import Lab
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
 from labkit.results.run import Run
-from labkit.words import listed, plural
+from labkit.words import listed
 
 TASK_DOTS = 10
 TASKS = 6  # in lesson 03
@@ -32,10 +32,10 @@ def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[s
         lab.workers(1, QUEUE, names=[name], loads=False, **acks)
     run = lab.run(emails([TASK_DOTS] * tasks), QUEUE)
     if ada.state == "crashed":
-        return _fates(run, "Ada crashed")
+        return _fates(run, "Ada crashed, and in the end")
     if crash.get("crash_in"):
-        return _fates(run, f"Ada never got a {ORDINALS[crash['crash_in']]} task, so she didn't crash")
-    return _fates(run, "Nobody crashed")
+        return _fates(run, f"Ada never got a {ORDINALS[crash['crash_in']]} task to crash in, so")
+    return _fates(run, "Nobody crashed, and")
 
 
 def _fates(run: Run, opening: str) -> Result:
@@ -47,14 +47,14 @@ def _fates(run: Run, opening: str) -> Result:
         "lost": counts.lost,
         "redelivered": len({span.task_id for span in spans if span.redelivered}),
         "processed twice": counts.done_twice,
-        "back in the queue": counts.waiting,
+        "returned to the queue": counts.waiting,
     }
-    clauses = [f"{processed} of {plural(counts.total, 'task')} {_was(processed)} processed"]
+    clauses = [f"{processed} of {counts.total} tasks {_was(processed)} processed"]
+    if processed == counts.total:
+        clauses = [f"all {processed} tasks were processed"]
     clauses += [f"{count} {_was(count)} {fate}" for fate, count in fates.items() if count]
-    if not counts.lost:
-        clauses.append("none were lost")
     summary = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
-    return Result(f"{opening}: {listed(clauses)}.", summary or "all processed once", run)
+    return Result(f"{opening} {listed(clauses)}.", summary or "all processed once", run)
 
 
 def _was(count: int) -> str:
@@ -68,10 +68,10 @@ LOST_MESSAGES = Experiment(
         ),
         Setting(
             "crash_in",
-            "Ada crashes in task",
-            {**ORDINALS, None: "never"},
+            "The task in which Ada crashes",
+            {**ORDINALS, None: "none"},
             2,
-            "crash: {}",
+            "crash in task: {}",
         ),
         count_setting("tasks", (4, 6, 8, 10), default=8),
         count_setting("workers", range(1, 4), default=2),

@@ -9,16 +9,14 @@ from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, 
 from labkit.results.run import Run
 from labkit.words import listed
 
-COSTS = {"equal": (8,), "alternating": (14, 2)}  # in dots; both average 8, so their times can be compared
+COSTS = {"equal": (9,), "alternating": (15, 3)}  # in dots; both average 9, so their times can be compared
 ROUND_ROBIN_TASKS = 12
 TASKS_PER_WORKER = 6  # keeps every run long enough for the management API's numbers
 PUBLISH_RATE = 12  # tasks per second: slow enough to see whose turn it is
 SLOW_SPEED = 0.5
 NOTABLE_IDLE_SHARE = 0.35
 
-MIX = Setting(
-    "mix", "Task lengths", {"equal": "all equal", "alternating": "long, short, long …"}, "alternating"
-)
+MIX = Setting("mix", "Tasks", {"equal": "equal", "alternating": "long and short"}, "alternating", "{} tasks")
 
 
 def _costs(mix: str, count: int) -> list[int]:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import threading
+import time
 from typing import Any
 
 from pika.channel import Channel
 
 from labkit.clients.worker import Worker
 from labkit.lab import Lab
-from labkit.ledger import Kind, Ledger, Outcome
+from labkit.ledger import Kind, Outcome
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
 from labkit.results.run import Run
 from labkit.tasks import Task
@@ -20,6 +21,7 @@ WORKLOAD = emails([8, 5, 8, 8, 8, 8])
 BAD_TASK = WORKLOAD[1].id
 MAX_ATTEMPTS = 10  # the panel ends a requeue loop here, before RabbitMQ 4's default delivery limit of 20
 TEMPORARY_FAILURES = 2
+RESTART_DOTS = 3  # how long a crashed worker stays down: long enough to see the crash
 RUN_TIMEOUT = 60.0  # seconds
 
 
@@ -99,10 +101,13 @@ def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> 
         if handler.cut_off:
             return True
         if not lab.active[-1].is_alive():
+            time.sleep(RESTART_DOTS * lab.seconds_per_dot)
             start_ada()  # as systemd or Docker would
-        _record_if_dropped(lab, dead_letter)
+        exhausted = limit is not None and handler.attempts > limit
+        if exhausted:
+            _record_if_dropped(lab, dead_letter)
         counts = lab.ledger.counts()
-        return counts.waiting + counts.in_flight == 0
+        return not counts.in_flight and counts.done >= len(WORKLOAD) - exhausted
 
     start_ada()
     lab.publish(QUEUE, WORKLOAD)
@@ -143,7 +148,7 @@ def _start_worker(lab: Lab, name: str, worker_class: type[Worker], **settings: A
 
 
 def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
-    """Record that RabbitMQ has given up on the bad task, as soon as that is certain.
+    """Record that RabbitMQ has given up on the bad task, as soon as the queues show it.
 
     ``lab.finish`` would find out too, but only from a quorum queue's statistics, which lag by five seconds.
     """
@@ -153,17 +158,12 @@ def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
     if dead_letter:
         if lab.depth(DEAD_LETTER_QUEUE)[0]:
             ledger.record(Kind.DEAD_LETTERED, BAD_TASK)
-    elif _only_bad_task_left(ledger) and _overtaken(ledger) and lab.depth(QUEUE)[0] == 0:
+        return
+    # While the only worker is busy, its prefetch of 1 keeps every waiting task in the queue, where it can be counted.
+    before = ledger.counts()
+    ready, _ = lab.depth(QUEUE)
+    if before.in_flight and ledger.counts() == before and ready == before.waiting - 1:
         ledger.record(Kind.LOST, BAD_TASK)
-
-
-def _only_bad_task_left(ledger: Ledger) -> bool:
-    return ledger.counts().done == len(WORKLOAD) - 1
-
-
-def _overtaken(ledger: Ledger) -> bool:
-    """Return True if another task was delivered after the bad one, which would be first in line if it were there."""
-    return ledger.spans()[-1].task_id != BAD_TASK
 
 
 def _endless_loop(run: Run, verb: str) -> Result:
@@ -193,7 +193,7 @@ REJECTIONS = Experiment(
             "reject",
         ),
         Setting(
-            "requeue", "requeue (nack and reject only)", {False: "False", True: "True"}, False, "requeue={}"
+            "requeue", "Requeue (nack and reject only)", {False: "False", True: "True"}, False, "requeue={}"
         ),
         count_setting("workers", range(1, 4), default=2),
     ),

@@ -3,62 +3,164 @@
 from __future__ import annotations
 
 import html
+import threading
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 import ipywidgets
 
-from labkit import charts
 from labkit.lab import Lab
 from labkit.live import display
-from labkit.panels.experiment import Experiment, Setting, Values
+from labkit.notebook import heard_at_once
+from labkit.panels import markup
+from labkit.panels.experiment import Experiment, Result, Setting, Values
 from labkit.panels.runner import Runner
 
 STYLE = Path(__file__).with_name("panel.css")
+INVITATION = "Choose your settings and press Run. Every run is a real experiment on RabbitMQ."
+CELL_RUNNING = (
+    "A cell is still running, and restarting the broker would break it. Wait for it, then press Run."
+)
 
 
 class Panel:
-    """The controls for one experiment; ``widget`` is what a notebook displays."""
+    """The controls for one experiment; ``widget`` is what a notebook displays.
 
-    def __init__(self, lab: Lab, experiment: Experiment) -> None:
+    ``cell_running`` tells whether the kernel is busy with a cell, since a button also works during one.
+    """
+
+    def __init__(self, lab: Lab, experiment: Experiment, cell_running: Callable[[], bool] = bool) -> None:
+        self.runner: Runner | None = None  # while a run is in progress
+        self.results: list[tuple[Values, Result]] = []  # oldest first
         self._lab = lab
         self._experiment = experiment
-        self.runner: Runner | None = None
-        self.controls = {setting.name: _control(setting) for setting in experiment.settings}
-        self.run = ipywidgets.Button(description="▶ Run", button_style="success")
-        self.run.on_click(lambda _: self._start())
-        self.status = ipywidgets.HTML()
-        self.chart = ipywidgets.HTML()
+        self._cell_running = cell_running
+        self._shown: tuple[Values, Result] | None = None
+        self._notice = ""  # what is shown in place of a result
+        self._charts: dict[str, str] = {}
+        self._lock = threading.RLock()
         self._view = display.EmbeddedView()
-        questions = ipywidgets.HTML("".join(f"<p>{html.escape(text)}</p>" for text in experiment.questions))
-        left = ipywidgets.VBox([*self.controls.values(), self.run, questions], layout={"width": "35%"})
-        right = ipywidgets.VBox([self._view.widget, self.status, self.chart], layout={"width": "65%"})
-        self.widget = ipywidgets.HBox([left, right])
+        self._create_widgets()
+        self._update()
+
+    def _create_widgets(self) -> None:
+        self.controls = {setting.name: _control(setting) for setting in self._experiment.settings}
+        self.run = ipywidgets.Button(description="▶ Run", button_style="success")
+        self.stop = ipywidgets.Button(description="■ Stop")
+        self.chart_choice = ipywidgets.ToggleButtons(options=markup.chart_names(self._experiment))
+        self.status = _html("lkt-status")
+        self.chart = _html("lkt-chart")
+        self.earlier = _html("lkt-earlier")
+        self.run.on_click(lambda _: self._start())
+        self.stop.on_click(lambda _: self._cancel())
+        for control in (*self.controls.values(), self.chart_choice):
+            control.observe(lambda _: self._update(), "index")
+        heard_at_once(self.stop)
+        self._picture = _box("lkt-picture")
+        left = _box(
+            "lkt-left",
+            *self.controls.values(),
+            _box("lkt-buttons", self.run, self.stop),
+            _html("lkt-questions", markup.questions(self._experiment)),
+            self.earlier,
+        )
+        right = _box(
+            "lkt-right", self._picture, _box("lkt-result", self.status, self.chart_choice), self.chart
+        )
+        style = _html("lkt-style", f"<style>{STYLE.read_text(encoding='utf-8')}</style>")
+        self.widget = _box("lkt", style, left, right)
 
     @property
     def values(self) -> Values:
+        """What the controls are set to."""
         return {
             setting.name: list(setting.options)[self.controls[setting.name].index]
             for setting in self._experiment.settings
         }
 
     def _start(self) -> None:
-        if not self.run.disabled:
-            self.run.disabled = True
-            self.runner = Runner(self._lab, self._experiment, self.values, self._view, self._ended)
-            self.runner.start()
+        with self._lock:
+            if self.runner is not None:  # a double click arrives before the button is disabled
+                return
+            self._shown = None
+            self._charts = {}
+            if self._experiment.restarts_broker and self._cell_running():
+                self._notice = CELL_RUNNING
+            else:
+                self._notice = "Running…"
+                if self._experiment.restarts_broker:
+                    self._notice = "Running… Restarting the broker takes a few seconds."
+                self.runner = Runner(self._lab, self._experiment, self.values, self._view, self._finish)
+                self.runner.start()
+            self._update()
 
-    def _ended(self, runner: Runner) -> None:
-        self.run.disabled = False
+    def _cancel(self) -> None:
+        with self._lock:
+            if self.runner is not None:
+                self.runner.cancel()
+                self._notice = "Stopping…"
+                self._update()
+
+    def _finish(self, runner: Runner) -> None:
+        """Show the result right away, and then the charts, which take a moment to draw."""
         result = runner.result
-        self.status.value = html.escape(result.sentence if result else runner.problem)
-        if result and result.run:
-            self.chart.value = charts.timeline(result.run)._repr_mimebundle_()["text/html"]
+        with self._lock:
+            self.runner = None
+            self._notice = runner.problem
+            if result is not None:
+                self._shown = (runner.values, result)
+                self.results.append(self._shown)
+            self._update()
+        if result is None or result.run is None:
+            return
+        for name in markup.chart_names(self._experiment):
+            chart = markup.chart(name, result.run)
+            with self._lock:
+                if self._shown is None or self._shown[1] is not result:
+                    return
+                self._charts[name] = chart
+                self._update()
+
+    def _update(self) -> None:
+        """Show the current state. Safe to call from any thread."""
+        with self._lock:
+            running = self.runner is not None
+            for control in (*self.controls.values(), self.run):
+                control.disabled = running
+            self.stop.disabled = not running
+            has_picture = running or (self._shown is not None and self._shown[1].run is not None)
+            self._picture.children = (self._view.widget,) if has_picture else ()
+            self.status.value = self._status()
+            self.chart.value = self._charts.get(self.chart_choice.value, "")
+            self.chart_choice.layout.display = None if len(self._charts) > 1 else "none"
+            self.earlier.value = markup.comparison(self._experiment, self.results)
+
+    def _status(self) -> str:
+        if self._shown is None:
+            return f'<p role="status">{html.escape(self._notice or INVITATION)}</p>'
+        values, result = self._shown
+        return markup.result(self._experiment, values, result, outdated=values != self.values)
 
 
-def _control(setting: Setting) -> ipywidgets.Widget:
-    kind = ipywidgets.SelectionSlider if setting.slider else ipywidgets.Dropdown
-    return kind(
+def _control(setting: Setting) -> Any:
+    kind = ipywidgets.SelectionSlider if setting.slider else ipywidgets.ToggleButtons
+    control = kind(
         options=list(setting.options.values()),
         value=setting.options[setting.default],
         description=setting.label,
     )
+    control.add_class("lkt-setting")
+    return control
+
+
+def _html(css_class: str, value: str = "") -> Any:
+    widget = ipywidgets.HTML(value)
+    widget.add_class(css_class)
+    return widget
+
+
+def _box(css_class: str, *children: Any) -> Any:
+    box = ipywidgets.Box(children)
+    box.add_class(css_class)
+    return box

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from contextlib import nullcontext
 
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab, open_labs
@@ -19,6 +20,8 @@ STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back fi
 STOPPED = "Stopped before the run finished."
 DISPLACED = "Stopped because the notebook moved on. Press Run to start again."
 
+_broker_lock = threading.Lock()  # one run at a time, since a run may restart the broker
+
 
 class Runner(threading.Thread):
     """One run. It ends with either a ``result`` or a ``problem`` (a sentence), and then calls ``on_end``."""
@@ -28,8 +31,8 @@ class Runner(threading.Thread):
         lesson_lab: Lab,
         experiment: Experiment,
         values: Values,
-        screen: display.EmbeddedView,
-        on_end: Callable[[Runner], object],
+        screen: display.EmbeddedView | None = None,
+        on_end: Callable[[Runner], object] = lambda _: None,
     ) -> None:
         super().__init__(name="try it", daemon=True)
         self.values = values
@@ -56,7 +59,8 @@ class Runner(threading.Thread):
 
     def run(self) -> None:
         try:
-            self.result = self._perform()
+            with _broker_lock:
+                self.result = self._perform()
         except CancelledError:
             self.problem = self._stop_reason or STOPPED
         except LabError as error:
@@ -83,7 +87,7 @@ class Runner(threading.Thread):
             self._lab = lab
             if self._stop_reason:
                 raise CancelledError(self._stop_reason)
-            with Watch(lab, screen=self._screen):
+            with nullcontext() if self._screen is None else Watch(lab, screen=self._screen):
                 return self._experiment.perform(lab, **self.values)
 
     def _open_lesson_lab(self) -> Lab:

@@ -1,0 +1,59 @@
+"""Write the HTML for a panel's questions, results and charts; the widget and the website share it."""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Sequence
+from dataclasses import replace
+
+from labkit import charts
+from labkit.log import logger
+from labkit.panels.experiment import Experiment, Result, Values
+from labkit.results.run import Run
+
+TIMELINE = "Timeline"
+LOAD = "API load"
+MAX_COMPARED = 4  # runs
+
+
+def questions(experiment: Experiment) -> str:
+    items = "".join(f"<li>{html.escape(question)}</li>" for question in experiment.questions)
+    return f"<b>Questions to try</b><ol>{items}</ol>"
+
+
+def result(experiment: Experiment, values: Values, measured: Result, *, outdated: bool = False) -> str:
+    """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
+    settings = html.escape(experiment.describe(values))
+    if outdated:
+        settings = f"<mark>Previous settings:</mark> {settings}"
+    return f'<p role="status"><small>{settings}</small><br><b>{html.escape(measured.sentence)}</b></p>'
+
+
+def comparison(experiment: Experiment, results: Sequence[tuple[Values, Result]]) -> str:
+    """Return the latest results, newest first, with the settings that differ between them; "" for fewer than two."""
+    latest = results[-MAX_COMPARED:]
+    if len(latest) < 2:
+        return ""
+    varied = [
+        setting for setting in experiment.settings if len({values[setting.name] for values, _ in latest}) > 1
+    ]
+    differences = replace(experiment, settings=varied)
+    items = ""
+    for values, measured in reversed(latest):
+        settings = differences.describe(values) or "same settings"
+        items += f"<li>{html.escape(settings)} → <b>{html.escape(measured.summary)}</b></li>"
+    return f"<b>Your runs, newest first</b><ul>{items}</ul>"
+
+
+def chart_names(experiment: Experiment) -> list[str]:
+    return [LOAD, TIMELINE] if experiment.shows_load else [TIMELINE]
+
+
+def chart(name: str, run: Run) -> str:
+    """Return the compact chart with this name, or a sentence if it can't be drawn."""
+    draw = charts.loads if name == LOAD else charts.timeline
+    try:
+        return draw(run, compact=True)._repr_mimebundle_()["text/html"]
+    except Exception as error:  # the result is still worth showing
+        logger.debug("Could not draw a panel's chart", exc_info=True)
+        return f"<p>The chart couldn't be drawn: {html.escape(str(error))}</p>"
