@@ -1,9 +1,11 @@
 """The exercise of lesson 03b refuses a worker that gives the wrong answer; the consumer timeout can be shortened."""
 
+import ast
 import contextlib
 
 import pytest
-from answers import accepted, refused, variant
+from answers import accepted, refused, variant, written
+from lessons import FOLDER
 from pika.exceptions import ChannelClosedByBroker
 from waiting import until
 
@@ -13,12 +15,17 @@ from labkit.exercises import lesson_03b
 
 ACK, NACK = "channel.basic_ack(method.delivery_tag)", "channel.basic_nack(method.delivery_tag)"
 REJECT = "channel.basic_reject(method.delivery_tag, requeue=False)"
-FOR_TIMEOUT, FOR_VALUE = f"TimeoutError:\n            {NACK}", f"ValueError:\n            {REJECT}"
+REQUEUE = "channel.basic_reject(method.delivery_tag, requeue=True)"
+FOR_TIMEOUT = f"TimeoutError:\n            {REQUEUE}"
+FOR_VALUE = f"ValueError:\n            {REJECT}"
 
 
 def answers(timeout=NACK, value=REJECT, **more):
     """Return the solution with these answers to the two errors."""
-    changes = {FOR_TIMEOUT: FOR_TIMEOUT.replace(NACK, timeout), FOR_VALUE: FOR_VALUE.replace(REJECT, value)}
+    changes = {
+        FOR_TIMEOUT: FOR_TIMEOUT.replace(REQUEUE, timeout),
+        FOR_VALUE: FOR_VALUE.replace(REJECT, value),
+    }
     return variant(lesson_03b.answer, changes | more)
 
 
@@ -26,12 +33,12 @@ def answers(timeout=NACK, value=REJECT, **more):
     ("wrong", "said"),
     [
         (answers(value=NACK), "stuck in a loop"),
-        (answers(timeout=REJECT), "given up"),
+        (answers(timeout=REJECT), "gave up on it"),
         (answers(timeout=REJECT, value=NACK), "stuck in a loop"),
-        (answers(timeout=ACK, value=ACK), "given up"),
+        (answers(timeout=ACK, value=ACK), "gave up on it"),
         (answers(value="pass"), "never been acknowledged"),
-        (answers(value=ACK), "as if it had been done"),
-        (answers(timeout="pass"), "given up"),
+        (answers(value=ACK), "as if it had been sent"),
+        (answers(timeout="pass"), "gave up on it"),
         (answers(**{"except TimeoutError": "except KeyError"}), "TimeoutError"),
         (answers(value=f"{REJECT}\n        finally:\n            {ACK}"), "406"),
     ],
@@ -43,6 +50,18 @@ def test_a_worker_that_gives_a_wrong_answer_is_refused(wrong, said, broker):
 def test_a_worker_with_prefetch_1_and_nack_for_both_errors_is_accepted(broker):
     qos = {"channel.basic_consume": "channel.basic_qos(prefetch_count=1); channel.basic_consume"}
     accepted(lesson_03b.answer, answers(value=f"{NACK[:-1]}, requeue=False)", **qos))
+
+
+def test_the_worker_that_the_lesson_hands_out_passes_its_exercise(broker):
+    (program,) = written(FOLDER / "03b_nack_reject_and_requeue.ipynb", "worker.py")
+    (work,) = (node for node in ast.parse(program).body if getattr(node, "name", "") == "work")
+
+    def worker(channel, queue, send_email):
+        names = {"send_email": send_email}
+        exec(ast.unparse(work), names)
+        channel.basic_consume(queue, names["work"])
+
+    accepted(lesson_03b.answer, worker)
 
 
 def test_the_consumer_timeout_is_short_only_during_the_block(lab):

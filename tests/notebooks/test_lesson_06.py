@@ -6,6 +6,38 @@ from answers import accepted, refused, solution, variant
 from labkit.exercises import Mark, lesson_06, recorded_runs
 from labkit.ledger import Kind
 
+# ---------------------------------------------------------------- declare
+
+EXCHANGE = '"x-dead-letter-exchange": "",'
+ROUTING_KEY = '"x-dead-letter-routing-key": failed,'
+LIMIT = '"x-delivery-limit": 4,'
+
+
+@pytest.mark.parametrize(
+    ("changes", "said"),
+    [
+        ({EXCHANGE: "", ROUTING_KEY: ""}, "no dead-letter exchange"),
+        ({ROUTING_KEY: ""}, "must be the name of the dead-letter queue"),
+        ({ROUTING_KEY: '"x-dead-letter-routing-key": "failed",'}, "without quotes"),
+        ({EXCHANGE: '"x-dead-letter-exchange": failed,'}, "an exchange, not a queue"),
+        ({"channel.queue_declare(failed, durable=True)": ""}, "doesn't exist"),
+        ({LIMIT: '"x-delivery-limit": 5,'}, "6 times instead of 5"),
+        ({LIMIT: "", '"quorum"': '"classic"'}, "still being redelivered"),
+        ({"channel.queue_declare(queue, durable=True, arguments=arguments)": ""}, "Declare the queue"),
+    ],
+)
+def test_a_queue_that_loses_invoices_or_retries_too_often_is_refused(changes, said, broker):
+    refused(lesson_06.declare, variant(lesson_06.declare, changes), said, only=[False])
+
+
+def test_a_dead_letter_exchange_of_another_kind_is_accepted(broker):
+    changes = {
+        EXCHANGE: '"x-dead-letter-exchange": "amq.direct",',
+        "    arguments = {": '    channel.queue_bind(failed, "amq.direct", failed)\n    arguments = {',
+    }
+    accepted(lesson_06.declare, variant(lesson_06.declare, changes))
+
+
 # ---------------------------------------------------------------- settle
 
 
@@ -23,12 +55,12 @@ def on_error(branch, **changes):
     ("wrong", "said"),
     [
         (on_error(NACK), "stuck in a loop"),
-        (on_error(REJECT), "it is gone"),
-        (on_error(ACK), "no queue has it any more"),
+        (on_error(REJECT), "the email is gone"),
+        (on_error(ACK), "the email is lost"),
         (on_error(PARK), "never been acknowledged"),
         (on_error(f"{ACK}; {PARK}"), "acknowledge first"),
-        (on_error(f"{PARK}; {PARK}; {ACK}"), "In parked there is"),
-        (on_error(f"{PARK}; {ACK}", **{"            do(body)": f"            {PARK}"}), "never done"),
+        (on_error(f"{PARK}; {PARK}; {ACK}"), "contains email 2, email 2"),
+        (on_error(f"{PARK}; {ACK}", **{"            send_email(body)": f"            {PARK}"}), "never done"),
         (on_error(ACK, ValueError="KeyError"), "ValueError"),
     ],
 )
@@ -52,7 +84,7 @@ def test_the_solution_and_variants_with_a_reason_or_with_confirms_are_accepted(b
 
 # ---------------------------------------------------------------- give_up
 
-COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**headers, "x-attempt": tried}'
+COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**headers, "x-attempt": attempts}'
 
 
 @pytest.mark.parametrize(
@@ -60,10 +92,10 @@ COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**heade
     [
         ({COUNT: 'headers.get("x-death", [{"count": 0}])[0]["count"] + 1', WRITE: ""}, "does not give up"),
         ({WRITE: ""}, "does not give up"),
-        ({"tried < 3": "tried < 4"}, "4 times instead of 3"),
-        ({"tried < 3": "tried < 2"}, "was not done"),
+        ({"attempts < 3": "attempts < 4"}, "4 times instead of 3"),
+        ({"attempts < 3": "attempts < 2"}, "was never sent"),
         (
-            {'channel.basic_publish("", there': 'tried < 3 and channel.basic_publish("", there'},
+            {'channel.basic_publish("", target': 'attempts < 3 and channel.basic_publish("", target'},
             "not in parked",
         ),
         (
@@ -79,7 +111,7 @@ def test_a_retry_that_never_gives_up_or_forgets_its_count_is_refused(changes, sa
     refused(lesson_06.give_up, variant(lesson_06.give_up, changes), said)
 
 
-@pytest.mark.parametrize("changes", [{"x-attempt": "tries"}, {"there = wait": "there = queue"}])
+@pytest.mark.parametrize("changes", [{"x-attempt": "tries"}, {"target = wait": "target = queue"}])
 def test_a_count_in_another_header_or_without_a_pause_is_accepted(changes, broker):
     accepted(lesson_06.give_up, variant(lesson_06.give_up, changes))
 
@@ -95,7 +127,7 @@ RIGHT = {"attempts": 3, "longest wait": 1, "now": "parked", "kind of error": "pa
         ({"attempts": 6}, "Attempts"),
         ({"longest wait": 0.5}, "longest wait"),
         ({"now": "done"}, "last line"),
-        ({"kind of error": "permanent"}, "not tried again"),
+        ({"kind of error": "permanent"}, "isn't retried"),
     ],
 )
 def test_a_task_history_that_is_misread_is_refused(wrong, said):

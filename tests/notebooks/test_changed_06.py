@@ -1,0 +1,44 @@
+"""Lesson 06 reports what really happened after a learner has changed an experiment."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = pytest.mark.night
+
+
+@pytest.fixture(scope="module")
+def learner(broker, tmp_path_factory):
+    with learner_in("06", tmp_path_factory.mktemp("lesson")) as learner:
+        yield learner
+
+
+NO_DEAD_LETTERING = [('"x-dead-letter-exchange": "",', ""), ('"x-dead-letter-routing-key": "failed",', "")]
+
+
+@pytest.mark.parametrize(
+    ("outcome_id", "edits", "expected"),
+    [
+        ("poison-outcome", {"poison-run": ('"bob", ', "")}, ["What happened: 1\n"]),
+        ("poison-outcome", {"poison-program": ("requeue=True", "requeue=False")}, ["What happened: 9\n"]),
+        ("limit-outcome", {"worker": ('limit": 3', 'limit": 1')}, ["What happened: 2\n", "delivery_limit"]),
+        ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["What happened: 10\n"]),
+        ("limit-outcome", {"worker": NO_DEAD_LETTERING}, ["What happened: 4\n", "'failed' is empty"]),
+        ("limit-outcome", {"limit-run": (" 9 GB", "")}, ["What happened: 0\n", "(rejected)"]),
+        ("limit-outcome", {"limit-run": ("cost=8", "cost=0")}, ["What happened: 4\n"]),
+        ("limit-outcome", {"limit-run": ('["Ada"]', '["Ada", "Ben"]')}, ["What happened: 4\n"]),
+        (
+            "the-outcome-and-what-3",
+            {"def-fails-once-channel": ('"1": 1500', '"1": 10')},
+            ["What happened: 1, 2, 3\n"],
+        ),
+        (
+            "the-outcome-and-what-5",
+            {"dead-lab-queue-shared": ("prefetch=10", "prefetch=1")},
+            ["What happened: 1\n"],
+        ),
+    ],
+)
+def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected, learner):
+    shown = learner.outcome(outcome_id, edits)
+    for text in [*expected, YOUR_VERSION]:
+        assert text in shown
