@@ -24,6 +24,7 @@ from labkit.ledger.connections import (
 from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
 from labkit.ledger.queue_depths import QueueDepths
+from labkit.ledger.routing import Routing
 from labkit.ledger.session import Session
 from labkit.ledger.task_identity import MessageIds
 from labkit.ledger.task_states import TaskStates
@@ -57,6 +58,7 @@ class Ledger(EventLog):
         self.message_ids = MessageIds(message_ids, self._body)
         self.gaps: tuple[str, ...] = ()  # see ``record_gap``
         self.depths: QueueDepths | None = None  # see ``record_depths``
+        self.routing = Routing()
         self._states = TaskStates()
         super().__init__(self.message_ids.lock)
 

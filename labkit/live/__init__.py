@@ -1,10 +1,11 @@
-"""Show the queue and the workers: live, while an experiment runs, or as a playback of a run.
+"""Show the producer, the queue and the workers: live, while an experiment runs, or as a playback of a run.
 
 ``watch(lab)`` shows what happens in a lab. ``playback(run)`` plays a run, saved or not, and needs no broker.
 ``export(run, "run.html")`` writes a page that plays the run in any browser, without a kernel.
 
-Worker threads only append to the ledger. One thread reads the new events there (``run_state``), makes the picture of
-them (``picture``) and hands it to the notebook or the terminal (``display``).
+Worker threads only append to the ledger. One thread reads the new events (``run_state``), describes each moment as a
+scene (``picture``), and hands it to the notebook or the terminal (``display``). The scripts in ``front`` lay the scenes
+out and animate them.
 """
 
 from labkit.live.html_player import export

@@ -1,43 +1,36 @@
 """Show the picture: as a widget in a notebook, as text in a terminal.
 
-live.js shows it in the browser; it loads nothing from the network. At the end a still picture takes the widget's place
-in the notebook, and needs no kernel.
+When a live view in a notebook ends, a player that needs no kernel takes the widget's place, so that the run can still
+be replayed in a saved notebook.
 """
 
 from __future__ import annotations
 
+import functools
 import html
 import json
 import os
 import sys
-import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from labkit.errors import UsageError
 from labkit.ledger import Ledger
-from labkit.live.html_player import player_html, scenes_of
-from labkit.live.picture import STYLE, still
+from labkit.live import front_end
+from labkit.live.film import Film, Reel
+from labkit.live.histories import history
+from labkit.live.html_player import player_html, reel_html, scenes_of, still
+from labkit.live.picture import Picture
+from labkit.live.run_state import RunState
+from labkit.live.scene import Scene
 from labkit.log import ignoring
 from labkit.notebook import heard_at_once, in_notebook, show
-from labkit.results.task_history import task_history
 from labkit.words import plain
 
 VIEW = "application/vnd.jupyter.widget-view+json"  # the MIME type of a widget
-# If this environment variable is set, a picture that has ended, and the runs of a timeline, can be played.
+# If this environment variable is set, each run of a timeline chart gets a player.
 PLAYABLE_VARIABLE = "LABKIT_FILMS"
-_widget_class = None
 
 Text = Callable[[], str]
-
-
-def history(ledger: Ledger, task: int | str) -> str:
-    """Return the history of a task as HTML, or why there is none; ``task`` is its number in the ledger or its label."""
-    try:
-        known = ledger.task_id(task) if isinstance(task, int) else task.strip()
-        return task_history(ledger, known)._repr_html_() if known else ""
-    except UsageError as error:
-        return html.escape(str(error))
 
 
 def show_players(runs: Sequence[Any]) -> None:
@@ -48,93 +41,94 @@ def show_players(runs: Sequence[Any]) -> None:
         show(title, f"<details>{summary}{player_html(scenes_of(run))}</details>")
 
 
-def make_widget() -> Any:
-    """Return a widget for scenes; anywidget is imported at the first call."""
-    global _widget_class
-    if _widget_class is None:
-        import anywidget
-        import traitlets
+@functools.cache
+def _widget_class() -> Any:
+    """Return the widget's class. It is defined on first use, because importing anywidget is slow."""
+    import anywidget
+    import traitlets
 
-        class LiveView(anywidget.AnyWidget):
-            """The widget's front end is live.js. It gets whole scenes, so that a reloaded page is complete at once."""
+    class LiveView(anywidget.AnyWidget):
+        """The browser collects the scenes as they change, and asks for those that it has missed."""
 
-            _esm = STYLE.with_name("live.js").read_text(encoding="utf-8")
-            _css = STYLE.read_text(encoding="utf-8")
-            # As strings: ipywidgets and ipykernel would go through every item of any other type, for each frame.
-            scene = traitlets.Unicode().tag(sync=True)
-            faults = traitlets.Unicode("{}").tag(sync=True)
-            task_history = traitlets.Unicode().tag(sync=True)  # HTML
+        _esm = front_end.script("widget.js")
+        _css = front_end.style()
+        # As JSON strings: ipywidgets and ipykernel would go through every item of any other type, for each frame.
+        scene = traitlets.Unicode().tag(sync=True)
+        faults = traitlets.Unicode("{}").tag(sync=True)
 
-        _widget_class = LiveView
-    return _widget_class()
+    return LiveView
 
 
 class EmbeddedView:
-    """A widget inside another one, which shows it.
+    """The picture as a ``widget`` to put inside another one; it shows ``caption`` until something is drawn.
 
-    ``press(fault, target)`` is called when a button is pressed. The ``ledger`` has the history of a task that is
+    ``press(fault, target)`` is called when a fault button is pressed. The ``ledger`` has the history of a task that is
     clicked.
     """
 
-    def __init__(self) -> None:
-        self.widget = make_widget()
+    def __init__(self, caption: str = "") -> None:
+        self.widget = _widget_class()()
         self.ledger = Ledger()
         self.press: Callable[[str, str], object] = lambda fault, name: None
+        self._reel = Reel()
+        self._cue: dict[str, Any] | None = None
+        empty = Picture(RunState(self.ledger), now=0.0).scene()
+        self.widget.scene = self._reel.add(Film().stamp({**empty, "caption": caption or empty["caption"]}))
         heard_at_once(self.widget)
         self.widget.on_msg(lambda _, message, __: self._receive(message))
 
-    def _receive(self, message: dict) -> None:
+    def _receive(self, message: dict[str, Any]) -> None:
         if "fault" in message:
             self.press(message["fault"], message["target"])
+        elif "task" in message:
+            self.widget.send({"history": history(self.ledger, message["task"])})
         else:
-            self.widget.task_history = history(self.ledger, message["task"])
+            self.widget.send({"scenes": self._reel.to_json(), "cue": self._cue})
 
-    def draw(self, scene: dict, text: Text) -> None:
-        """Send the scene to the browser. Works in any thread, and while a cell runs."""
-        self.widget.faults = json.dumps(scene["faults"])
-        self.widget.scene = json.dumps({**scene, "faults": {}}, ensure_ascii=False)
+    def draw(self, scene: Scene, text: Text) -> None:
+        """Send the next scene to the browser. Works in any thread, and while a cell runs."""
+        self._cue = None
+        self.widget.faults = json.dumps(scene.get("faults", {}))
+        self.widget.scene = self._reel.add({**scene, "faults": {}})
 
-    def end(self, scene: dict, text: Text) -> None:
-        """Show the last picture, which stays."""
-        self.draw(scene, text)
+    def end(self, scene: Scene, text: Text) -> None:
+        """Keep showing the last scene."""
+
+    def load(self, scenes: Sequence[Scene], text: Text) -> None:
+        """Send a whole film to the browser."""
+        for scene in scenes[:-1]:
+            self._reel.add(scene)
+        self.draw(scenes[-1], text)
+        self.widget.send({"scenes": self._reel.to_json()})
+
+    def cue(self, position: float, *, playing: bool, speed: float) -> None:
+        """Make the browser go to ``position``, in seconds of the ledger, and play or pause there."""
+        self._cue = {"at": position, "playing": playing, "speed": speed}
+        self.widget.send({"cue": self._cue})
 
 
 class NotebookView(EmbeddedView):
-    """A widget in the output of a cell, with the widgets ``below`` it; and a still picture when it has ended."""
+    """A widget in the output of a cell, and a player without a kernel once it has ended."""
 
-    def __init__(self, below: tuple = ()) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._below = below
-        self._scenes: list[tuple[float, dict]] = []  # with their times, if they are to be played again
         self._place: Any = None
 
-    def draw(self, scene: dict, text: Text) -> None:
+    def draw(self, scene: Scene, text: Text) -> None:
         super().draw(scene, text)
-        if os.environ.get(PLAYABLE_VARIABLE):
-            self._scenes.append((time.monotonic(), scene))
         if self._place is None:
             from IPython.display import display
 
-            shown = self.widget
-            if self._below:
-                import ipywidgets
+            # With its first scene as text, for a notebook that is saved now and read without this kernel.
+            view = {"version_major": 2, "version_minor": 0, "model_id": self.widget.model_id}
+            shown = {VIEW: view, "text/html": still(scene), "text/plain": text()}
+            self._place = display(shown, raw=True, display_id=True)
 
-                shown = ipywidgets.VBox([self.widget, *self._below])
-            # With its first picture, for a notebook that is saved now and read without this kernel.
-            view = {"version_major": 2, "version_minor": 0, "model_id": shown.model_id}
-            self._place = display({VIEW: view, **self._still(scene, text)}, raw=True, display_id=True)
-
-    def end(self, scene: dict, text: Text) -> None:
-        """Replace the widget by a still picture."""
+    def end(self, scene: Scene, text: Text) -> None:
+        """Replace the widget with the player."""
         if self._place is not None:
-            shown = self._still(scene, text)
-            if len(self._scenes) > 1:
-                shown["text/html"] = player_html(self._scenes)
-            self._place.update(shown, raw=True)
+            self._place.update({"text/html": reel_html(self._reel, scene), "text/plain": text()}, raw=True)
         self.widget.close()
-
-    def _still(self, scene: dict, text: Text) -> dict[str, str]:
-        return {"text/html": still(scene, self.ledger), "text/plain": text()}
 
 
 class TerminalView:
@@ -147,7 +141,7 @@ class TerminalView:
         self._live = sys.stdout.isatty()
         self._lines = 0
 
-    def draw(self, scene: dict, text: Text) -> None:
+    def draw(self, scene: Scene, text: Text) -> None:
         """Redraw the picture."""
         if self._live:
             up = f"\x1b[{self._lines}F" if self._lines else ""
@@ -157,14 +151,17 @@ class TerminalView:
                 sys.stdout.flush()
             self._lines = len(lines)
 
-    def end(self, scene: dict, text: Text) -> None:
+    def end(self, scene: Scene, text: Text) -> None:
         """Draw the last picture."""
-        self.draw(scene, text) if self._live else print(plain(text()))
+        if self._live:
+            self.draw(scene, text)
+        else:
+            print(plain(text()))
 
 
-def choose_view(below: Callable[[], tuple] = tuple) -> NotebookView | TerminalView:
-    """Return a view for the terminal in which this runs, or for the notebook, with the widgets ``below`` it."""
+def choose_view() -> NotebookView | TerminalView:
+    """Return a view for the notebook or the terminal that this runs in."""
     if in_notebook():
         with ignoring(ImportError):
-            return NotebookView(below())
+            return NotebookView()
     return TerminalView()

@@ -1,51 +1,72 @@
-"""Write a run as HTML that plays in a browser, without kernel and network; without scripts it is a still picture."""
+"""Write a run as HTML that plays in a browser, without a kernel or a network; without scripts it shows text."""
 
 from __future__ import annotations
 
 import base64
 import gzip
 import html
-import json
 import math
 import secrets
 from collections.abc import Sequence
 from pathlib import Path
 
 from labkit.errors import SetupError
-from labkit.live.picture import STYLE, still
+from labkit.live import front_end
+from labkit.live.film import MAX_SCENES, Film, Reel
+from labkit.live.histories import all_histories
 from labkit.live.played_run import PlayedRun
+from labkit.live.scene import Scene
+from labkit.live.scene_text import scene_text
 from labkit.results.run import Run
 
-PICTURES_PER_SECOND = 12  # at most; in between the browser moves the clock and the bars
+SCENES_PER_SECOND = 12  # at most; the browser animates what happens in between
 PAGE = """<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<title>{title}</title><style>body {{ margin: 1em auto; max-width: 1180px; font-family: system-ui, sans-serif }}</style>
-</head><body>{player}</body></html>
+<meta name="color-scheme" content="light dark"><title>{title}</title>
+<style>body {{ margin: 1em auto; padding: 0 8px; max-width: 1180px; font-family: system-ui, sans-serif }}</style>
+</head><body class="lk-large">{player}</body></html>
 """
 
-Scenes = Sequence[tuple[float, dict]]  # seconds, and the scene at that moment
+
+def still(scene: Scene) -> str:
+    """Return a scene as HTML that needs no script."""
+    return f'<pre class="lk-still">{html.escape(scene_text(scene))}</pre>'
 
 
-def player_html(scenes: Scenes) -> str:
-    """Return HTML that plays the scenes, with buttons for play, speed and position."""
-    timed = [[round(at - scenes[0][0], 3), {**scene, "faults": {}}] for at, scene in scenes]
-    packed = base64.b64encode(gzip.compress(json.dumps(timed, separators=(",", ":")).encode())).decode()
-    draw, play = (STYLE.with_name(name).read_text(encoding="utf-8") for name in ("live.js", "player.js"))
+def reel_html(reel: Reel, last: Scene) -> str:
+    """Return HTML that rests on the ``last`` scene of the reel and can replay it."""
+    packed = base64.b64encode(gzip.compress(reel.to_json().encode(), compresslevel=6)).decode()
     name = f"film-{secrets.token_hex(4)}"
     return (
-        f'<div id="{name}" class="lk-film">{still(scenes[-1][1])}</div><script type="module">'
-        f"{draw.replace('export default { render };', '')}{play}\n"
-        f'play(document.getElementById("{name}"), "{packed}");</script>'
+        f'<div class="lk-film" data-film="{name}"><style>{front_end.style()}</style>{still(last)}</div>'
+        f'<script type="module">{front_end.script("page.js")}\nplayFilm("{name}", "{packed}");</script>'
     )
 
 
-def scenes_of(run: Run) -> Scenes:
-    """Return the scenes of the run, one for each moment with an event. Raises UsageError for a run without events."""
-    played, scenes = PlayedRun(run), []
-    for picture_number in sorted({math.ceil(at * PICTURES_PER_SECOND) for at in played.times}):
-        played.seek(picture_number / PICTURES_PER_SECOND)
-        scenes.append((played.position, played.picture().scene()))
-    return scenes
+def player_html(scenes: Sequence[Scene]) -> str:
+    """Return HTML that plays the scenes of ``scenes_of``."""
+    reel = Reel()
+    for scene in scenes:
+        reel.add(scene)
+    return reel_html(reel, scenes[-1])
+
+
+def scenes_of(run: Run) -> list[Scene]:
+    """Return the run as a film, with a scene for each moment with events. Raises UsageError if it has no events."""
+    played = PlayedRun(run)
+    times = [*played.times, *played.observed_times()]
+    per_second: float = SCENES_PER_SECOND
+    while len(ticks := {math.ceil(at * per_second) for at in times}) >= MAX_SCENES:
+        per_second /= 2
+    film = Film()
+    scenes = []
+    for moment in sorted(tick / per_second for tick in ticks):
+        if moment < played.length:
+            played.seek(moment)
+            scenes.append(film.stamp(played.picture().scene()))
+    played.seek(played.length)
+    last = played.picture()
+    return [*scenes, film.stamp({**last.scene(), "histories": all_histories(last.state)})]
 
 
 def export(run: Run | str | Path, path: str | Path) -> Path:

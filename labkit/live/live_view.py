@@ -4,21 +4,28 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Iterable
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from labkit.errors import UsageError
 from labkit.lab import Lab
-from labkit.ledger import Ledger, WorkerRecord
+from labkit.ledger import WorkerRecord
 from labkit.live import display
 from labkit.live.faults import Buttons
+from labkit.live.film import Film
+from labkit.live.histories import all_histories
+from labkit.live.lab_observer import LabObserver
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
+from labkit.live.scene import Scene
+from labkit.live.scene_text import scene_text
 from labkit.loads import Sample
 
-FPS = 12  # pictures a second; the docs promise 10, and each takes about a millisecond
+FPS = 12  # scenes per second; the browser animates what happens in between
 TERMINAL_FPS = 6
 TARGETS_INTERVAL = 0.3  # seconds between two updates of the buttons' targets
-MAX_INTERVAL = 1.0  # seconds between two scenes during a run: without new ones the browser stops the clock
+MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 
 _lock = threading.Lock()
 # By lab: its open views, and whether it showed progress bars before the first one, which replaces them
@@ -28,27 +35,38 @@ _open: WeakKeyDictionary[Lab, tuple[int, bool]] = WeakKeyDictionary()
 class Watch:
     """The live picture of a ``lab``; ``watch`` makes one."""
 
-    scene: dict  # the last picture as plain data
+    scene: Scene  # the last picture as plain data
 
     def __init__(
-        self, lab: Lab, *, title: str = "", fps: float = FPS, screen=None, follow: bool = False
+        self,
+        lab: Lab,
+        *,
+        title: str = "",
+        fps: float = FPS,
+        faults: Iterable[str] | None = None,
+        screen: Any = None,
+        follow: bool = False,
     ) -> None:
         if not isinstance(lab, Lab):
             what = f"Expected a Lab, got {lab!r}."
             raise UsageError(what, do="Give live.watch the lab, for example Lab('01').")
         if not 0 < fps <= 60:
-            raise UsageError(f"fps is {fps!r}.", do="Use 1 to 60 pictures a second.")
+            raise UsageError(f"fps is {fps!r}.", do="Use 1 to 60 scenes per second.")
         self.title = title
         self.frames = 0  # scenes that were drawn
         self.seconds = 0.0  # of processor time that drawing took
         self.problem: Exception | None = None  # why it stopped drawing, if it did
         self._lab, self._follow = lab, follow
+        self.buttons = Buttons(lab, faults)
         self._screen = screen or display.choose_view()
         self._fps = min(fps, TERMINAL_FPS) if isinstance(self._screen, display.TerminalView) else fps
-        self.buttons = Buttons(lab)
         self._screen.press = self._press
         self._targets_updated = 0.0
-        self._begin(lab.ledger)
+        self._film = Film()
+        self._begin()
+        self._read()
+        # What the lab had before this view. If that is all an experiment has, it isn't worth replaying.
+        self._inherited: object = self._activity()
         self._draw()
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, name="live view", daemon=True)
@@ -57,13 +75,17 @@ class Watch:
             _open[lab], lab.progress = (views + 1, bars), False
         self._thread.start()
 
-    def _begin(self, ledger: Ledger) -> None:
-        self._ledger = self._screen.ledger = ledger
-        self._state = RunState(ledger)
+    def _begin(self) -> None:
+        """Start showing the lab's current experiment."""
+        self._observer = LabObserver(self._lab)
+        self._ledger = self._screen.ledger = self._observer.ledger
+        self._state = RunState(self._ledger)
         # By worker: start of its task, work done, time of the last picture
         self._progress: dict[str, list[float]] = {}
         self._sample: Sample | None = None  # the broker's latest metrics
-        self._ended: float | None = None  # when the experiment was over
+        self._answers = 0  # of the observer, when the last scene was drawn
+        self._ended = False
+        self._named = self.title
 
     # --- the thread --------------------------------------------------------------------------
 
@@ -81,76 +103,106 @@ class Watch:
             self._end()
 
     def _update(self) -> None:
-        ledger = self._lab.ledger
-        if ledger is not self._ledger and (self._state.event_count or len(ledger)):
-            if self._ended is None:
-                self._ended = self._last_event()
-                self._draw()  # its last picture
-                if not self._follow and self._state.event_count:
-                    self._stopping.set()
-                    return
-            if not len(ledger):
-                return  # the picture stays until the next experiment begins
-            self._begin(ledger)
-        sample = self._sample
-        if (samples := self._lab.samples) and self._lab.ledger is self._ledger:
+        if self._lab.ledger is not self._ledger and not self._next_experiment():
+            return
+        if samples := self._lab.samples:
             self._sample = samples[-1]
         if time.monotonic() - self._targets_updated > TARGETS_INTERVAL:
             self.buttons.refresh()
             self._targets_updated = time.monotonic()
-        changed = self._sample is not sample or self.buttons.state != self.scene["faults"]
-        if self._state.read() or changed or time.monotonic() - self._drawn > MAX_INTERVAL:
+        changed = self._read() or self.buttons.state != self.scene["faults"] or self.title != self._named
+        overdue = self.scene["running"] and time.monotonic() - self._drawn > MAX_INTERVAL
+        if changed or overdue:
+            self._named = self.title
             self._draw()
 
-    def _draw(self) -> None:
-        self._state.read()
-        over = self._ended is not None
-        self.scene = self._picture().scene(ended=over, faults={} if over else self.buttons.state)
-        self._drawn = time.monotonic()
-        self._screen.draw(self.scene, self.text)
-        self.frames += 1
+    def _next_experiment(self) -> bool:
+        """Show the result of the experiment that has ended; return True once the next one is shown instead."""
+        if not self._ended:
+            self._read()
+            if self._activity() == self._inherited and (self._follow or not self._state.event_count):
+                self._film = Film()
+                self._inherited = (0, 0, 0)
+                self._begin()
+                return True
+            self._draw_result()
+        if not self._follow:
+            self._stopping.set()
+            return False
+        if self._lab.ledger.first_task_time() is None and not self._lab.ledger.task_ids():
+            return False
+        self._inherited = None
+        self._begin()
+        self._read()
+        self._draw()
+        return True
 
-    def _picture(self) -> Picture:
+    def _activity(self) -> tuple[int, int, int]:
+        """Return how many tasks were published and done, and how often the broker was restarted."""
+        return (
+            len(self._state.state),
+            sum(worker.done for worker in self._state.workers),
+            self._state.restarts,
+        )
+
+    def _read(self) -> bool:
+        """Bring the state up to date, and return True if anything is new."""
+        observer = self._observer
+        # In this order, the delivery of each printed line and the queue of each task are known when they are drawn.
+        observer.read_output()
+        news = self._state.read()
+        observer.read_clients()
+        observer.ask_broker(broker_down=self._state.broker_down, restarts=self._state.restarts)
+        news += observer.answers - self._answers
+        self._answers = observer.answers
+        return news > 0
+
+    def _draw_result(self) -> None:
+        self._observer.wait_for_answers()
+        self._read()
+        self._observer.wait_for_answers()
+        self._ended = True
+        self._draw()
+
+    def _draw(self) -> None:
         self._active = {worker.name: worker for worker in self._lab.active}
-        self._now = self._ledger.now() if self._ended is None else self._ended
-        if self._ended is None:  # a title that is set later belongs to the next experiment
-            lesson = f"Lesson {self._lab.lesson}" if self._lab.lesson[:1].isdigit() else ""
-            self._named = self.title or lesson
-        targets = self.buttons.targets.values()
-        prefetch = {one.name: one.prefetch for one in targets if one.prefetch is not None}
-        return Picture(
+        self._now = self._ledger.now()
+        picture = Picture(
             self._state,
             now=self._now,
             pace=self._pace,
             title=self._named,
             sample=self._sample,
-            prefetch=prefetch,
+            final=self._ended,
         )
+        scene = picture.scene()
+        scene["faults"] = {} if self._ended else self.buttons.state
+        if self._ended:
+            scene["histories"] = all_histories(self._state)
+        self.scene = self._film.stamp(scene)
+        self._drawn = time.monotonic()
+        self._screen.draw(self.scene, self.text)
+        self.frames += 1
 
     def _press(self, fault: str, name: str) -> None:
         self.buttons.press(fault, name)
         self._targets_updated = 0.0  # so that the next picture shows the effect
 
-    def _last_event(self) -> float:
-        times = self._ledger.columns(max(0, len(self._ledger) - 1))[0]
-        return times[0] if times else 0.0
-
-    def _pace(self, record: WorkerRecord) -> tuple[float, float]:
-        """Return how much of its task the worker has done, and how much more it does each second.
+    def _pace(self, record: WorkerRecord) -> tuple[float, float] | None:
+        """Return how much of its task one of the lab's own workers has done, and how much it does per second.
 
         It is computed from the time that has passed, and the speeds that the worker had.
         """
-        if record.current is None or (since := record.current.started) is None:
-            return 0.0, 0.0
         worker = self._active.get(record.name)
-        speed = worker.speed if worker is not None and not record.paused else 0.0
+        if worker is None or record.current is None or (since := record.current.started) is None:
+            return None
+        speed = 0.0 if record.paused else worker.speed
         known = self._progress.get(record.name)
         if known is None or known[0] != since:
             known = self._progress[record.name] = [since, 0.0, since]
         known[1] += (self._now - known[2]) * speed
         known[2] = self._now
-        dot = self._lab.seconds_per_dot if worker is None else worker.seconds_per_dot
-        seconds = (self._state.cost(record.current.task) or 0) * dot
+        seconds = (self._state.cost(record.current.task) or 0) * worker.seconds_per_dot
         return (min(1.0, known[1] / seconds), speed / seconds) if seconds else (0.0, 0.0)
 
     def _end(self) -> None:
@@ -160,14 +212,16 @@ class Watch:
                 _open[self._lab] = views - 1, bars
             else:
                 self._lab.progress = bars
-        if self._ended is None:
-            self._ended = self._last_event()
         try:
-            if self.problem is None:
-                self._draw()
-            else:  # so that nobody takes it for the present state
-                self._named = f"✕ The picture stopped here: {self.problem!r}"
-                self.scene = self._picture().scene(ended=True)
+            if self.problem is not None:  # so that nobody takes it for the current state
+                caption = f"The picture stopped here: {self.problem!r}"
+                self.scene = {**self.scene, "caption": caption, "final": True, "running": False, "faults": {}}
+                self._screen.draw(self.scene, self.text)
+            else:
+                if self._follow and self._lab.ledger is not self._ledger:
+                    self._next_experiment()  # it may have begun since the last scene
+                if not self._ended:
+                    self._draw_result()
             self._screen.end(self.scene, self.text)
         except Exception as error:
             self.problem = error
@@ -176,7 +230,7 @@ class Watch:
 
     def text(self) -> str:
         """Return the picture as text."""
-        return self._picture().text()
+        return scene_text(self.scene)
 
     def stop(self, timeout: float = 10) -> None:
         """Draw the last picture, which stays. Harmless when repeated."""
@@ -195,15 +249,17 @@ class Watch:
         """Show nothing: a cell that ends with it would show it twice."""
 
 
-def watch(lab: Lab, *, title: str = "", fps: float = FPS) -> Watch:
-    """Show what happens in the lab from now on, and return at once.
+def watch(lab: Lab, *, title: str = "", fps: float = FPS, faults: Iterable[str] | None = None) -> Watch:
+    """Show an animated picture of what happens in the lab from now on, and return immediately.
 
-    ``title`` is written above the picture, and ``fps`` is the number of pictures a second. The picture ends with the
-    experiment, or with ``stop()``; the last one stays. As a context manager it shows every experiment of the block::
+    ``title`` is written above the picture, and ``fps`` is the number of scenes per second. ``faults`` are the fault
+    buttons to offer, such as ``["kill", "freeze"]``; by default, those that the lab's lesson has introduced.
+    The picture ends with the experiment, or with ``stop()``. It then rests on the result and can be replayed.
+    As a context manager it shows every experiment in the block::
 
         with live.watch(lab):
             run = lab.run(tasks.equal(20), queue)
 
-    Raises UsageError if ``lab`` is not a Lab.
+    Raises UsageError if ``lab`` is not a Lab, or for an unknown fault.
     """
-    return Watch(lab, title=title, fps=fps)
+    return Watch(lab, title=title, fps=fps, faults=faults)

@@ -1,60 +1,48 @@
-"""Show one moment of a run: which tasks are in the queue, and what each worker holds and does."""
+"""Describe one moment of a run: what is in each queue, what each worker holds and has done, and what went wrong."""
 
 from __future__ import annotations
 
-import html
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable
 from itertools import islice
-from pathlib import Path
 
-from labkit.ledger import Delivery, Kind, Ledger, Outcome, WorkerRecord
-from labkit.ledger.evidence import Evidence
-from labkit.ledger.task_states import DONE, LOST, WAITING
-from labkit.ledger.worker_record import done_or_acknowledged
-from labkit.live.rows import Box, Row
+from labkit.ledger import Delivery, Kind, WorkerRecord
+from labkit.ledger import task_states as states
+from labkit.live import captions
 from labkit.live.run_state import RunState
+from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
+from labkit.live.whereabouts import REJECTED, RETRYING, Desk, Whereabouts
+from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
-from labkit.results.task_popups import task_popups
-from labkit.words import plural
+from labkit.words import listed, prefetch_limit
 
-STYLE = Path(__file__).with_name("live.css")
-MOST_WORKERS = 64  # in the picture; the others are only counted
-MOST_ROWS = 8  # with more workers each gets a tile instead of a row
-MOST_WIDE_TILES = 24  # with more of them there is no room for names
-MOST_BOXES = 60  # in one row
-BASE, PER_DOT = 1.2, 0.8  # widths of a box, and of each dot, as multiples of the letters' size
-MOST_DOTS = 5  # of the widest box; if a task costs more, all boxes are scaled down
-ACK_DELAY = 0.5  # seconds that an acknowledgement may be on its way
-HEADS = ("worker", "works on", "waiting at the worker", "", "done")
-KEY = "wide = takes long   ◤ delivered before   ✕ lost"
-STATES = {
-    "connecting": "… connecting",
-    "idle": "○ idle",
-    "working": "▶ working",
-    "paused": "❚❚ paused",
-    "reconnecting": "↯ reconnecting",
-    "crashed": "✕ crashed",
-    "stopped": "■ left",
-    # Of workers whose work is not seen:
-    "connected": "● connected",
-    "holding": "▷ holds tasks",
-    "frozen": "❚❚ frozen",
-    "disconnected": "↯ disconnected",
-    "gone": "✕ gone",
-    "closed": "■ closed",
+MAX_WORKERS = 64  # in the picture; the others are only counted
+MAX_ROWS = 8  # with more workers, only the task in progress is drawn
+MAX_QUEUES = 4
+MAX_TOKENS = 24  # in a queue, a buffer or a bin
+MAX_TRAY_TOKENS = 240  # finished tasks of all workers together
+MAX_ESTIMATE = 0.95  # of a task's progress: only the worker knows when it is done
+DURABILITY_WORDS = {True: ["durable"], False: ["not durable"], None: []}
+BINS = {
+    RETRYING: ("retrying", "Waiting to retry"),
+    states.DEAD_LETTERED: ("dead", "Dead-lettered"),
+    REJECTED: ("rejected", "Rejected"),
+    states.LOST: ("lost", "Lost"),
+    states.UNROUTABLE: ("other", "Unroutable"),
+    states.DONE_ELSEWHERE: ("other", "Done elsewhere"),
+    states.UNKNOWN: ("other", "Unaccounted for"),
+    states.UNPUBLISHED: ("other", "Never published"),
 }
-# Worth a word to a screen reader
-SAID = ("crashed", "gone", "paused", "frozen", "reconnecting", "disconnected")
+# The ledger's words for workers whose work it cannot see
+STATUS_WORDS = {"gone": "connection lost", "closed": "stopped", "holding": "", "connected": ""}
 
-# How much of its task a worker has done (0 to 1), and how much more it does each second.
-Pace = Callable[[WorkerRecord], tuple[float, float]]
+# How much of its task a worker has done (0 to 1) and how much it does per second; None if that isn't known.
+Pace = Callable[[WorkerRecord], tuple[float, float] | None]
 
 
 class Picture:
-    """The picture of a state at the moment ``now``, in seconds of the ledger.
+    """The picture of a state at ``now``, in seconds of the ledger.
 
-    ``sample`` has the broker's latest metrics. ``prefetch`` has prefetch counts by worker, for workers whose work is
-    not seen; 0 is no limit.
+    ``sample`` has the broker's latest metrics. ``final`` makes it the resting picture, which shows the result.
     """
 
     def __init__(
@@ -62,197 +50,266 @@ class Picture:
         state: RunState,
         *,
         now: float,
-        pace: Pace,
+        pace: Pace = lambda worker: None,
         title: str = "",
         sample: Sample | None = None,
-        prefetch: Mapping[str, int] | None = None,
+        final: bool = False,
     ) -> None:
-        self.state, self.now, self.title, self._pace, self._sample = state, now, title, pace, sample
-        loads, known = sample.loads if sample else (), {worker.name for worker in state.workers}
-        self._prefetch = {load.worker: load.prefetch for load in loads} | dict(prefetch or {})
-        # Workers that are not in the ledger, such as those in other terminals
-        self._others = [load for load in loads if load.worker not in known and load.delivered]
-        self.counts, self._word = state.counts(), done_or_acknowledged(state.workers)
-        names = [
-            "ready",
-            "with workers",
-            self._word,
-            *(outcome.value for outcome in list(Outcome)[DONE + 1 :]),
-        ]
-        counted = enumerate(zip(self.counts, names, strict=True))
-        self._where = [f"{count} {name}" for at, (count, name) in counted if count or at <= DONE]
-        workers = state.workers[:MOST_WORKERS]
-        self._tiles = len(workers) + len(self._others) > MOST_ROWS
-        self._most = max((worker.done_cost for worker in workers), default=0.0) or 1.0
-        self.queue = self._row(
-            "queue down" if state.broker_down else "queue", "queue", f"{self.counts[WAITING]} ready", WAITING,
-            note="✕ the broker is down" if state.broker_down else "",
-        )  # fmt: skip
-        self.workers = [*map(self._worker, workers), *([] if self._tiles else map(self._other, self._others))]
-        in_rows = {LOST} if any(worker.lost for worker in workers) else set()  # of their workers
-        self.ends = [
-            self._row(
-                "end lost" if place == LOST else "end dead",
-                f"{self.counts[place]} {outcome.value}",
-                "",
-                place,
-            )
-            for place, outcome in enumerate(Outcome)
-            if place > DONE and self.counts[place] and place not in in_rows
-        ]
-
-    # --- rows --------------------------------------------------------------------------------
-
-    def _box(self, task: int, look: str, mark: str = "", share: float = 0.0, rate: float = 0.0) -> Box:
-        again, cost = " again" * bool(self.state.delivered_before[task]), self.state.cost(task)
-        dots = (1.0 if cost is None else cost) * min(1.0, MOST_DOTS / self.state.highest_cost)
-        label = f"{mark}{self.state.label(task)}"
-        return Box(task, f"{look}{again}", label, BASE + PER_DOT * dots, min(1.0, share), rate)
-
-    def _boxes(self, tasks: Iterable[int], look: str) -> tuple[Box, ...]:
-        return tuple(self._box(task, look) for task in tasks)
-
-    def _row(self, look: str, name: str, status: str, place: int, note: str = "") -> Row:
-        """Return a row with the tasks that are in this place."""
-        boxes = self._boxes(
-            self.state.first(place, MOST_BOXES), "wait" if place == WAITING else look.split()[1]
+        self.state = state
+        self.now = now
+        self.title = title
+        self._pace = pace
+        self._sample = sample
+        self._final = final
+        self._seen = state.observations
+        self._routing = state.ledger.routing
+        self._where = Whereabouts(state, now, final=final)
+        self._settings = dict(self._seen.queues)
+        self._dead_letter_queues = sorted(
+            {
+                name
+                for queue in self._settings.values()
+                if not queue.delays
+                for name in queue.dead_letter_queues
+            }
         )
-        return Row(look, name, status, boxes=boxes, more=_more(self.counts[place] - len(boxes)), note=note)
+        self._queue_names = self._find_queues()
+        # Durability is a distraction until there is a restart, or queues to compare.
+        self._shows_durability = bool(state.restarts or state.broker_down or len(self._queue_names) > 1)
 
-    def _held(self, one: Delivery) -> Box:
-        if one.result == Kind.FINISHED:
-            return self._box(one.task, "unacked", "✓")
-        return self._box(one.task, "forgotten" if one.acked_early else "held")
-
-    def _worker(self, worker: WorkerRecord) -> Row:
-        waiting = [one for one in islice(worker.held.values(), MOST_BOXES) if one is not worker.current]
-        boxes, total, sign = tuple(map(self._held, waiting)), worker.prefetched, "+"
-        if worker.lost and not waiting:
-            boxes, total, sign = self._boxes(worker.lost[:MOST_BOXES], "lost"), len(worker.lost), "✕"
-        boxes = () if self._tiles else boxes
-        current: Box | str = ""
-        if worker.current is not None:
-            current = self._box(worker.current.task, "work", "", *self._pace(worker))
-        elif worker.evidence is Evidence.DELIVERIES:
-            current = "its work is not seen"
-        elif worker.work_hidden and worker.held:
-            current = f"holds {len(worker.held)}" + f", {len(worker.lanes)} at once" * (len(worker.lanes) > 1)
-        handed_over, hidden = worker.evidence is Evidence.DELIVERIES, worker.work_hidden
-        return Row(
-            f"worker {worker.status}", worker.name, STATES[worker.status], current, boxes,
-            _more(total - len(boxes), sign), self._prefetch_text(worker.name) if hidden else "",
-            f"⇥ {worker.delivered}" if handed_over else f"✔ {worker.done}", worker.evidence.value,
-            0.0 if hidden else worker.done_cost / self._most,
-        )  # fmt: skip
-
-    def _other(self, load: Load) -> Row:
-        held, prefetch = f"holds {load.unacknowledged} of {load.delivered}", self._prefetch_text(load.worker)
-        done = f"✔ {load.acknowledged}"
-        return Row("worker other", load.worker, "elsewhere", held, (), "", prefetch, done, "acknowledged")
-
-    def _prefetch_text(self, worker: str) -> str:
-        prefetch = self._prefetch.get(worker)
-        return "" if prefetch is None else f"prefetch {prefetch}" if prefetch else "no prefetch limit"
-
-    # --- sentences ---------------------------------------------------------------------------
-
-    def sums(self) -> Iterator[str]:
-        """Yield where the published tasks are, as a sum; and why the workers' ✔ add up to more than the done ones."""
-        yield f"{len(self.state.state)} published  =  {'  +  '.join(self._where)}"
-        workers, done = self.state.workers, self.counts[DONE]
-        own, elsewhere = (
-            sum(worker.done for worker in workers),
-            sum(load.acknowledged for load in self._others),
-        )
-        again = sum(max(0, times - 1) for times in self.state.times_done)
-        if own > done:  # an acknowledgement on its way is not worth a word: that is over in a moment
-            held = (one for worker in workers for one in worker.held.values())
-            own -= sum(
-                one.result == Kind.FINISHED and self.now - (one.ended or 0) < ACK_DELAY for one in held
-            )
-        extra = {
-            f"{self._word} once more": again,
-            "not acknowledged": own - again - done,
-            "elsewhere": elsewhere,
+    def scene(self) -> Scene:
+        """Return the picture as plain data."""
+        state = self.state
+        where = self._where
+        workers = self._workers()
+        busy = state.broker_down or any(map(where.count, (states.WAITING, states.IN_FLIGHT, RETRYING)))
+        running = bool(busy) and not self._final
+        # Like the charts, the clock counts from the first task to the end of the work.
+        clock = state.clock(self.now if running else state.end(self.now))
+        totals = captions.totals(state, where, workers)
+        return {
+            "title": self.title,
+            "say": totals,
+            "caption": captions.result(state, where, workers, clock) if self._final else totals,
+            "at": self.now,
+            "now": round(clock, 2),
+            "running": running,
+            "final": self._final,
+            "down": state.broker_down,
+            "published": len(where.places) - where.count(states.UNPUBLISHED),
+            "maxCost": state.highest_cost,
+            "metrics": self._metrics(),
+            "queues": self._queues(),
+            "bins": self._bins(has_workers=bool(workers)),
+            "workers": workers[:MAX_WORKERS],
+            "moreWorkers": max(0, len(workers) - MAX_WORKERS),
         }
-        if parts := [f"{count} {what}" for what, count in extra.items() if count > 0]:
-            yield f"✔ {own + elsewhere}  =  {'  +  '.join([f'{done} {self._word}', *parts])}"
+
+    def _token(self, task: int, look: str) -> Token:
+        state = self.state
+        if state.delivered_before[task]:
+            look += " again"
+        if self._shows_durability and state.ledger.task_id(task) in self._routing.transient:
+            look += " transient"
+        return Token(task, state.label(task), state.cost(task) or 0.0, look, state.times_delivered[task])
+
+    def _tokens(self, tasks: Iterable[int], look: str) -> list[Token]:
+        return [self._token(task, look) for task in islice(tasks, MAX_TOKENS)]
+
+    # --- queues ------------------------------------------------------------------------------
+
+    def _find_queues(self) -> list[str]:
+        """Return the queues that get a row. A dead-letter queue that nobody uses directly is drawn as a bin."""
+        consumed = {queue for queue, _ in list(self._routing.subscriptions.values())}
+        names = [
+            name
+            for name, settings in self._settings.items()
+            if not settings.delays and (name in consumed or name not in self._dead_letter_queues)
+        ]
+        return names or [""]
+
+    def _row_of(self, queue: str | None) -> int:
+        if queue not in self._queue_names:
+            return 0
+        return min(self._queue_names.index(queue), MAX_QUEUES - 1)
+
+    def _by_row(self, tasks: Iterable[int]) -> list[list[int]]:
+        rows: list[list[int]] = [[] for _ in self._queue_names[:MAX_QUEUES]]
+        for task in tasks:
+            rows[self._row_of(self._routing.queue_of.get(self.state.ledger.task_id(task)))].append(task)
+        return rows
+
+    def _queues(self) -> list[QueueRow]:
+        names = self._queue_names
+        waiting = self._where.tasks(states.WAITING)
+        if len(names) == 1:
+            return [self._queue(names[0], self._where.count(states.WAITING), waiting)]
+        if len(names) > MAX_QUEUES:
+            names = [*names[: MAX_QUEUES - 1], f"{len(names) - MAX_QUEUES + 1} more queues"]
+        return [
+            self._queue(name, len(tasks), tasks)
+            for name, tasks in zip(names, self._by_row(waiting), strict=True)
+        ]
+
+    def _queue(self, name: str, count: int, tasks: Iterable[int]) -> QueueRow:
+        subscriptions = self._routing.subscriptions
+        redeclared = count or any(
+            worker.state == "connected"
+            and worker.name in subscriptions
+            and subscriptions[worker.name].queue == name
+            for worker in self.state.workers
+        )
+        gone = self._seen.gone_in_restart.get(name, self.now + 1) <= self.now and not redeclared
+        note = self._durability(name) if self._shows_durability else ""
+        return QueueRow(name=name, note=note, gone=gone, count=count, tokens=self._tokens(tasks, "ready"))
+
+    def _durability(self, queue: str) -> str:
+        """Return how the queue was declared and its messages were published: "durable, transient messages"."""
+        settings = self._settings.get(queue)
+        words = DURABILITY_WORDS[settings.durable if settings else None]
+        kinds = {
+            "transient" if task_id in self._routing.transient else "persistent"
+            for task_id, name in list(self._routing.queue_of.items())
+            if name == queue
+        }
+        if kinds:
+            words = [*words, f"{listed(sorted(kinds))} messages"]
+        return ", ".join(words)
+
+    def _bins(self, *, has_workers: bool) -> list[Bin]:
+        where = self._where
+        bins = []
+        for place, (kind, title) in BINS.items():
+            count = where.count(place)
+            if place == states.DEAD_LETTERED and self._dead_letter_queues:
+                kind, title = "dead queue", listed(self._dead_letter_queues)
+            elif not count:
+                continue
+            if place == states.LOST and self.state.restarts and not has_workers:
+                for row, tasks in enumerate(self._by_row(where.tasks(place))):
+                    if tasks:
+                        tokens = self._tokens(tasks, kind)
+                        bins.append(Bin(kind=kind, title=title, count=len(tasks), tokens=tokens, beside=row))
+            else:
+                tokens = self._tokens(where.tasks(place), kind.split()[0])
+                bins.append(Bin(kind=kind, title=title, count=count, tokens=tokens, beside=None))
+        return bins
+
+    # --- workers -----------------------------------------------------------------------------
+
+    def _workers(self) -> list[WorkerRow]:
+        state = self.state
+        loads = {load.worker: load for load in (self._sample.loads if self._sample else ())}
+        rows = [
+            self._worker(worker, log, desk, loads.get(worker.name))
+            for worker, log, desk in zip(state.workers, state.logs, self._where.desks, strict=True)
+            if worker.connections
+        ]
+        known = {worker.name for worker in state.workers}
+        return rows + [
+            _unobserved(load) for name, load in loads.items() if name not in known and load.delivered
+        ]
+
+    def _worker(self, worker: WorkerRecord, log: WorkerLog, desk: Desk, load: Load | None) -> WorkerRow:
+        subscription = self._routing.subscriptions.get(worker.name)
+        prefetch = subscription.prefetch if subscription else load.prefetch if load else None
+        if worker.auto_ack:
+            prefetch = 0  # RabbitMQ ignores it
+            setting = "auto-ack"
+        else:
+            setting = "" if prefetch is None else prefetch_limit(prefetch or None)
+        has_row = len(self.state.workers) <= MAX_ROWS
+        buffer = desk.buffer[:MAX_TOKENS] if has_row else []
+        tray = desk.finished[-(MAX_TRAY_TOKENS // len(self.state.workers)) :] if has_row else []
+        progress, pace = self._progress(worker, log, desk.current)
+        return WorkerRow(
+            name=worker.name,
+            status=self._status(worker, log, desk),
+            queue=self._row_of(subscription.queue if subscription else None),
+            prefetch=prefetch or 0,
+            setting=setting,
+            current=None if desk.current is None else self._token(desk.current.task, "work"),
+            progress=round(progress, 3),
+            pace=round(pace, 3),
+            waiting=len(desk.buffer),
+            buffer=[self._token(delivery.task, _buffer_look(delivery, log)) for delivery in buffer],
+            finished=desk.finished_count,
+            word=self._where.done_word(worker),
+            tray=[self._finished(delivery, log) for delivery in tray],
+            acks=0 if worker.auto_ack else worker.acknowledged,
+            nacks=log.nacks,
+        )
+
+    def _status(self, worker: WorkerRecord, log: WorkerLog, desk: Desk) -> str:
+        status = STATUS_WORDS.get(worker.status, worker.status)
+        if worker.status == "gone" and worker.name in self._seen.programs:
+            return "crashed"
+        if not status and desk.current is not None:
+            status = "working"
+        elif not status and not desk.buffer and (log.reports_work or not worker.auto_ack):
+            status = "idle"
+        # The lab stops every worker at the end, which isn't part of the result.
+        return "" if self._final and status in ("stopped", "idle") else status
+
+    def _finished(self, delivery: Delivery, log: WorkerLog) -> Token:
+        look = "handed" if delivery.end == Kind.HANDED_OVER and delivery not in log.sent else "done"
+        if self._where.times_done(delivery.task) > 1:
+            look += " twice"
+        if (
+            delivery.end != Kind.ACKNOWLEDGED
+            and not delivery.acked_early
+            and delivery.end != Kind.HANDED_OVER
+        ):
+            look += " copy"  # the message itself went back to the queue
+        return self._token(delivery.task, look)
+
+    def _progress(
+        self, worker: WorkerRecord, log: WorkerLog, current: Delivery | None
+    ) -> tuple[float, float]:
+        """Return the progress of the current task and its pace; for a program, an estimate from the task's cost."""
+        if current is None:
+            return 0.0, 0.0
+        if current is worker.current and (known := self._pace(worker)) is not None:
+            return known
+        started = log.started.get(current, current.started)
+        duration = (self.state.cost(current.task) or 0.0) * self._seen.seconds_per_dot
+        if started is None or not duration or worker.paused:
+            return 0.0, 0.0
+        return min(MAX_ESTIMATE, max(0.0, self.now - started) / duration), 1 / duration
 
     def _metrics(self) -> str:
-        """Return what the broker counted."""
-        if (sample := self._sample) is None:
+        """Return what the broker counted last, which is always a little behind the rest of the picture."""
+        sample = self._sample
+        if sample is None or self._final:
             return ""
-        # Its metrics are always a little old: they are not to contradict the rest of the picture.
-        age, shown = self.now - sample.time, sum(worker.unacknowledged for worker in self.state.workers)
-        if self.state.all_finished and sample.unacknowledged != shown:
-            return ""  # the last picture stays, and no newer count would replace this one
-        when = "" if sample.unacknowledged == shown else " a moment ago"
-        when = f" {age:.0f} s ago" if age >= 1.5 else when
-        more = f", {len(self._others)} workers elsewhere" if self._tiles and self._others else ""
+        counted = f"RabbitMQ last counted {sample.ready} ready, {sample.unacknowledged} unacked"
         if sample.leader:
-            more += f"; {sample.leader} leads, online {' '.join(sample.online)}"
-        metrics = f"{sample.ready} ready, {sample.unacknowledged} unacknowledged"
-        return f"RabbitMQ {'counted' if when else 'counts'}{when}: {metrics}{more}"
-
-    def say(self) -> str:
-        """Return a description for screen readers."""
-        ready, held, _, *others = self._where
-        twice = [f"{self.state.done_twice} {self._word} twice"] if self.state.done_twice else []
-        done = f"{self.counts[DONE]} of {plural(len(self.state.state), 'task')} {self._word}"
-        said = [f"{', '.join([done, ready, held, *others, *twice])}."]
-        said += ["The broker is down."] if self.state.broker_down else []
-        for status in SAID:
-            if names := [worker.name for worker in self.state.workers if worker.status == status]:
-                how = "disconnected unexpectedly" if status == "gone" else status
-                said.append(f"{', '.join(names[:5])}{' and others' if len(names) > 5 else ''} {how}.")
-        return " ".join(said)
-
-    # --- the whole ---------------------------------------------------------------------------
-
-    def _missing(self) -> list[str]:
-        missing = len(self.state.workers) - MOST_WORKERS
-        return [f"and {missing} more workers"] if missing > 0 else []
-
-    def html(self) -> str:
-        """Return the picture as HTML; the clock is missing, because it goes on."""
-        rows, look = self.workers, "lk-tiles" if self._tiles else "lk-workers"
-        if len(rows) > MOST_WIDE_TILES:
-            look += " narrow"
-            rows = [row._replace(name=row.name.rpartition("-")[2][:6], status=row.status[:1]) for row in rows]
-        heads = "".join(f"<small>{head}</small>" for head in HEADS) if rows and not self._tiles else ""
-        lines = "".join(f"<p>{html.escape(line)}</p>" for line in self.sums())
-        return (
-            f'<h4>{html.escape(self.title)}</h4>{lines}{self.queue.html()}<div class="lk-heads">{heads}</div>'
-            f'<div class="{look}">{"".join(row.html() for row in rows)}</div><p>{"".join(self._missing())}</p>'
-            f"{''.join(row.html() for row in self.ends)}"
-            f"<footer><span>{html.escape(self._metrics())}</span><span>{KEY}</span></footer>"
-        )
-
-    def scene(self, speed: float = 1.0, *, ended: bool = False, faults: dict | None = None) -> dict:
-        """Return the picture as data for the browser, which moves it on at this ``speed`` (0: not at all)."""
-        # The clock counts as the charts do: from the first task to the end of the work.
-        over = ended or self.state.all_finished
-        clock = round(self.state.clock(self.state.end(self.now) if over else self.now), 2)
-        rate = 0 if over or self.state.clock_start is None else speed
-        return {"html": self.html(), "say": self.say(), "now": clock, "rate": rate, "faults": faults or {}}
-
-    def text(self, width: int = 80) -> str:
-        """Return the picture as text for a terminal."""
-        sums = [line if len(line) <= width else " ".join(line.split()) for line in self.sums()]
-        rows = [row.text() for row in (self.queue, *self.workers, *self.ends)]
-        lines = [*([self.title] if self.title else []), *sums, *rows, *self._missing()]
-        return "\n".join(line[:width] for line in lines)
+            counted += f"; leader {sample.leader}, online {' '.join(sample.online)}"
+        return counted
 
 
-def _more(count: int, sign: str = "+") -> str:
-    return f"{sign}{count}" if count > 0 else ""
+def _buffer_look(delivery: Delivery, log: WorkerLog) -> str:
+    if delivery.result == Kind.FINISHED or delivery in log.sent:
+        return "unacked"
+    return "forgotten" if delivery.acked_early or delivery.end else "held"
 
 
-def still(scene: dict, ledger: Ledger | None = None) -> str:
-    """Return a scene as HTML that needs no script. With a ``ledger``, its tasks' histories can be opened below it."""
-    label = html.escape(scene["say"], quote=True)
-    return (
-        f'<div class="lk-live"><style>{STYLE.read_text(encoding="utf-8")}</style>'
-        f'<div class="lk-picture" role="img" aria-label="{label}">{scene["html"]}</div>'
-        f"<time>{scene['now']:.1f} s</time>{task_popups([(ledger, {})]) if ledger else ''}</div>"
+def _unobserved(load: Load) -> WorkerRow:
+    """Return the row of a worker that only the broker's metrics show, such as one in another terminal."""
+    return WorkerRow(
+        name=load.worker,
+        status="elsewhere",
+        queue=0,
+        prefetch=load.prefetch,
+        setting=prefetch_limit(load.prefetch) if load.prefetch else "",
+        current=None,
+        progress=0.0,
+        pace=0.0,
+        waiting=load.unacknowledged,
+        buffer=[],
+        finished=load.acknowledged,
+        word="acknowledged",
+        tray=[],
+        acks=load.acknowledged,
+        nacks=0,
     )

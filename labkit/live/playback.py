@@ -11,36 +11,47 @@ from typing import Any
 from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.live import display
+from labkit.live.html_player import scenes_of
 from labkit.live.live_view import FPS, TERMINAL_FPS
 from labkit.live.played_run import PlayedRun
+from labkit.live.scene import Scene
+from labkit.live.scene_text import scene_text
 from labkit.results.run import Run
 
 SLOWEST, FASTEST = 0.5, 10.0
-SPEEDS = (0.5, 1.0, 2.0, 5.0, 10.0)  # of the list; 2 is twice as fast as the run
 
 
 @earlier_names(zero="clock_start")
 class Playback(PlayedRun):
-    """A run that is played; ``playback`` makes one. Every button has a method of the same name.
+    """A run that is played; ``playback`` makes one.
+
+    In a notebook the browser plays the run. The methods steer it, but its own controls don't change this object.
 
     ``began`` and ``length`` are its first and its last moment, ``clock_start`` the one that is 0 s on the clock, in
     seconds since the run's ledger began.
     """
 
-    scene: dict  # the last picture as plain data
+    scene: Scene  # the last picture as plain data
 
-    def __init__(self, run: Run, *, speed: float = 1.0, screen=None) -> None:
+    def __init__(self, run: Run, *, speed: float = 1.0, screen: Any = None) -> None:
         super().__init__(run)
+        self._browser: display.EmbeddedView | None = None
         self.speed = speed
         self._lock = threading.RLock()
         self._stopping, self._wake = threading.Event(), threading.Event()
         self.playing = True  # unless it is paused or has ended
         self.on_draw: Callable[[], object] = lambda: None
-        self._screen = screen or display.choose_view(lambda: (self.buttons(),))
+        self._screen = screen or display.choose_view()
         self._screen.ledger = run.ledger
         self.frames = 0
         self.problem: Exception | None = None
+        if isinstance(self._screen, display.EmbeddedView):
+            scenes = scenes_of(run)
+            self._result = scenes[-1]
+            self._browser = self._screen
+            self._browser.load(scenes, lambda: scene_text(self._result))
         self._draw()
+        self._cue()
         self._thread = threading.Thread(target=self._play, name="playback", daemon=True)
         self._thread.start()
 
@@ -56,6 +67,7 @@ class Playback(PlayedRun):
         if not isinstance(speed, (int, float)) or not SLOWEST <= speed <= FASTEST:
             raise UsageError(f"speed is {speed!r}.", do=f"Use {SLOWEST:g} to {FASTEST:g}.")
         self._speed = float(speed)
+        self._cue()
 
     def play(self) -> None:
         """Continue; at the end, begin again."""
@@ -63,12 +75,14 @@ class Playback(PlayedRun):
             if self.position >= self.length:
                 self.seek(self.began)
             self.playing = True
+        self._cue()
         self._wake.set()
 
     def pause(self) -> None:
         """Pause at the present moment."""
         self.playing = False
         self._draw()
+        self._cue()
 
     def step(self) -> None:
         """Pause at the next event."""
@@ -76,15 +90,17 @@ class Playback(PlayedRun):
             self.playing = False
             self.seek_next()
         self._draw()
+        self._cue()
 
     def go_to(self, seconds: float) -> None:
         """Show this moment of the run, in seconds since its ledger began."""
         with self._lock:
             self.seek(seconds)
         self._draw()
+        self._cue()
 
     def stop(self, timeout: float = 10) -> None:
-        """End the playback: the picture stays, without its buttons. Harmless when repeated."""
+        """End the playback: the picture stays. Harmless when repeated."""
         self._stopping.set()
         self._wake.set()
         if self._thread is not threading.current_thread():
@@ -101,37 +117,13 @@ class Playback(PlayedRun):
 
     def text(self) -> str:
         """Return the picture as text."""
-        return self.picture().text()
+        return scene_text(self.scene)
 
     def buttons(self) -> Any:
-        """Return a widget with buttons for all of this, which follow the playback."""
+        """Return an empty widget, for programs that display it: the picture has its own controls."""
         import ipywidgets
 
-        play = ipywidgets.Button(layout={"width": "7em"})
-        step = ipywidgets.Button(description="❙▶ Step", tooltip="to the next event", layout={"width": "7em"})
-        speeds = [(f"{speed:g} ×", speed) for speed in sorted({*SPEEDS, self.speed})]
-        speed = ipywidgets.Dropdown(options=speeds, value=self.speed, layout={"width": "6em"})
-        where = ipywidgets.FloatSlider(
-            min=self.began - self.clock_start, max=self.length - self.clock_start, step=0.01,
-            readout_format=".1f", description="seconds", layout={"flex": "1 1 20em"},
-        )  # fmt: skip
-        shown = [0.0]  # where the playback has put the slider
-
-        def move(change: dict[str, Any]) -> None:
-            if change["new"] != shown[0]:  # a person moved it
-                self.go_to(change["new"] + self.clock_start)
-
-        def follow() -> None:
-            play.description = "❚❚ Pause" if self.playing else "▶ Play"
-            shown[0] = where.value = round(self.position - self.clock_start, 2)
-
-        play.on_click(lambda _: self.pause() if self.playing else self.play())
-        step.on_click(lambda _: self.step())
-        speed.observe(lambda change: setattr(self, "speed", change["new"]), "value")
-        where.observe(move, "value")
-        self.on_draw = follow
-        look = {"max_width": "1180px", "flex_flow": "row wrap"}
-        return ipywidgets.HBox([play, step, speed, where], layout=look)
+        return ipywidgets.HBox()
 
     # --- the thread --------------------------------------------------------------------------
 
@@ -158,12 +150,18 @@ class Playback(PlayedRun):
         except Exception as error:
             self.problem = error
         finally:
-            self._screen.end(self.scene, self.text)
+            last_scene = self.scene if self._browser is None else self._result
+            self._screen.end(last_scene, lambda: scene_text(last_scene))
+
+    def _cue(self) -> None:
+        if self._browser is not None:
+            self._browser.cue(self.position, playing=self.playing, speed=self._speed)
 
     def _draw(self) -> None:
         with self._lock:
-            self.scene = self.picture().scene(self._speed if self.playing else 0)
-            self._screen.draw(self.scene, self.text)
+            self.scene = self.picture().scene()
+            if self._browser is None:
+                self._screen.draw(self.scene, self.text)
             self.frames += 1
         self.on_draw()
 
@@ -174,7 +172,7 @@ class Playback(PlayedRun):
 def playback(run: Run | str | Path, *, speed: float = 1.0) -> Playback:
     """Play a run, or a saved one by its file's name, at 0.5 to 10 times its ``speed``, and return at once.
 
-    In a notebook it has buttons: play, pause, step, speed and position. No broker is needed. Raises SavedRunError for a
+    In a notebook it has controls to pause, step and scrub. No broker is needed. Raises SavedRunError for a
     file that is not a run, and UsageError for another speed or a run without events.
     """
     return Playback(run if isinstance(run, Run) else Run.load(run), speed=speed)

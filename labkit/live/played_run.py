@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from labkit.errors import UsageError
 from labkit.ledger import WorkerRecord
+from labkit.ledger.routing import Subscription
+from labkit.live.observations import QueueSettings, observations_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.results.run import Run
@@ -22,13 +24,21 @@ class PlayedRun:
         if not self.times:
             what = "This run has no events to play."
             raise UsageError(what, do="Choose a run in which something happened.")
-        self.began, self.length = self.times[0], self.times[-1] + AFTER_LAST_EVENT  # seconds
+        _read_settings(run)
+        self.began = self.times[0]  # seconds
+        self.length = max([self.times[-1], *self.observed_times()]) + AFTER_LAST_EVENT
         self._ends = {(span.worker, span.started): span.ended for span in run.ledger.spans()}
         whole = RunState(run.ledger)
         whole.read()
         self.clock_start = whole.clock_start or 0.0  # like the time axis of the charts
         self.position = self.length + 1
         self.seek(self.began)
+
+    def observed_times(self) -> list[float]:
+        """Return the moments at which a live view saw something that the ledger doesn't have."""
+        seen = observations_of(self.run.ledger)
+        reported = [report.time for report in seen.reports]
+        return [*reported, *seen.lost_in_restart.values(), *seen.gone_in_restart.values()]
 
     def seek(self, seconds: float) -> None:
         """Go to this moment of the run. To go back, the ledger is read again from the beginning."""
@@ -47,7 +57,14 @@ class PlayedRun:
         """Return the picture of this moment."""
         samples = [sample for sample in self.run.loads.samples if sample.time <= self.position]
         latest = samples[-1] if samples else None
-        return Picture(self._state, now=self.position, pace=self._pace, title=self.run.name, sample=latest)
+        return Picture(
+            self._state,
+            now=self.position,
+            pace=self._pace,
+            title=self.run.name,
+            sample=latest,
+            final=self.position >= self.length,
+        )
 
     def _pace(self, worker: WorkerRecord) -> tuple[float, float]:
         """Return how much of its task the worker has done, and how much more it does each second."""
@@ -56,3 +73,19 @@ class PlayedRun:
         if seconds <= 0:
             return 0.0, 0.0
         return min(1.0, (self.position - since) / seconds), 0.0 if worker.paused else 1 / seconds
+
+
+def _read_settings(run: Run) -> None:
+    """Fill in the queue and the prefetch counts from the run's description, unless a live view has seen them."""
+    seen = observations_of(run.ledger)
+    routing = run.ledger.routing
+    queues = run.about.get("queues")
+    if not seen.queues:
+        names = list(dict.fromkeys(routing.queue_of.values()))
+        if not names and isinstance(queues, list) and len(queues) == 1:
+            names = [str(queues[0])]
+        seen.queues.update(dict.fromkeys(names, QueueSettings()))
+    workers = run.about.get("workers")
+    for worker in workers if isinstance(workers, list) else ():
+        if isinstance(worker, dict) and isinstance(prefetch := worker.get("prefetch") or 0, int):
+            routing.subscriptions.setdefault(str(worker.get("name")), Subscription("", prefetch))

@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import math
+import re
 from bisect import bisect_right
 
-from labkit.ledger import Kind, Ledger, TaskStates
+from labkit.ledger import Delivery, Kind, Ledger, TaskStates
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.task_identity import is_generated
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
+from labkit.live.observations import observations_of
+from labkit.live.worker_log import WorkerLog
+
+NUMBERED_BODY = re.compile(rb"([A-Za-z]+) (\d{1,6})(?: |$)")  # "email 3 ....."
 
 CLOCK_STARTS = frozenset((int(Kind.PUBLISHED), int(Kind.STARTED)))  # the first of these is 0 s on a chart
 # The last of these is the end of a chart: work that ended, and a broker that is running again.
@@ -23,6 +30,7 @@ CLOCK_ENDS = frozenset(
         Kind.BROKER_UP,
     )
 )
+REFUSALS = frozenset((int(Kind.REJECTED), int(Kind.DELAYED)))
 
 
 class RunState(TaskStates):
@@ -34,10 +42,21 @@ class RunState(TaskStates):
         self.clock_start: float | None = None  # seconds of the ledger at the first task
         self._last_end = 0.0  # when work ended last
         self._task_costs: list[float | None] = []
-        super().__init__(costs=self._task_costs)
+        self.observations = observations_of(ledger)
+        self.logs: list[WorkerLog] = []  # by worker
+        self.times_delivered: list[int] = []  # by task
+        self.last_refusal: dict[int, int] = {}  # by task: REJECTED or DELAYED, until it is delivered again
+        self.restarts = 0  # how often the broker has come back
+        self._open: list[Delivery] = []
+        self._reports_read = 0
+        self._labels: dict[int, str] = {}
+        super().__init__(keep_deliveries=True, costs=self._task_costs)
 
     def read(self, until: float | None = None) -> int:
-        """Apply the new events (up to ``until`` seconds) and return how many there were."""
+        """Apply the new events and program reports (up to ``until`` seconds) and return how many there were."""
+        return self._read_events(until) + self._read_reports(math.inf if until is None else until)
+
+    def _read_events(self, until: float | None) -> int:
         columns = self.ledger.columns(self.event_count)
         if until is not None:
             count = bisect_right(columns[0], until)
@@ -64,7 +83,41 @@ class RunState(TaskStates):
                 self.highest_cost = cost
         worker_count = max(len(self.workers), max(columns[3]) + 1)
         self.apply(columns, self.ledger.notes, known, self.ledger.workers[:worker_count])
+        self.restarts += columns[1].tobytes().count(Kind.BROKER_UP)
+        self._follow_deliveries()
         return len(columns[0])
+
+    def _follow_deliveries(self) -> None:
+        """Pass new and finished deliveries on to their workers' logs."""
+        self.logs.extend(WorkerLog() for _ in self.workers[len(self.logs) :])
+        self.times_delivered.extend([0] * (len(self.state) - len(self.times_delivered)))
+        new = self.deliveries[:]
+        self.deliveries.clear()
+        for delivery in new:
+            self.times_delivered[delivery.task] += 1
+            if self.workers[delivery.worker].name in self.observations.programs:
+                task = self.ledger.task(self.ledger.task_id(delivery.task))
+                self.logs[delivery.worker].expect_reports(delivery, task.body if task else b"")
+        deliveries = self._open + new
+        self._open = [delivery for delivery in deliveries if not delivery.end]
+        for delivery in deliveries:
+            if self.last_refusal:
+                self.last_refusal.pop(delivery.task, None)
+            if delivery.end:
+                self.logs[delivery.worker].close(delivery)
+                if delivery.end in REFUSALS:
+                    self.last_refusal[delivery.task] = delivery.end
+
+    def _read_reports(self, until: float) -> int:
+        reports = [
+            report for report in self.observations.reports[self._reports_read :] if report.time <= until
+        ]
+        self._reports_read += len(reports)
+        for report in reports:
+            for worker, log in zip(self.workers, self.logs, strict=True):
+                if worker.name == report.worker:
+                    log.add_report(report)
+        return len(reports)
 
     def clock(self, now: float) -> float:
         """Return the time on a chart, in seconds since the first task, for ``now``, the ledger's time."""
@@ -85,18 +138,18 @@ class RunState(TaskStates):
 
     # --- for the picture ---------------------------------------------------------------------
 
-    def first(self, place: int, limit: int) -> list[int]:
-        """Return the first tasks that are in this place, in the order of publishing."""
-        found: list[int] = []
-        position = -1
-        while len(found) < limit and (position := self.state.find(place, position + 1)) >= 0:
-            found.append(position)
-        return found
-
     def cost(self, t: int) -> float | None:
         """Return the cost of the task in dots, or None if it is not known."""
         return self._task_costs[t]
 
     def label(self, t: int) -> str:
-        """Return a short name of the task."""
-        return self.ledger.label(self.ledger.task_id(t))
+        """Return a short name of the task: 3 for the message "email 3 .....", otherwise its label in the ledger."""
+        if t not in self._labels:
+            task_id = self.ledger.task_id(t)
+            task = self.ledger.task(task_id)
+            numbered = NUMBERED_BODY.match(task.body) if task else None
+            if numbered and (is_generated(task_id) or numbered[1] == b"email"):
+                self._labels[t] = numbered[2].decode()
+            else:
+                self._labels[t] = self.ledger.label(task_id)
+        return self._labels[t]

@@ -13,10 +13,7 @@ import ipywidgets
 
 from labkit import charts
 from labkit.errors import LabError
-from labkit.ledger import Ledger
 from labkit.live import Playback, display
-from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
 from labkit.notebook import show_widget
 from labkit.playground.form import SettingsForm, box, choice
 from labkit.playground.playground import Playground, run_folders
@@ -35,9 +32,7 @@ class Panel:
 
     def __init__(self, playground: Playground) -> None:
         self.playground = playground
-        playground.screen = self._view = display.EmbeddedView()
-        empty = Picture(RunState(Ledger()), now=0.0, pace=lambda _: (0.0, 0.0), title="Choose, and press Run")
-        self._view.draw(empty.scene(), str)
+        playground.screen = self._view = display.EmbeddedView("Choose the settings, then press Run.")
         self._playback: Playback | None = None
         self._drawn: object = None  # the results that were drawn last
         self._lock = threading.RLock()
@@ -86,11 +81,10 @@ class Panel:
             box(self.save, self.saved, self.load, row=True),
             look="lkp-left",
         )
-        self._under = box()  # the buttons of a playback
         self.pages = {name: ipywidgets.HTML(NO_CHARTS) for name in RESULTS}
         self.results = ipywidgets.Tab(list(self.pages.values()), titles=RESULTS)
         self.results.add_class("lkp-results")
-        right = box(box(self._view.widget, self._under, look="lkp-view"), self.results, look="lkp-right")
+        right = box(box(self._view.widget, look="lkp-view"), self.results, look="lkp-right")
         style = ipywidgets.HTML(
             f"<style>{STYLE.read_text(encoding='utf-8')}</style>", layout={"display": "none"}
         )
@@ -167,13 +161,11 @@ class Panel:
         def play() -> None:
             self._end_playback()
             self._playback = self.playground.playback(self.which.value)
-            self._under.children = (self._playback.buttons(),)
 
         self._do(play)
 
     def _end_playback(self) -> None:
         playback, self._playback = self._playback, None
-        self._under.children = ()
         if playback is not None:
             playback.stop()
 

@@ -119,7 +119,8 @@ class Playground:
         with contextlib.ExitStack() as stack:
             if settings.crew != "threads":
                 stack.enter_context(lab.tap())
-            view = stack.enter_context(Watch(lab, screen=self.screen, follow=True))
+            faults = [] if settings.crew == "threads" else None  # the panel has its own buttons for threads
+            view = stack.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
             view.buttons.injected = self._note
             for fault in settings.happenings:
                 stack.enter_context(happen(lab, **vars(fault)))

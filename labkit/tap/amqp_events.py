@@ -25,6 +25,7 @@ class Message(NamedTuple):
     fingerprint: bytes  # equal for messages that nothing tells apart
     body: bytes
     content_type: str | None
+    persistent: bool = False
     death_history: str | None = None  # the queues that it was dead-lettered from, in words
     dead_lettered_from: tuple[str, ...] = ()  # the same as names, the last one first
     reply_to: str = ""
@@ -37,8 +38,9 @@ class Message(NamedTuple):
         """Return what is needed of a message with these properties."""
         message_id, headers = id_of(properties, body), properties.headers
         fingerprint = fingerprint_of(message_id, properties, body)
+        persistent = properties.delivery_mode == spec.PERSISTENT_DELIVERY_MODE
         if not (headers or properties.reply_to or properties.expiration):  # the usual case
-            return cls(message_id, fingerprint, body, properties.content_type)
+            return cls(message_id, fingerprint, body, properties.content_type, persistent)
         deaths = headers.get("x-death") if headers else None
         deaths = [one for one in deaths if isinstance(one, dict)] if isinstance(deaths, list) else []
         milliseconds = text(properties.expiration)
@@ -47,6 +49,7 @@ class Message(NamedTuple):
             fingerprint,
             body,
             properties.content_type,
+            persistent,
             death_history(headers),
             tuple(text(one.get("queue")) for one in deaths),
             text(properties.reply_to),

@@ -9,6 +9,7 @@ from typing import Any
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import INTO_ITSELF
 from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, foreign_mode, mode_of
+from labkit.ledger.routing import Subscription
 from labkit.tap import amqp_events
 from labkit.tap.traffic_recorder import HeldDelivery, Tag, TrafficRecorder, routing_keys
 
@@ -69,6 +70,8 @@ class ConnectionRecorder:
         mode, self.session = self.session.mode, ledger.session(self.name, self.recorder.record)
         if mode:
             self.session.change_mode(mode)
+        for consumer in self.consumers.values():
+            self._record_subscription(consumer)
         held, self.held, self._delivery_number = self.held, {}, 0
         for tag, one in held.items():
             self.recorder.add_task(one.task_id, one.event.message)
@@ -79,9 +82,13 @@ class ConnectionRecorder:
     def _subscribed(self, event: amqp_events.Subscribed) -> None:
         if self.recorder.queues.holds_tasks(event.queue):
             self.consumers[event.channel, event.tag] = event
+            self._record_subscription(event)
             if not self.recorder.queues.dead_letters(event.queue):  # a policy may say so
                 self.recorder.request_topology()
             self._update_mode()
+
+    def _record_subscription(self, event: amqp_events.Subscribed) -> None:
+        self.recorder.ledger.routing.subscriptions[self.name] = Subscription(event.queue, self.prefetch or 0)
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
         self.consumers.pop((event.channel, event.tag), None)
@@ -246,6 +253,7 @@ class ConnectionRecorder:
                 task_id = recorder.ids.published(queue, message.fingerprint, message.id, message.body)
                 if task_id not in recorder.added:  # a task of the lab's may be published twice
                     recorder.add_task(task_id, message)
+                recorder.ledger.routing.add_task(task_id, queue, message.persistent)
                 recorder.record(Kind.PUBLISHED, task_id)
             task_ids.append(task_id)
         self.published += bool(task_ids)

@@ -1,0 +1,83 @@
+"""Put scenes on one time line, which the browser can pause, scrub and replay."""
+
+from __future__ import annotations
+
+import json
+import secrets
+
+from labkit.live.scene import Scene
+
+LEAD_IN = 0.3  # seconds of film before the first task
+LINGER = 1.3  # seconds of film after the last change, in which the tasks reach their places
+MAX_SILENCE = 3.0  # seconds without a new scene after which the browser stops a running clock
+MAX_SCENES = 900  # that are kept; a longer film is thinned out
+
+
+class Film:
+    """The time line of one or more experiments. It runs in real time, but skips the stretches with nothing to do."""
+
+    def __init__(self) -> None:
+        self._id = secrets.token_hex(4)
+        self._take = 0  # the number of the experiment
+        self._last: Scene | None = None
+        self._changed = 0.0  # when the totals last changed, in seconds of film
+
+    def stamp(self, scene: Scene) -> Scene:
+        """Return the next scene with its place in the film: it begins at ``t`` and lasts at most ``until``."""
+        last = self._last
+        if last is None:
+            t = 0.0
+        elif last["final"]:
+            self._take += 1
+            t = last["until"]
+        elif not last["published"] and not last["running"]:
+            t = last["until"] if scene["published"] or scene["running"] else last["t"]
+        else:
+            t = last["t"] + max(0.0, scene["at"] - last["at"])
+            if scene["final"] and _progress(scene) == _progress(last):
+                t = min(t, self._changed + LINGER)
+            elif not last["running"]:
+                t = min(t, last["until"])
+        if last is None or last["final"] or _progress(scene) != _progress(last):
+            self._changed = t
+        if scene["running"]:
+            until = t + MAX_SILENCE
+        elif scene["published"]:
+            until = max(t + LEAD_IN if scene["final"] else t, self._changed + LINGER)
+        else:
+            until = t + LEAD_IN
+        self._last = {
+            **scene,
+            "film": self._id,
+            "take": self._take,
+            "t": round(t, 3),
+            "until": round(until, 3),
+        }
+        return self._last
+
+
+def _progress(scene: Scene) -> object:
+    """Return something that changes whenever a task moves."""
+    return scene["say"], [worker["acks"] + worker["nacks"] for worker in scene["workers"]]
+
+
+class Reel:
+    """The scenes of the latest film, as JSON."""
+
+    def __init__(self) -> None:
+        self._scenes: list[tuple[float, bool, str]] = []  # when it begins, whether it is final, the scene
+
+    def add(self, scene: Scene) -> str:
+        """Keep a stamped scene in place of those that begin at the same time or later, and return its JSON."""
+        text = json.dumps(scene, separators=(",", ":"))
+        scenes = self._scenes
+        while scenes and scenes[-1][0] >= scene["t"]:
+            scenes.pop()
+        if len(scenes) >= MAX_SCENES:
+            scenes[:] = [kept for number, kept in enumerate(scenes) if number % 2 == 0 or kept[1]]
+        scenes.append((scene["t"], scene["final"], text))
+        return text
+
+    def to_json(self) -> str:
+        """Return all scenes as a JSON array."""
+        return f"[{','.join(text for _, _, text in list(self._scenes))}]"

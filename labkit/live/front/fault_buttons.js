@@ -1,0 +1,98 @@
+// The buttons that inject faults. If Kill is the only fault, each worker's card has its own button; otherwise they
+// are in a menu.
+import { add, setStyle, setText } from "./dom.js";
+import { rectangleCss } from "./stage.js";
+
+const ANSWER_TIMEOUT = 1500;  // ms without an answer from the kernel after which the user is told why
+const NOTICE_TIME = 4000;     // ms
+
+export class FaultButtons {
+  #state = {};
+  #shown = null;  // the layout that the buttons were placed for
+  #onCards = new Map();
+  #timer = 0;
+
+  constructor({ stage, bar, overlay }, press) {
+    this.press = press;
+    this.layer = add(stage, "div");
+    this.toggle = add(bar, "button", { type: "button", "aria-expanded": false, hidden: "" }, "Inject a fault");
+    this.menu = add(overlay, "div", { class: "lk-faults", role: "group", "aria-label": "Faults", hidden: "" });
+    this.target = add(this.menu, "select", { "aria-label": "Target" });
+    this.buttons = add(this.menu, "span");
+    this.notice = add(overlay, "div", { class: "lk-notice", role: "status" });
+    this.toggle.addEventListener("click", () => this.#open(this.menu.hidden));
+    this.target.addEventListener("change", () => this.#enable());
+  }
+
+  #open(open) {
+    this.menu.hidden = !open;
+    this.toggle.setAttribute("aria-expanded", open);
+    if (open) this.target.focus();
+  }
+
+  #inject(fault, target) {
+    this.press(fault, target);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#notify("The kernel is busy. The fault will be injected when the cell has finished."), ANSWER_TIMEOUT);
+  }
+
+  #notify(text) {
+    clearTimeout(this.#timer);
+    setText(this.notice, text);
+    this.#timer = setTimeout(() => setText(this.notice, ""), NOTICE_TIME);
+  }
+
+  #enable() {
+    const possible = this.#state.targets?.find(([name]) => name === this.target.value)?.[2] ?? [];
+    for (const button of this.buttons.children) button.disabled = !possible.includes(button.dataset.fault);
+  }
+
+  // `state` has the `faults` on offer, their possible `targets`, and the `result` of the last one.
+  update(state) {
+    const { faults = [], targets = [], result = "" } = state;
+    if (result !== (this.#state.result ?? "")) this.#notify(result.replace(/^\d+\. /, ""));
+    if (JSON.stringify(faults) !== JSON.stringify(this.#state.faults ?? [])) {
+      this.buttons.replaceChildren();
+      for (const [fault, label, title] of faults) {
+        const button = add(this.buttons, "button", { type: "button", title, "data-fault": fault }, label);
+        button.addEventListener("click", () => this.#inject(fault, this.target.value));
+      }
+    }
+    if (JSON.stringify(targets) !== JSON.stringify(this.#state.targets ?? [])) {
+      const chosen = this.target.value;
+      this.target.replaceChildren(...targets.map(([name, label]) => new Option(label, name, false, name === chosen)));
+    }
+    this.#state = state;
+    this.#shown = null;
+    this.#enable();
+  }
+
+  // Show the buttons for this layout; with none (the user is looking at the past), hide them.
+  show(layout) {
+    if (layout && layout === this.#shown) return;
+    this.#shown = layout;
+    const { faults = [], targets = [] } = layout ? this.#state : {};
+    const routes = [...(layout?.routes ?? [])];
+    const onCards = faults.length === 1 && faults[0][0] === "kill" && routes.every(([, route]) => route.button);
+    const usable = targets.filter(([, , possible]) => possible.length).map(([name]) => name);
+    this.toggle.hidden = onCards || !usable.length;
+    if (this.toggle.hidden) this.#open(false);
+
+    const cards = new Map(onCards ? routes.filter(([name]) => usable.includes(name)) : []);
+    this.layer.parentNode.classList.toggle("has-buttons", cards.size > 0);
+    for (const [name, button] of this.#onCards) {
+      if (cards.has(name)) continue;
+      button.remove();
+      this.#onCards.delete(name);
+    }
+    for (const [name, route] of cards) {
+      if (!this.#onCards.has(name)) {
+        const [fault, label, title] = faults[0];
+        const button = add(this.layer, "button", { type: "button", class: "lk-kill", title, "aria-label": `${label} ${name}` }, label);
+        button.addEventListener("click", () => this.#inject(fault, name));
+        this.#onCards.set(name, button);
+      }
+      setStyle(this.#onCards.get(name), rectangleCss(route.button));
+    }
+  }
+}

@@ -1,0 +1,126 @@
+// Decide where the producer, the queues, the workers and the bins go. The height depends only on the width, so the
+// picture never pushes the page around while it runs.
+import { clamp } from "./dom.js";
+
+export const NARROW_BELOW = 620;  // px; a narrow picture has the queue above the workers
+const WIDE_HEIGHT = 216;
+const NARROW_HEIGHT = 264;
+const LABEL_HEIGHT = 19;
+const TUBE_HEIGHT = 34;
+const BIN_HEIGHT = 48;
+const MIN_ROW_HEIGHT = 19;
+const MAX_WORKER_ROWS = 8;
+
+export function stageHeight(width) {
+  return width < NARROW_BELOW ? NARROW_HEIGHT : WIDE_HEIGHT;
+}
+
+// Returns rectangles for everything, and `wire(queue, worker)`: the points of the way from one to the other.
+export function floorPlan(scene, width) {
+  const plan = width < NARROW_BELOW ? narrowPlan(scene, width) : widePlan(scene, width);
+  const below = scene.bins.filter((bin) => bin.beside === null);
+  plan.bins = scene.bins.map((bin) => {
+    if (bin.beside !== null) {
+      const tube = plan.queues[bin.beside];
+      const x = tube.x + tube.w + 20;
+      return { x, y: tube.y, w: Math.min(width - x, tube.w), h: tube.h, inline: true };
+    }
+    const share = (plan.binArea.w + 8) / below.length;
+    return { ...plan.binArea, x: plan.binArea.x + share * below.indexOf(bin), w: share - 8 };
+  });
+  return plan;
+}
+
+function hasBinsBelow(scene) {
+  return scene.bins.some((bin) => bin.beside === null);
+}
+
+// Whether the queues are the whole story, as in an experiment with a restart and no workers.
+function queuesOnly(scene) {
+  return !scene.workers.length && (scene.queues.length > 1 || scene.bins.some((bin) => bin.beside !== null));
+}
+
+function tubes(count, x, w, top, height) {
+  const pitch = Math.min(76, height / count);
+  const h = clamp(pitch - LABEL_HEIGHT - 3, 16, TUBE_HEIGHT);
+  const first = top + (height - pitch * count) / 2 + (pitch - h + LABEL_HEIGHT) / 2;
+  return Array.from({ length: count }, (_, row) => ({ x, y: Math.round(first + row * pitch), w, h }));
+}
+
+function middle(rectangles) {
+  return (rectangles[0].y + rectangles.at(-1).y + rectangles.at(-1).h) / 2;
+}
+
+// A card and a tray for each worker. Many workers get small cards in several columns, and no trays.
+function desks(count, area, cardShare) {
+  const rows = clamp(Math.floor(area.h / MIN_ROW_HEIGHT), 1, MAX_WORKER_ROWS);
+  const columns = Math.ceil(count / rows);
+  const perColumn = Math.ceil(count / columns);
+  const pitch = Math.min(96, area.h / perColumn);
+  const top = area.y + (area.h - pitch * perColumn) / 2;
+  const gap = pitch >= 60 ? 8 : 3;
+  return Array.from({ length: count }, (_, index) => {
+    const y = Math.round(top + (index % perColumn) * pitch + gap / 2);
+    const h = Math.round(pitch - gap);
+    if (columns > 1) {
+      const w = area.w / columns;
+      return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 4, h }, tray: null };
+    }
+    const cardHeight = Math.min(h, 64);
+    const card = { x: area.x, y: y + Math.round((h - cardHeight) / 2), w: Math.round(area.w * cardShare), h: cardHeight };
+    const trayHeight = h - (card.y - y);
+    return { card, tray: { x: card.x + card.w + 12, y: card.y, w: area.w - card.w - 12, h: trayHeight } };
+  });
+}
+
+export function curve(from, to) {
+  return Array.from({ length: 13 }, (_, step) => {
+    const u = step / 12;
+    return { x: from.x + (to.x - from.x) * u, y: from.y + (to.y - from.y) * u * u * (3 - 2 * u) };
+  });
+}
+
+function widePlan(scene, width) {
+  const crowded = scene.workers.length > MAX_WORKER_ROWS;
+  const tubeWidth = Math.round(width * (queuesOnly(scene) ? 0.48 : crowded ? 0.17 : 0.245));
+  const single = scene.queues.length === 1;
+  const room = WIDE_HEIGHT - (hasBinsBelow(scene) && !single ? BIN_HEIGHT + 4 : 0);
+  const queues = tubes(scene.queues.length, 112, tubeWidth, single ? -LABEL_HEIGHT / 2 : 0, room);
+  const left = 112 + tubeWidth + 56;
+  const workerArea = { x: left, y: 0, w: width - left, h: WIDE_HEIGHT };
+  return {
+    producer: { x: 19, y: middle(queues) - 23, w: 46, h: 46 },
+    queues,
+    workerArea: queuesOnly(scene) ? null : workerArea,
+    desks: desks(scene.workers.length, workerArea, 0.57),
+    binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: 112 + tubeWidth, h: BIN_HEIGHT },
+    hint: single ? { x: 0, y: 2, w: left - 30, h: 34 } : null,
+    wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
+  };
+}
+
+function narrowPlan(scene, width) {
+  const bottom = NARROW_HEIGHT - (hasBinsBelow(scene) ? BIN_HEIGHT + 4 : 0);
+  const band = queuesOnly(scene) ? bottom : Math.min(56 * scene.queues.length, 120);
+  const tubeWidth = queuesOnly(scene) ? Math.round((width - 76) * 0.52) : width - 76 - 18;
+  const queues = tubes(scene.queues.length, 76, tubeWidth, 0, band);
+  const workerArea = { x: 24, y: band + 12, w: width - 24, h: bottom - band - 12 };
+  const turn = band + 6;
+  return {
+    narrow: true,
+    producer: { x: 12, y: middle(queues) - 17, w: 34, h: 34 },
+    queues,
+    workerArea: queuesOnly(scene) ? null : workerArea,
+    desks: desks(scene.workers.length, workerArea, 0.63),
+    binArea: { x: 0, y: bottom + 3, w: width, h: BIN_HEIGHT },
+    hint: null,
+    wire: (tube, entry) => [
+      { x: tube.x + tube.w, y: tube.y + tube.h / 2 },
+      { x: width - 4, y: tube.y + tube.h / 2 },
+      { x: width - 4, y: turn },
+      { x: 5, y: turn },
+      { x: 5, y: entry.y },
+      { x: workerArea.x - 2, y: entry.y },
+    ],
+  };
+}

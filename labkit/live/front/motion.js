@@ -1,0 +1,156 @@
+// Work out where everything is between two scenes. It depends only on the position in the film, so pausing and
+// scrubbing show tasks in mid-flight.
+//
+// A task is drawn at its place in the current scene, plus what is left of each recent move. Moves that overlap in time
+// therefore blend, and the picture is never more than MAX_MOVE behind the run.
+import { clamp } from "./dom.js";
+import { Layout, centerOf } from "./layout.js";
+
+const MAX_MOVE = 1.25;    // seconds, including the stagger
+const MAX_STAGGER = 0.4;  // seconds between the first and the last task that set off in the same scene
+const TRAVEL_SPEED = 800; // px per second
+const ANSWER_SECONDS = 0.55;
+const MAX_CACHED = 80;    // scenes
+
+function lengthsOf(points) {
+  return points.slice(1).map((point, index) => Math.hypot(point.x - points[index].x, point.y - points[index].y));
+}
+
+function pathThrough(points) {
+  const lengths = lengthsOf(points);
+  return { points, lengths, length: lengths.reduce((sum, length) => sum + length, 0) };
+}
+
+function pointAlong({ points, lengths, length }, share) {
+  let left = share * length;
+  for (const [index, segment] of lengths.entries()) {
+    if (left < segment) {
+      const [from, to] = points.slice(index);
+      return { x: from.x + ((to.x - from.x) * left) / segment, y: from.y + ((to.y - from.y) * left) / segment };
+    }
+    left -= segment;
+  }
+  return points.at(-1);
+}
+
+function ease(share) {
+  return share * share * (3 - 2 * share);
+}
+
+// The points between a task's old and new place. Whatever reaches a worker has come through the queue, even if it was
+// there too briefly for any scene to show it.
+function waypoints(from, to, layout) {
+  const source = layout.routes.get(from.worker);
+  const target = layout.routes.get(to.worker);
+  const redelivered = to.deliveries > from.deliveries && !to.look.includes("copy");
+  const points = [];
+  if (from.zone === "producer") points.push(...layout.inlets[target?.queue ?? to.queue ?? 0]);
+  if (source && (to.zone === "queue" || (target && (target !== source || redelivered)))) {
+    points.push(...source.wire.toReversed());
+  }
+  if (target && (target !== source || redelivered)) {
+    points.push(...target.wire);
+    if (to.zone === "tray") points.push(centerOf(target.slot));
+  }
+  return points;
+}
+
+// Where a task comes from that the scene before didn't show.
+function origin(to, before, layout) {
+  const place = { deliveries: to.deliveries, w: to.w, h: to.h };
+  const at = ({ x, y }) => ({ ...place, x: x - to.w / 2, y: y - to.h / 2, unseen: true });
+  if (to.task >= (before?.scene.published ?? 0)) return { ...at(centerOf(layout.plan.producer)), zone: "producer" };
+  const route = layout.routes.get(to.worker);
+  const wasOverflowing = before.parts.has(`more ${to.worker}`) || !layout.plan.desks[0]?.tray;
+  if (route && wasOverflowing) return { ...at({ x: route.buffer.x, y: centerOf(route.buffer).y }), worker: to.worker };
+  if (to.zone === "bin") return at(centerOf(to));
+  const tube = layout.plan.queues[route?.queue ?? to.queue];
+  return { ...at({ x: tube.x + to.w / 2, y: centerOf(tube).y }), zone: "queue" };
+}
+
+function movesBetween(before, layout) {
+  const moves = [];
+  for (const [key, to] of layout.tasks) {
+    const from = before?.tasks.get(key) ?? before?.tasks.get(String(to.task)) ?? origin(to, before, layout);
+    const between = waypoints(from, to, layout);
+    if (!between.length && !from.unseen && from.x === to.x && from.y === to.y && from.w === to.w) continue;
+    const path = pathThrough([centerOf(from), ...between, centerOf(to)]);
+    const falls = to.zone === "bin" && from.zone !== "bin";
+    const seconds = falls ? 0.8 : clamp(path.length / TRAVEL_SPEED, 0.22, MAX_MOVE - MAX_STAGGER);
+    moves.push({ key, from, to, path, seconds, delay: 0, travels: falls || between.length > 0 });
+  }
+  const travelers = moves.filter((move) => move.travels).sort((a, b) => a.to.task - b.to.task);
+  travelers.forEach((move, index) => { move.delay = index * Math.min(0.07, MAX_STAGGER / travelers.length); });
+  return moves;
+}
+
+// The acks and nacks that workers sent since the scene before; one of a kind stands for all.
+function answersBetween(before, layout) {
+  const earlier = new Map(before?.scene.workers.map((worker) => [worker.name, worker]));
+  return layout.scene.workers.flatMap((worker) => {
+    const { wire, slot, roomy } = layout.routes.get(worker.name);
+    return ["ack", "nack"]
+      .filter((kind) => worker[`${kind}s`] > (earlier.get(worker.name)?.[`${kind}s`] ?? Infinity))
+      .map((kind) => ({ kind, roomy, worker: worker.name, path: pathThrough([centerOf(slot), ...wire.toReversed()]) }));
+  });
+}
+
+export class Motion {
+  #layouts = new Map();  // by scene
+  #changes = new Map();
+
+  constructor(width) { this.width = width; }
+
+  #cached(cache, scene, make) {
+    if (!cache.has(scene)) {
+      if (cache.size >= MAX_CACHED) cache.delete(cache.keys().next().value);
+      cache.set(scene, make());
+    }
+    return cache.get(scene);
+  }
+
+  #layout(scene) {
+    return this.#cached(this.#layouts, scene, () => new Layout(scene, this.width));
+  }
+
+  #change(scenes, index) {
+    const scene = scenes[index];
+    return this.#cached(this.#changes, scene, () => {
+      const before = scenes[index - 1]?.take === scene.take ? this.#layout(scenes[index - 1]) : null;
+      const layout = this.#layout(scene);
+      return { moves: movesBetween(before, layout), answers: answersBetween(before, layout) };
+    });
+  }
+
+  // Return the layout of the scene at `index`, how far each moving task is from its place, and the acks in flight.
+  frame(scenes, index, position, animated) {
+    const { take } = scenes[index];
+    const offsets = new Map();
+    const answers = [];
+    for (let at = index; animated && scenes[at]?.take === take && position - scenes[at].t < MAX_MOVE; at--) {
+      const age = position - scenes[at].t;
+      const change = this.#change(scenes, at);
+      for (const move of change.moves) addOffset(offsets, move, age);
+      for (const { kind, roomy, worker, path } of age < ANSWER_SECONDS ? change.answers : []) {
+        answers.push({ key: `${kind} ${worker} ${scenes[at].t}`, kind, roomy, ...pointAlong(path, age / ANSWER_SECONDS) });
+      }
+    }
+    return { layout: this.#layout(scenes[index]), offsets, answers };
+  }
+}
+
+function addOffset(offsets, { key, from, to, path, seconds, delay, travels }, age) {
+  const share = clamp((age - delay) / seconds, 0, 1);
+  if (share === 1) return;
+  const offset = offsets.get(key) ?? { x: 0, y: 0, w: 0, opacity: 1, travels: false };
+  const point = pointAlong(path, ease(share));
+  const end = path.points.at(-1);
+  offset.x += point.x - end.x;
+  offset.y += point.y - end.y;
+  offset.w += (from.w - to.w) * (1 - ease(share));
+  offset.travels ||= travels;
+  if (from.unseen) offset.opacity = Math.min(offset.opacity, share * 6);
+  // A task takes on the look of its new place when it gets there. Older moves come later, and win.
+  if (travels && to.zone !== "bin" && share < 0.75) offset.look = from.look?.includes("again") || to.look.includes("again") ? "ready again" : "ready";
+  offsets.set(key, offset);
+}

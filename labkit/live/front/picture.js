@@ -1,0 +1,131 @@
+// The whole component: a caption, the stage and the controls. widget.js feeds it from a kernel, page.js from a film
+// that is embedded in the page.
+import { Controls } from "./controls.js";
+import { add, setStyle, setText } from "./dom.js";
+import { FaultButtons } from "./fault_buttons.js";
+import { NARROW_BELOW, stageHeight } from "./floor_plan.js";
+import { Motion } from "./motion.js";
+import { Playhead } from "./playhead.js";
+import { Stage } from "./stage.js";
+import { TaskHistory } from "./task_history.js";
+
+const BASE_FONT_SIZE = 14;       // px; a larger font scales the whole picture
+const MIN_WIDTH = 320;           // px; below that, the picture is scaled down
+const ANNOUNCE_INTERVAL = 4000;  // ms between two sentences for a screen reader
+const OWN_KEYS = ["Enter", " ", "Escape", "Home", "End", "ArrowLeft", "ArrowRight", "ArrowUp", "ArrowDown"];
+
+export class Picture {
+  playhead = new Playhead();
+  #motion = null;
+  #requested = false;
+  #announced = -Infinity;
+  #reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+
+  // `send(message)` reaches the kernel; without it there are no faults, and only the histories in the film.
+  constructor(parent, send = null) {
+    this.send = send;
+    this.root = add(parent, "div", { class: "lk-live", "data-frames": 0 });  // frames drawn, for measurements
+    const body = add(this.root, "div", { class: "lk-body" });
+    this.caption = add(body, "div", { class: "lk-caption" });
+    this.title = add(this.caption, "b");
+    this.sentence = add(this.caption, "span");
+    this.frame = add(body, "div", { class: "lk-picture", role: "group", "aria-label": "The producer, the queue and the workers" });
+    this.stage = new Stage(this.frame);
+    this.controls = new Controls(body, this.playhead, () => this.redraw());
+    this.history = new TaskHistory(body, this.stage.taskLayer, (task) => this.#lookUp(task));
+    const places = { stage: this.stage.element, bar: this.controls.element, overlay: body };
+    this.faults = new FaultButtons(places, (fault, target) => send({ fault, target }));
+    this.spoken = add(body, "div", { class: "lk-hidden", role: "status" });
+
+    // JupyterLab and slide shows would take these keys for themselves; Shift+Enter still has to run the next cell.
+    addEventListener("keydown", this.#claimKey, true);
+    this.root.addEventListener("keydown", (event) => {
+      if (this.#isOwnKey(event)) event.stopPropagation();
+    });
+    this.resizes = new ResizeObserver(() => this.#resize());
+    this.resizes.observe(this.root);
+    this.#resize();
+  }
+
+  #isOwnKey(event) {
+    return !event.shiftKey && !event.ctrlKey && (OWN_KEYS.includes(event.key) || event.target.matches("input"));
+  }
+
+  #claimKey = (event) => {
+    if (!this.root.isConnected) return;
+    const claimed = this.root.contains(event.target) && this.#isOwnKey(event);
+    if (claimed) this.root.setAttribute("data-lm-suppress-shortcuts", "true");
+    else this.root.removeAttribute("data-lm-suppress-shortcuts");
+  };
+
+  close() {
+    this.resizes.disconnect();
+    removeEventListener("keydown", this.#claimKey, true);
+  }
+
+  #resize() {
+    const room = this.frame.clientWidth;
+    if (!room) return;
+    const scale = Math.min(parseFloat(getComputedStyle(this.frame).fontSize) / BASE_FONT_SIZE, room / MIN_WIDTH);
+    const width = Math.floor(room / scale);
+    const height = stageHeight(width);
+    this.root.classList.toggle("narrow", width < NARROW_BELOW);
+    setStyle(this.frame, `height:${height * scale}px`);
+    setStyle(this.stage.element, `width:${width}px;height:${height}px;transform:scale(${scale})`);
+    if (width !== this.#motion?.width) this.#motion = new Motion(width);
+    this.redraw();
+  }
+
+  // Draw at the next opportunity, and keep drawing for as long as the film moves.
+  redraw() {
+    if (this.#requested) return;
+    this.#requested = true;
+    requestAnimationFrame(() => {
+      this.#requested = false;
+      if (!this.#motion || !this.playhead.newest || !this.root.isConnected) return;
+      this.draw();
+      if (this.playhead.moving) this.redraw();
+    });
+  }
+
+  draw() {
+    const { playhead } = this;
+    if (!this.#motion) return;
+    playhead.tick();
+    const index = playhead.indexAt(playhead.position);
+    const scene = playhead.scenes[index];
+    const age = Math.max(0, playhead.position - scene.t);
+    const animated = !this.#reducedMotion.matches;
+    const frame = this.#motion.frame(playhead.scenes, index, playhead.position, animated && !playhead.resting);
+    this.stage.draw(frame, animated && scene.running ? age : 0);
+    this.faults.show(playhead.mode === "following" ? frame.layout : null);
+    this.controls.show(scene, scene.now + (scene.running ? age : 0));
+    setText(this.title, scene.title || (playhead.newest.take ? `Run ${scene.take + 1}` : ""));
+    setText(this.sentence, scene.caption);
+    this.caption.title = [scene.caption, scene.metrics].filter(Boolean).join("\n");
+    this.caption.classList.toggle("result", scene.final);
+    this.#announce(scene);
+    this.root.dataset.frames = Number(this.root.dataset.frames) + 1;
+  }
+
+  #announce(scene) {
+    if (this.spoken.textContent === scene.say) return;
+    if (!scene.final && this.playhead.moving && performance.now() - this.#announced < ANNOUNCE_INTERVAL) return;
+    this.#announced = performance.now();
+    setText(this.spoken, scene.say);
+  }
+
+  #lookUp(task) {
+    const { scenes, newest, position } = this.playhead;
+    const { take } = scenes[this.playhead.indexAt(position)];
+    const histories = scenes.find((scene) => scene.final && scene.take === take)?.histories;
+    if (histories?.length) {
+      const found = typeof task === "number" ? histories[task] : histories.find(([label]) => [task, `#${task}`].includes(label));
+      this.history.show(found?.[1] ?? "This run has no such task.");
+    } else if (this.send && take === newest.take) {
+      this.send({ task });
+    } else {
+      this.history.show("This run is too large to include every history. Use <code>tables.task_history(run, task)</code>.");
+    }
+  }
+}

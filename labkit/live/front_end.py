@@ -1,0 +1,35 @@
+"""Read the picture's scripts and style sheet from the folder ``front``."""
+
+from __future__ import annotations
+
+import functools
+import re
+from pathlib import Path
+
+from labkit.results import task_history
+
+FOLDER = Path(__file__).with_name("front")
+IMPORT = re.compile(r'^import \{[^}]*\} from "\./([\w.]+)";\n', re.MULTILINE)
+NAMED_EXPORT = re.compile(r"^export (?!default)", re.MULTILINE)
+
+
+@functools.cache
+def script(entry: str) -> str:
+    """Return a module joined with all that it imports, because neither a widget nor a saved page can load files."""
+    sources: dict[str, str] = {}
+
+    def add(name: str) -> None:
+        if name not in sources:
+            source = (FOLDER / name).read_text(encoding="utf-8")
+            for imported in IMPORT.findall(source):
+                add(imported)
+            sources[name] = NAMED_EXPORT.sub("", IMPORT.sub("", source))
+
+    add(entry)
+    return "\n".join(sources.values())
+
+
+@functools.cache
+def style() -> str:
+    """Return the style sheet."""
+    return task_history.STYLE + (FOLDER / "picture.css").read_text(encoding="utf-8")

@@ -1,0 +1,48 @@
+"""Provide the history of a task that is clicked in the picture."""
+
+from __future__ import annotations
+
+import html
+from dataclasses import replace
+
+from labkit.errors import UsageError
+from labkit.ledger import Ledger
+from labkit.live.run_state import RunState
+from labkit.results.task_history import task_histories, task_history
+
+# A larger run's histories would make the page too big, so they are only available from the kernel.
+MAX_TASKS = 250
+MAX_EVENTS = 20_000
+
+
+def all_histories(state: RunState) -> list[tuple[str, str]]:
+    """Return the label and the history (HTML) of every task, by its number; nothing for a large run."""
+    if len(state.state) > MAX_TASKS or state.event_count > MAX_EVENTS:
+        return []
+    histories = task_histories(state.ledger, state.ledger.task_ids()[: len(state.state)])
+    return [
+        (state.label(number), replace(found, title=f"Task {state.label(number)}").markup())
+        for number, found in enumerate(histories.values())
+    ]
+
+
+def history(ledger: Ledger, task: int | str) -> str:
+    """Return the history of a task as HTML, or why there is none; ``task`` is its number in the ledger or its label."""
+    state = RunState(ledger)
+    numbers = range(len(ledger.task_ids()))
+    if isinstance(task, str):
+        wanted = task.strip()
+        if not wanted:
+            return ""
+        number = next((number for number in numbers if state.label(number) == wanted), None)
+    else:
+        wanted = str(task)
+        number = task if task in numbers else None
+    try:
+        if number is None:
+            return task_history(ledger, wanted).markup()
+        return replace(
+            task_history(ledger, ledger.task_id(number)), title=f"Task {state.label(number)}"
+        ).markup()
+    except UsageError as error:
+        return html.escape(str(error))

@@ -1,0 +1,139 @@
+"""Collect what the picture needs from a running lab and the ledger doesn't have: queues, settings, programs' output."""
+
+from __future__ import annotations
+
+import re
+import threading
+
+from labkit.errors import LabError, QueueMissingError
+from labkit.lab import Lab
+from labkit.ledger import Kind, Outcome
+from labkit.ledger.routing import MAX_TASKS, Subscription
+from labkit.live.observations import QueueSettings, Report, observations_of
+from labkit.log import ignoring
+from labkit.management.topology import Topology
+
+REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)
+ANSWER_TIMEOUT = 3.0  # seconds that the last picture waits for the broker's answers
+OVERFLOWED = "overflowed"  # stands for the output of a program that printed more than the lab keeps
+
+
+class LabObserver:
+    """Fills the ``Observations`` of the lab's current experiment.
+
+    It asks the broker only when a new queue is used and after a restart, in a thread, so that drawing never waits.
+    """
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab = lab
+        self._experiment = lab._experiment
+        self.ledger = self._experiment.ledger
+        self._seen = observations_of(self.ledger)
+        self._seen.seconds_per_dot = lab.seconds_per_dot
+        self.answers = 0  # how often the broker has told it something
+        self._producers_read = 0
+        self._tasks_read = 0
+        self._queues_asked = 0
+        self._restarts_checked = 0
+        self._asking: threading.Thread | None = None
+
+    def read_output(self) -> None:
+        """Read the lines that the lab's programs have printed since the last call."""
+        seen = self._seen
+        for name, program in list(self._experiment.programs.by_name.items()):
+            seen.programs.add(name)
+            output = program.output
+            output = output[: output.rfind("\n") + 1]
+            key = f"{name} {program.pid}"
+            before = seen.printed.get(key, "")
+            if before == OVERFLOWED or output == before:
+                continue
+            now = self.ledger.now()
+            if not output.startswith(before):
+                seen.printed[key] = OVERFLOWED
+                seen.reports.append(Report(now, name, "overflow"))
+                continue
+            seen.printed[key] = output
+            for verb, body in REPORT.findall(output, len(before)):
+                seen.reports.append(Report(now, name, "sent" if verb == "sent" else "started", body))
+
+    def read_clients(self) -> None:
+        """Record the queues of the lab's own producers and workers; a tap records those of its clients."""
+        routing = self.ledger.routing
+        for producer in self._experiment.producers[self._producers_read :]:
+            self._producers_read += 1
+            for task in producer.workload[:MAX_TASKS]:
+                routing.add_task(task.id, producer.queue, producer.persistent)
+        for worker in list(self._experiment.workers):
+            routing.subscriptions[worker.name] = Subscription(worker.queue, worker.prefetch or 0)
+        queues = [*self._experiment.queues, *(queue for queue, _ in list(routing.subscriptions.values()))]
+        if len(routing.queue_of) != self._tasks_read:
+            self._tasks_read = len(routing.queue_of)
+            queues += dict.fromkeys(list(routing.queue_of.values()))
+        for queue in filter(None, queues):
+            self._seen.queues.setdefault(queue, QueueSettings())
+
+    def ask_broker(self, *, broker_down: bool, restarts: int) -> None:
+        """Start asking for the settings of new queues, and for what has survived a restart."""
+        if broker_down or (self._asking is not None and self._asking.is_alive()):
+            return
+        if restarts > self._restarts_checked:
+            self._restarts_checked = restarts
+            question = self._check_survivors
+        elif len(self._seen.queues) > self._queues_asked:
+            self._queues_asked = len(self._seen.queues)
+            question = self._read_settings
+        else:
+            return
+        self._asking = threading.Thread(target=question, name="live view asks the broker", daemon=True)
+        self._asking.start()
+
+    def wait_for_answers(self) -> None:
+        """Wait until the broker has answered, for at most ``ANSWER_TIMEOUT``."""
+        if self._asking is not None:
+            self._asking.join(ANSWER_TIMEOUT)
+
+    def _read_settings(self) -> None:
+        topology = Topology.of(self._lab.broker)
+        for name in list(self._seen.queues):
+            if (queue := topology.queues.get(name)) is not None:
+                targets = frozenset(topology.dead_letter_queues(name, [name]) - {name, ""})
+                self._seen.queues[name] = QueueSettings(queue.durable, targets, queue.delays)
+        self.answers += 1
+
+    def _check_survivors(self) -> None:
+        """Compare each queue's depth with the tasks that were waiting in it when the broker went down."""
+        ledger = self.ledger
+        went_down = ledger.downtimes()[-1][0]
+        published_since = {
+            event.task_id for event in ledger.events({Kind.PUBLISHED}) if event.time > went_down
+        }
+        for queue in list(self._seen.queues):
+            with ignoring(LabError):
+                try:
+                    ready, consumers = self._lab.depth(queue)
+                except QueueMissingError:
+                    ready = consumers = 0
+                    self._seen.gone_in_restart.setdefault(queue, ledger.now())
+                # With a consumer the depth is a moving target. Lab.finish then finds out what was lost.
+                if not consumers:
+                    self._record_losses(queue, ready, published_since)
+        self.answers += 1
+
+    def _record_losses(self, queue: str, ready: int, published_since: set[str | None]) -> None:
+        """Record the lost tasks if the depth shows which ones they are: all of them, or the transient ones."""
+        routing = self.ledger.routing
+        lost = self._seen.lost_in_restart
+        waiting = {
+            number: task_id
+            for number, (task_id, outcome) in enumerate(self.ledger.outcomes().items())
+            if outcome in (Outcome.WAITING, Outcome.UNKNOWN)
+            and routing.queue_of.get(task_id) == queue
+            and number not in lost
+        }
+        at_risk = [number for number, task_id in waiting.items() if task_id not in published_since]
+        transient = [number for number in at_risk if waiting[number] in routing.transient]
+        for candidates in (at_risk, transient):
+            if len(candidates) == len(waiting) - ready:
+                lost.update(dict.fromkeys(candidates, self.ledger.now()))
+                return

@@ -1,0 +1,57 @@
+"""Define a scene: one moment of a run as plain data, which the browser and the terminal draw."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple, TypedDict
+
+Scene = dict[str, Any]  # see ``Picture.scene``; ``Film.stamp`` adds its place in the film
+
+
+class Token(NamedTuple):
+    """A task in the picture."""
+
+    task: int  # its number in the ledger
+    label: str
+    cost: float  # in dots
+    look: str  # CSS classes: where it is, then "again", "twice", "copy" or "transient"
+    deliveries: int
+
+
+class QueueRow(TypedDict):
+    """A queue and the first of the ``count`` tasks that are ready in it."""
+
+    name: str
+    note: str
+    gone: bool
+    count: int
+    tokens: list[Token]
+
+
+class Bin(TypedDict):
+    """Tasks that ended up neither in their queue nor done, such as lost or dead-lettered ones."""
+
+    kind: str
+    title: str
+    count: int
+    tokens: list[Token]
+    beside: int | None  # the queue that it is drawn next to
+
+
+class WorkerRow(TypedDict):
+    """A worker: its current task, the first of the ``waiting`` ones, and the last of the ``finished`` ones."""
+
+    name: str
+    status: str
+    queue: int
+    prefetch: int  # 0: no limit, or unknown
+    setting: str  # "prefetch 1", "auto-ack"
+    current: Token | None
+    progress: float  # of the current task, 0 to 1
+    pace: float  # progress per second
+    waiting: int
+    buffer: list[Token]
+    finished: int
+    word: str  # what is known about the finished tasks: "done", "acknowledged" or "handed over"
+    tray: list[Token]
+    acks: int
+    nacks: int

@@ -1,0 +1,51 @@
+"""Write a scene as text, for a terminal and for pages that don't run scripts."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+
+from labkit.live.scene import Scene, Token, WorkerRow
+
+WIDTH = 80  # characters
+MAX_LABELS = 8  # in a list of tasks
+BAR_LENGTH = 10  # characters
+
+
+def scene_text(scene: Scene) -> str:
+    """Return the caption, then a line for each queue, each worker and each group of unfinished tasks."""
+    lines = [scene["title"], *textwrap.wrap(scene["caption"], WIDTH)]
+    for queue in scene["queues"]:
+        status = "gone" if queue["gone"] else f"{queue['count']} ready"
+        lines.append(_line(queue["name"] or "queue", status, _labels(queue["tokens"], queue["count"])))
+    lines += [
+        _line(worker["name"], worker["status"], _work(worker, scene["final"])) for worker in scene["workers"]
+    ]
+    if scene["moreWorkers"]:
+        lines.append(f"and {scene['moreWorkers']} more")
+    for group in scene["bins"]:
+        lines.append(_line(group["title"], str(group["count"]), _labels(group["tokens"], group["count"])))
+    lines.append(scene["metrics"])
+    return "\n".join(line[:WIDTH] for line in lines if line)
+
+
+def _line(name: str, status: str, details: str) -> str:
+    return f"{name[:15]:<15} {status:<12} {details}".rstrip()
+
+
+def _labels(tokens: Sequence[Token], count: int) -> str:
+    labels = [token.label for token in tokens[:MAX_LABELS]]
+    if count > len(labels):
+        labels.append(f"+{count - len(labels)}")
+    return " ".join(labels)
+
+
+def _work(worker: WorkerRow, final: bool) -> str:
+    finished = f"{worker['finished']} {worker['word']}"
+    if final and worker["tray"] and not worker["waiting"] and worker["current"] is None:
+        return f"{finished}: {_labels(worker['tray'], worker['finished'])}"
+    current = ""
+    if worker["current"] is not None:
+        filled = round(BAR_LENGTH * worker["progress"])
+        current = f"{worker['current'].label:>3} {'█' * filled}{'░' * (BAR_LENGTH - filled)}"
+    return f"{finished:<15} {current:<14} {_labels(worker['buffer'], worker['waiting'])}"
