@@ -1,0 +1,78 @@
+"""Lessons 07 to 14 give a true answer when the learner changes an experiment."""
+
+import pytest
+from changing import YOUR_VERSION, learner_in
+
+pytestmark = [pytest.mark.night, pytest.mark.timeout(900)]
+
+REFUSE_ALL = 'lab.queue("ordres", arguments={"x-max-length": 0, "x-overflow": "reject-publish"})'
+ACK = "    channel.basic_ack(method.delivery_tag)\n    done.append(body)"
+NO_FAULTS = [("count = 24", "count = 16"), ("=True", "=False")]
+
+# By lesson: the outcome cell, the learner's edits by cell, and the true outcome.
+CHANGES = {
+    "07": [
+        (
+            "typo-outcome",
+            {"typo-run": ('lab.queue("orders")', f'lab.queue("orders")\n{REFUSE_ALL}')},
+            "a nack",
+        ),
+        ("doubt-outcome", {"doubt-told": ("tap.swallow_confirm", "lambda client: None")}, "yes"),
+        (
+            "drop-outcome",
+            {"drop-run": (": 3}", ': 3, "x-overflow": "reject-publish"}')},
+            "3, the first three",
+        ),
+        ("drop-outcome", {"drop-run": (": 3}", ": 2}")}, "10, and the queue holds order 9, order 10"),
+        ("fanout-outcome", {"fanout-publish": ("range(3)", "range(5)")}, "5"),
+        ("crash-outcome", {"crash-outbox": ("range(1, 11)", "range(1, 7)")}, "7"),
+    ],
+    "08": [
+        ("claim-forgetful", {"run-forgetful": [("    done.append(body)", ACK), ("= 5", "= 7")]}, "0, 1, 7"),
+        ("claim-six", {"run-six": ("failures(lab)", "failures(lab)[:1]")}, "nobody consumes"),
+        ("claim-late", {"run-late": ('30, "reports": 8', '90, "reports": 2')}, "emails, with 90"),
+    ],
+    "09": [
+        ("outcome-alone", {"alone-run": [("in others:", "in []:")]}, "confirms, as before"),
+    ],
+    "10": [
+        ("who-outcome", {"who-client": ("ssl.CERT_NONE", "ssl.CERT_REQUIRED")}, "an error"),
+        ("limits-outcome", {"limits-set": ('"value": 2', '"value": 9')}, "the shop and the bank"),
+        (
+            "bodies-outcome",
+            {"bodies-pickle": ("return print", "return len")},
+            "nothing is printed, and the result is 5",
+        ),
+    ],
+    "11": [
+        ("claim-week", {"run-week": NO_FAULTS}, "nothing"),
+        ("claim-celery", {"run-celery": ("killed_once()", 'killed_once("late")')}, "nothing"),
+        ("claim-twice", {"run-twice": ('"safe_orders"', '"orders"')}, "9"),
+    ],
+    "12": [
+        ("prefetch-outcome", {"prefetch-run": ("low = 1", "low = 100")}, "less than 2"),
+    ],
+    "13": [
+        ("reveal-wait", {"run-busy": ("(0.5, 0.7, 0.9)", "(0.5,)")}, "1.0 times"),
+        ("reveal-fifth", {"run-fifth": ("[4, 5, 6, 8]", "[20, 21]")}, "0 ms instead of 0 ms"),
+        ("bursts-reveal", {"bursts-run": ("0.5]", "0.1]")}, "3 times or more"),
+    ],
+    "14": [
+        ("reveal-night", {"run-night": ("time.sleep(6)", 'lab.delete("reports")')}, "503, try again later"),
+        ("in-order-reveal", {"in-order-run": ("[6, 1]", "[1, 20]")}, "the second one, which is right"),
+        ("urgent-reveal", {"urgent-run": ('password", 5)', 'password", 0)')}, "last, it came last"),
+        ("later-reveal", {"later-run": (": 1}", ": 3}")}, "3, the newest"),
+        ("several-reveal", {"several-run": ("count=1", "count=2")}, "4"),
+        ("testing-reveal", {"testing-run": ("emials", "emails")}, "neither: both tests pass"),
+        ("formats-reveal", {"formats-worker": ("['pages']", ".get('pages')")}, "both reports are written"),
+    ],
+}
+
+
+@pytest.mark.parametrize("lesson", CHANGES)
+def test_a_changed_experiment_gets_its_real_outcome(lesson, broker, tmp_path):
+    with learner_in(lesson, tmp_path) as learner:
+        for outcome_id, edits, expected in CHANGES[lesson]:
+            shown = learner.outcome(outcome_id, edits)
+            assert f"What happened: {expected}\n" in shown, outcome_id
+            assert YOUR_VERSION in shown, outcome_id
