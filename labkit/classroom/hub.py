@@ -113,6 +113,7 @@ class Hub:
         settings = {
             "home": str(roster.home),
             "address": self.url,
+            "fingerprint": self.fingerprint,
             "runtime": str(self._runtime),
             "token": token,
             "alone": alone,

@@ -5,7 +5,6 @@ from __future__ import annotations
 import atexit
 import json
 import os
-import shutil
 import signal
 import sys
 import threading
@@ -20,10 +19,10 @@ from jupyterhub.spawner import SimpleLocalProcessSpawner
 from tornado.web import HTTPError
 
 from labkit import brokers
-from labkit.classroom import overview
+from labkit.classroom import overview, teacher_page
 from labkit.classroom.hub import END_TIMEOUT, PYTHON, SERVER_TIMEOUT, SETTINGS, environment
 from labkit.classroom.join_class import CODE, PATH
-from labkit.classroom.roster import ADDRESS, HOME, TEACHER, Roster
+from labkit.classroom.roster import TEACHER, Roster
 from labkit.setup import jupyter_settings
 from labkit.setup.lesson_copies import Copies
 from labkit.setup.ports import LOOPBACK
@@ -34,7 +33,9 @@ LOGIN_FORM = """
   <label for="code">Your code</label>
   <input id="code" name="password" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"
          style="width:100%; font:inherit; letter-spacing:.1em">
-  {% if login_error %}<p role="alert">Nobody has this code. It has eight letters and no digits.</p>{% endif %}
+  {% if login_error %}
+  <p role="alert">That code isn't valid. A code has eight letters and no digits.</p>
+  {% endif %}
   <button style="font:inherit; margin-top:.5em">Join the class</button>
 </form>"""
 
@@ -88,11 +89,13 @@ def prepare(spawner: Any) -> None:
         "JUPYTER_RUNTIME_DIR": str(Path(settings["runtime"]) / member.name),
     }
     if member.name == TEACHER:
-        page = Path(__file__).with_name("class.ipynb")
-        shutil.copyfile(page, folder / page.name)
+        (folder / "class.ipynb").unlink(missing_ok=True)  # the teacher's page of earlier releases
         overview.write_plans(folder)
-        spawner.environment |= {HOME: str(home), ADDRESS: settings["address"]}
-        spawner.default_url = f"/lab/tree/{page.name}"
+        spawner.environment |= {
+            teacher_page.ADDRESS: settings["address"],
+            teacher_page.FINGERPRINT: settings["fingerprint"],
+        }
+        spawner.default_url = f"/{teacher_page.PATH}"
 
 
 def end_with_the_class() -> None:

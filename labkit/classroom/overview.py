@@ -17,9 +17,9 @@ MINUTES = re.compile(r"\*\*Time:\*\* about (\d+) minutes, plus (\d+)")
 OTHER_PAGE = re.compile(r"\[([^]]+)\]\((?!#)[^)]*\.md[^)]*\)")
 HEAD = """# The lessons
 
-Begin at the top. Click on a title.
+Start with the first lesson. Click a title to open it.
 
-| | minutes | deeper | |
+| Lesson | Minutes | Deeper (optional) | Why it matters |
 |---|---|---|---|
 """
 

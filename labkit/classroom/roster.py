@@ -16,8 +16,6 @@ from labkit.setup.paths import write_private
 
 CLASS = "class"  # the virtual host of the votes
 TEACHER = "teacher"
-# Environment variables for the teacher's notebook: the folder of the class, and its address.
-HOME, ADDRESS = "LABKIT_CLASS_HOME", "LABKIT_CLASS_ADDRESS"
 LETTERS = "abcdefghkmnpqrstwxyz"  # without those that look like another letter or a digit
 CODE_LENGTH = 8  # letters: 2.6e10 codes
 # Of a learner at the same time: open notebooks, their exercises, the judge. Each has a virtual host of its own, which

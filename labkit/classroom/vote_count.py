@@ -10,6 +10,7 @@ from typing import Any
 from labkit.lesson.votes import CHECK
 
 MAX_TEXT = 300  # characters that are kept of a text: every learner can send any message
+MAX_OPTIONS = 20
 
 
 @dataclass(eq=False)
@@ -22,6 +23,11 @@ class Poll:
     answers: dict[str, str] = field(default_factory=dict)  # by learner
     seen: set[str] = field(default_factory=set)  # learners who have opened it
     outcomes: dict[str, str] = field(default_factory=dict)  # by learner
+    closed: bool = False  # the teacher's page has shown the outcome
+
+    def accepts_vote_from(self, learner: str) -> bool:
+        """Return False once this learner has seen the outcome, in their notebook or on the projector."""
+        return not self.closed and learner not in self.outcomes
 
     @property
     def counts(self) -> dict[str, int]:
@@ -36,9 +42,14 @@ class Poll:
 
 
 class Tally:
-    """All answers of a class, by question and by exercise, and the present lesson of each learner."""
+    """All answers of a class, by question and by exercise, and the current lesson of each learner.
 
-    def __init__(self) -> None:
+    From the sender ``teacher`` only outcomes count.
+    """
+
+    def __init__(self, teacher: str = "") -> None:
+        self._teacher = teacher
+        self.lessons: dict[str, str] = {}  # by learner: the notebook that they used last
         self.questions: dict[tuple[str, str], Poll] = {}  # by lesson and text, the newest last
         # By lesson and title: the last result of each learner.
         self.exercises: dict[tuple[str, str], dict[str, str]] = {}
@@ -50,28 +61,40 @@ class Tally:
         learners = [*self.latest.values()]
         return max(reversed(self.questions.values()), key=learners.count, default=None)
 
+    def audience(self, poll: Poll) -> set[str]:
+        """Return the learners who have opened this question, or are in its lesson and may still get to it."""
+        return poll.seen | {learner for learner, lesson in self.lessons.items() if lesson == poll.lesson}
+
     def add(self, kind: str, message: Mapping[str, Any]) -> None:
-        """Count one message. Missing texts are empty, and long ones are cut."""
+        """Count one message. One without a question only says which lesson its sender is in."""
         learner, lesson, text, answer = (
             clean_text(message.get(name) or "") for name in ("who", "lesson", "question", "answer")
         )
-        if not learner or not text:
+        if not learner:
             return
         if kind == CHECK:
-            self.exercises.setdefault((lesson, text), {})[learner] = answer
+            if text:
+                self.exercises.setdefault((lesson, text), {})[learner] = answer
             return
-        question = self.latest[learner] = self.questions.setdefault((lesson, text), Poll(lesson, text))
-        question.seen.add(learner)
+        if learner == self._teacher:
+            if kind == "outcome" and (lesson, text) in self.questions:
+                self.questions[lesson, text].outcomes[learner] = answer
+            return
+        self.lessons[learner] = lesson
+        if not text:
+            return
+        poll = self.questions.setdefault((lesson, text), Poll(lesson, text))
+        self.latest[learner] = poll
+        poll.seen.add(learner)
         options = message.get("options")
-        if isinstance(options, list) and not question.options:
-            question.options = tuple(clean_text(option) for option in options[:20])
-        if kind == "vote":
-            question.answers[learner] = answer
-        elif kind == "outcome":
-            question.outcomes[learner] = answer
-        elif kind == "asked":  # asked again, or the answer was withdrawn
-            question.answers.pop(learner, None)
-            question.outcomes.pop(learner, None)
+        if isinstance(options, list) and not poll.options:
+            poll.options = tuple(clean_text(option) for option in options[:MAX_OPTIONS])
+        if kind == "outcome":
+            poll.outcomes[learner] = answer
+        elif kind == "vote" and poll.accepts_vote_from(learner):
+            poll.answers[learner] = answer
+        elif kind == "asked" and poll.accepts_vote_from(learner):  # asked again, or the answer was withdrawn
+            poll.answers.pop(learner, None)
 
 
 def clean_text(value: object, limit: int = MAX_TEXT) -> str:

@@ -102,6 +102,7 @@ def _hold(args: argparse.Namespace) -> int:
     from labkit.classroom import accounts
     from labkit.classroom.hub import Hub, free_ports
     from labkit.classroom.listener import VoteListener
+    from labkit.classroom.login_slips import write_slips
     from labkit.classroom.results import Results
     from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
@@ -123,13 +124,14 @@ def _hold(args: argparse.Namespace) -> int:
             ):
                 say(f"\nThe class is at {hub.url}")
                 if hub.fingerprint:
-                    say(
-                        "Everybody in this network can open it. Browsers do not know its certificate, and warn. Its"
-                    )
-                    say(f"fingerprint (SHA-256) must be this one:\n  {hub.fingerprint}")
+                    say("Anyone on this network can open it. Browsers will warn about its certificate,")
+                    say(f"whose SHA-256 fingerprint is:\n  {hub.fingerprint}")
+                say("\nThese codes are passwords, so don't project this terminal:")
                 for member in roster:
                     say(f"  {member.name:<12} {member.code}")
-                say("\nStarting a JupyterLab for each of them. Learners can log in already.")
+                slips = write_slips(roster, hub.url, hub.fingerprint)
+                say(f"To hand them out, print this page and cut it into slips:\n  {slips}")
+                say("\nStarting a JupyterLab for each member. Learners can already log in.")
                 failed = []
                 with waiting("JupyterLabs are starting") as show:
                     for count, (member, ready) in enumerate(hub.start_servers(roster), 1):
@@ -160,6 +162,6 @@ def _export(args: argparse.Namespace) -> int:
 
     Results(Roster(HOME)).export(args.export)
     say(
-        f"{args.export} has the results. A code is a password: delete that column before you pass the file on."
+        f"{args.export} has the results. Codes are passwords, so delete that column before you share the file."
     )
     return 0

@@ -19,6 +19,7 @@ from labkit.checks import is_number
 from labkit.earlier_names import earlier_names
 from labkit.errors import LabError
 from labkit.exercises.learner_errors import describe_error, raised_by
+from labkit.exercises.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
 from labkit.notebook import show
 from labkit.words import brief
@@ -26,6 +27,7 @@ from labkit.words import brief
 Function = Callable[..., object]  # that a learner wrote
 FUNCTION = re.compile(r"^def (\w+)\((.*)\):", re.M)  # in a solution
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
+UNCHANGED = "You haven't changed the starter code yet. Here's what goes wrong with it:"
 
 
 class Mark(Enum):
@@ -64,7 +66,7 @@ def expect_numbers(answer: object, *names: object) -> dict[Any, float]:
     for name, value in answer.items():
         if value is None or value is ...:
             raise NotAttempted
-        expect(is_number(value), f"{name} should be a number, and is {value!r}.")
+        expect(is_number(value), f"{name} should be a number, not {value!r}.")
     return answer
 
 
@@ -107,7 +109,9 @@ class Exercise:
         self.why = why
 
     def check(self, answer: object = None) -> Graded:
-        """Show and return if the answer is right, wrong (and why) or not attempted.
+        """Show and return whether the answer is right, wrong (and why) or not attempted.
+
+        A lesson's unchanged starter code counts as not attempted, but the learner still sees how it fails.
 
         If the answer can't be judged, this raises an error and reports nothing to the class: BrokerDownError or another
         error of the lab, or CheckError for a bug in the check.
@@ -120,7 +124,10 @@ class Exercise:
             message = self._checker(answer) or ""
             result = Graded(Mark.RIGHT, message)
         except NotAttempted as error:
-            message = str(error) or "Fill in your answer, and run the cell again. The next cell has hints."
+            message = (
+                str(error)
+                or "Fill in your answer and run the cell again. If you get stuck, the next cell has hints."
+            )
             result = Graded(Mark.NOT_ATTEMPTED, message)
         except Wrong as error:
             result = Graded(Mark.WRONG, str(error))
@@ -128,6 +135,8 @@ class Exercise:
             raise
         except Exception as error:
             result = Graded(Mark.WRONG, self._explain(answer, error))
+        if result.mark is Mark.WRONG and is_starter_code(answer):
+            result = Graded(Mark.NOT_ATTEMPTED, f"{UNCHANGED}\n{result.message}")
         style, word = {
             Mark.RIGHT: ("right", "✔ Right"),
             Mark.WRONG: ("wrong", "✘ Not quite"),
@@ -153,7 +162,7 @@ class Exercise:
     def hint(self, number: int = 1) -> None:
         """Show hint 1, 2, …, folded. Each says more than the one before it."""
         if not isinstance(number, int) or not 1 <= number <= len(self.hints):
-            available = f"There are {len(self.hints)} hints here: .hint(1) to .hint({len(self.hints)})."
+            available = f"There are {len(self.hints)} hints. Use .hint(1) to .hint({len(self.hints)})."
             show(available, card("hint", available))
             return
         hint = self.hints[number - 1]
@@ -188,7 +197,7 @@ def _expect_function(answer: Any, name: str, parameters: str) -> None:
     """Raise Wrong unless the answer is a function that can be called like the solution. It is not called here."""
     expect(
         callable(answer),
-        f"Expected a function, got {brief(answer)}. Leave out the parentheses: {name}, not {name}(…).",
+        f"Expected a function, got {brief(answer)}. Pass the function itself: {name}, not {name}(…).",
     )
     try:
         signature = inspect.signature(answer)
@@ -199,7 +208,8 @@ def _expect_function(answer: Any, name: str, parameters: str) -> None:
         signature.bind(*names)
     except TypeError as error:
         raise Wrong(
-            f"It is called as {name}({', '.join(names)}), and yours cannot be: TypeError, {error}."
+            f"The checker calls {name}({', '.join(names)}), but your function doesn't accept these arguments"
+            f" (TypeError: {error})."
         ) from error
 
 

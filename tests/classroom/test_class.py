@@ -19,7 +19,7 @@ from terminal import Program
 from waiting import until
 
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.classroom import join_class
+from labkit.classroom import join_class, teacher_page
 from labkit.errors import AccessRefusedError, SetupError
 
 # The port for the network opens only on loopback: tests stay on this machine.
@@ -118,40 +118,59 @@ def test_a_taken_port_is_reported_before_the_installation(monkeypatch, capsys):
     assert f"Port {port} is taken." in capsys.readouterr().err
 
 
-def enter(browser, school, name, notebook):
+def log_in(browser, school, name):
     page = browser.new_page(viewport={"width": 1280, "height": 720}, ignore_https_errors=True)
     page.goto(school.address, timeout=READY)
     page.get_by_label("Your code").fill("nobodyss")
     page.get_by_role("button", name="Join the class").click()
-    page.get_by_text("Nobody has this code").wait_for()
+    page.get_by_text("That code isn't valid").wait_for()
     page.get_by_label("Your code").fill(school.codes[name].upper())
     page.get_by_role("button", name="Join the class").click()
     page.wait_for_url(f"**/user/{name}/lab**", timeout=READY, wait_until="commit")
-    page.goto(f"{school.address}/user/{name}/lab/tree/{notebook}?reset", timeout=READY)
-    page.locator(".jp-Notebook .jp-Cell").first.wait_for(timeout=READY)
-    page.get_by_text("| Idle").first.wait_for(timeout=READY)
     return page
 
 
 @pytest.mark.night
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="ipykernel 6 answers a click when the cell has ended")
-def test_the_teacher_sees_what_the_class_predicts_while_a_cell_runs(browser, school, tmp_path):
-    teacher = enter(browser, school, "teacher", "class.ipynb")
-    teacher.locator(".jp-Notebook").click(position={"x": 5, "y": 5})
-    teacher.get_by_role("menuitem", name="Run", exact=True).click()
-    teacher.get_by_role("menuitem", name="Run All Cells", exact=True).click()
-    teacher.get_by_text("type your code").wait_for(timeout=READY)
-    learner = enter(browser, school, "learner-01", "asks.ipynb")
+def test_the_teacher_sees_what_the_class_predicts_while_a_cell_runs(browser, school):
+    teacher = log_in(browser, school, "teacher")
+    teacher.get_by_text(school.fingerprint).wait_for(timeout=READY)
+    assert not any(code in teacher.content() for code in school.codes.values())
+    teacher.get_by_role("button", name="Progress").click()
+
+    learner = log_in(browser, school, "learner-01")
+    learner.goto(f"{school.address}/user/learner-01/lab/tree/asks.ipynb?reset", timeout=READY)
+    learner.get_by_text("| Idle").first.wait_for(timeout=READY)
+    learner.locator(".labkit-slide-bar").wait_for(state="attached", timeout=READY)  # the lab's extension
+    teacher.get_by_text("asks: 1 learner").wait_for(timeout=READY)  # before any cell has run
+    teacher.get_by_role("button", name="Question").click()
     run_all(learner)
     teacher.get_by_text("0 of 1 answered").wait_for(timeout=READY)
     learner.get_by_label("Ben").check()
     teacher.get_by_text("1 of 1 answered").wait_for(timeout=READY)
-    assert not teacher.get_by_text("What happened").is_visible()
-    teacher.get_by_role("button", name="Show the answers").click()
-    teacher.get_by_text("What happened: Ben").wait_for()
-    teacher.screenshot(path=tmp_path / "teacher.png")
+    teacher.reload()
+    teacher.get_by_role("button", name="Show the answers").click(timeout=READY)
+    teacher.get_by_role("button", name="Show what happened").click(timeout=READY)
+    teacher.get_by_text("What happened: Ben").wait_for(timeout=READY)
     for page in (teacher, learner):
         page.close()
+
+
+@pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
+def test_only_the_teacher_gets_the_teachers_page(school):
+    def status(name, server):
+        with requests.Session() as browser:
+            browser.get(f"{school.address}/hub/login", verify=False, timeout=60)
+            form = {"username": "code", "password": school.codes[name], "_xsrf": browser.cookies["_xsrf"]}
+            browser.post(f"{school.address}/hub/login", data=form, verify=False, timeout=60)
+            page = f"{school.address}/user/{server}/{teacher_page.PATH}/state"
+            return browser.get(
+                page, headers={"Sec-Fetch-Mode": "navigate"}, verify=False, timeout=60
+            ).status_code
+
+    assert status("teacher", "teacher") == 200
+    assert status("learner-01", "teacher") == 403
+    assert status("learner-01", "learner-01") == 404
 
 
 @pytest.mark.night

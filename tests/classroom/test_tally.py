@@ -4,7 +4,10 @@ import csv
 import json
 from types import SimpleNamespace
 
-from labkit.classroom import dashboard_markup, hub
+import pytest
+
+from labkit.classroom import dashboard, dashboard_markup, hub
+from labkit.classroom.login_slips import write_slips
 from labkit.classroom.results import Results
 from labkit.classroom.roster import TEACHER, Roster
 from labkit.classroom.vote_count import Tally
@@ -39,14 +42,75 @@ def test_only_the_last_answer_of_each_learner_counts():
     assert question(tally).counts == {"Ada": 0, "Ben": 1}
 
 
-def test_the_answers_are_hidden_until_they_are_shown():
-    tally = tally_of(("vote", "a", "Ada"), ("vote", "b", "Ben"), ("outcome", "a", "Ben"))
-    hidden = dashboard_markup.question(question(tally), shown=False)
-    assert "2 of 2 answered" in hidden
-    assert "What happened" not in hidden
-    shown = dashboard_markup.question(question(tally), shown=True)
-    assert "What happened: " in shown
-    assert "✔ Ben" in shown
+@pytest.fixture
+def page(monkeypatch):
+    """A teacher's page without a broker; messages go straight into its tally."""
+    monkeypatch.setattr(dashboard, "VoteListener", lambda *_: None)
+    return dashboard.Dashboard("", dashboard.Invitation("http://class"), teacher="teacher")
+
+
+def send(page, kind, who, answer=""):
+    page.tally.add(kind, ASKED | {"who": who, "answer": answer})
+
+
+def test_the_answers_and_then_the_outcome_are_hidden_until_the_teacher_shows_them(page):
+    assert "http://class" in page.state()["html"]
+    send(page, "vote", "a", "Ada")
+    send(page, "vote", "b", "Ben")
+    send(page, "outcome", "a", "Ben")
+    assert "2 of 2 answered" in page.state()["html"]
+    assert "histogram" not in page.state()["html"]
+    page.act("show")
+    assert "histogram" in page.state()["html"]
+    assert "✔" not in page.state()["html"]
+    page.act("reveal")
+    assert "✔ Ben" in page.state()["html"]
+
+
+def test_a_vote_is_final_once_its_learner_has_seen_the_outcome():
+    tally = tally_of(("vote", "a", "Ada"), ("outcome", "a", "Ben"), ("outcome", "b", "Ben"))
+    for kind, who in (("asked", "a"), ("vote", "a"), ("asked", "b"), ("vote", "b"), ("vote", "c")):
+        tally.add(kind, ASKED | {"who": who, "answer": "Ben"})
+    assert question(tally).answers == {"a": "Ada", "c": "Ben"}
+
+
+def test_all_votes_are_final_once_the_outcome_was_on_the_projector(page):
+    send(page, "vote", "a", "Ada")
+    send(page, "outcome", "teacher", "Ben")
+    for action in ("show", "reveal", "hide"):
+        page.act(action)
+    for kind, who in (("asked", "a"), ("vote", "a"), ("vote", "b")):
+        send(page, kind, who, "Ben")
+    assert page.asked.counts == {"Ada": 1, "Ben": 0}
+
+
+def test_everyone_in_the_lesson_is_expected_to_answer_except_the_teacher(page):
+    send(page, "vote", "a", "Ada")
+    send(page, "vote", "teacher", "Ben")
+    page.tally.add("asked", {"who": "b", "lesson": ASKED["lesson"], "question": ""})
+    page.tally.add("asked", {"who": "c", "lesson": "00_start_here", "question": ""})
+    assert "1 of 2 answered" in page.state()["html"]
+
+
+def test_the_page_stays_on_a_question_while_its_answers_are_shown_or_it_is_chosen(page):
+    send(page, "vote", "a", "Ada")
+    page.act("show")
+    page.tally.add("asked", ASKED | {"who": "a", "question": "Next?"})
+    assert page.asked.text == ASKED["question"]
+    page.act("hide")
+    assert page.asked.text == "Next?"
+    page.act("choose", 0)
+    assert page.asked.text == ASKED["question"]
+    page.act("choose", -1)
+    assert page.asked.text == "Next?"
+
+
+def test_each_learner_has_a_slip_and_the_teachers_code_is_on_none(tmp_path):
+    roster = Roster(tmp_path)
+    roster.grow(2)
+    slips = write_slips(roster, "http://class").read_text(encoding="utf-8").split("<section>")[1:]
+    codes = [[member.name for member in roster if member.code in slip] for slip in slips]
+    assert codes == [["learner-01"], ["learner-02"]]
 
 
 def test_the_present_question_is_that_of_most_learners_and_not_of_the_quickest():
@@ -81,7 +145,7 @@ def test_exercises_are_counted_by_their_last_result():
     tally = Tally()
     for who, mark in (("a", "wrong"), ("a", "right"), ("b", "wrong"), ("c", "not attempted")):
         tally.add("check", {"who": who, "lesson": "03", "question": "settle", "answer": mark})
-    assert "settle</td><td" in (page := dashboard_markup.progress(tally))
+    assert "settle</th><td" in (page := dashboard_markup.progress(tally))
     assert page.count(">1</td>") == 3  # right, not yet right, not attempted
 
 
@@ -89,8 +153,12 @@ def test_html_and_half_a_character_in_a_message_are_shown_as_text():
     evil, tally = json.loads('"<script>alert(1)</script>\\ud83d"'), Tally()
     tally.add("vote", {"who": "x", "lesson": evil, "question": evil, "answer": evil, "options": [evil]})
     tally.add("check", {"who": "x", "lesson": evil, "question": evil, "answer": evil})
+    tally.add("outcome", {"who": "x", "lesson": evil, "question": evil, "answer": evil})
+    question(tally).closed = True
     for shown in (True, False):
-        page = dashboard_markup.question(question(tally), shown=shown) + dashboard_markup.progress(tally)
+        page = dashboard_markup.question(tally, question(tally), shown=shown) + dashboard_markup.progress(
+            tally
+        )
         assert "<script" not in page
         assert page.encode()
 

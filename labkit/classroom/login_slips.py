@@ -1,0 +1,41 @@
+"""Write a page to print and cut up, so that each learner gets to see only their own code."""
+
+from __future__ import annotations
+
+from html import escape
+from pathlib import Path
+
+from labkit.classroom.roster import TEACHER, Roster
+from labkit.setup.paths import write_private
+
+FILE = "login-slips.html"
+PAGE = """<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<title>Login slips</title>
+<style>
+  body {{ font-family: system-ui, sans-serif }}
+  main {{ display: grid; grid-template-columns: 1fr 1fr }}
+  section {{ padding: .5em 1em; border: 1px dashed gray; break-inside: avoid; overflow-wrap: anywhere }}
+  section p {{ margin: .4em 0 }}
+  code {{ font-size: 1.6em; letter-spacing: .1em }}
+  small {{ font-size: .6em }}
+  @media print {{ header {{ display: none }} }}
+</style>
+<header><p><b>Don't project this page: codes are passwords.</b> Print it, and give each learner one slip.</p></header>
+<main>{slips}</main>
+</html>
+"""
+
+
+def write_slips(roster: Roster, address: str, fingerprint: str = "") -> Path:
+    """Write a slip for each learner into the teacher's folder, and return the file."""
+    certificate = f"<p><small>Certificate (SHA-256): {escape(fingerprint)}</small></p>" if fingerprint else ""
+    slips = "".join(
+        f"<section><p>Open <b>{escape(address)}</b> and type this code:</p><p><code>{member.code}</code></p>"
+        f"<p>You are {member.name}. Keep this slip: the code opens your work.</p>{certificate}</section>"
+        for member in roster.learners
+    )
+    file = roster.folder(roster[TEACHER]) / FILE
+    write_private(file, PAGE.format(slips=slips))
+    return file

@@ -1,0 +1,37 @@
+"""Recognize the starter code of an exercise, which a learner hands in just by pressing Shift+Enter."""
+
+from __future__ import annotations
+
+import linecache
+from pathlib import Path
+
+from labkit.clients.program import lesson_versions
+from labkit.lesson.kept_programs import digest
+from labkit.lesson.lesson_file import LessonFile, find_lesson
+from labkit.log import ignoring
+from labkit.notebook import in_notebook
+
+
+def is_starter_code(answer: object) -> bool:
+    """Return True if the answer is a function or the name of a program that is exactly as the lesson came with it."""
+    if not in_notebook():
+        return False
+    from IPython import get_ipython
+
+    code = getattr(answer, "__code__", None)
+    source = "".join(linecache.getlines(code.co_filename)) if code else ""  # the cell that defined it
+    lesson = find_lesson(get_ipython().user_ns, source)
+    if lesson is None:
+        return False
+    if isinstance(answer, str):
+        return _is_unchanged_program(lesson, answer)
+    return bool(source) and any(cell.checksum == digest(source) for cell in lesson.cells)
+
+
+def _is_unchanged_program(lesson: LessonFile, name: str) -> bool:
+    if writer := lesson.program_cells(None).get(name):
+        magic_line = writer.source.partition("\n")[0]
+        with ignoring(OSError):
+            text = Path(lesson_versions.get(name, name)).read_text(encoding="utf-8", errors="replace")
+            return digest(f"{magic_line}\n{text}") == writer.checksum
+    return False
