@@ -2,10 +2,10 @@
 import { addPresenting } from "./presenting.js";
 import { addStepping } from "./stepping.js";
 
-/** Close the Launcher that JupyterLab opens next to the notebook that the address asks for. */
+/** Close the Launcher that JupyterLab opens next to the document that the address asks for. */
 function closeFirstLauncher(shell) {
   function close() {
-    if (!shell.currentWidget?.hasClass("jp-NotebookPanel")) return;
+    if (!shell.currentWidget?.context) return; // only documents have one
     shell.currentChanged.disconnect(close);
     for (const tab of [...shell.widgets("main")]) {
       if (tab.id.startsWith("launcher-")) tab.close();
