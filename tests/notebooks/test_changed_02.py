@@ -19,12 +19,12 @@ def test_a_longer_backlog_loses_more_tasks(learner):
     shown = learner.outcome("kill-outcome", {"kill-run": edits})
     assert "What happened: none" in shown
     assert YOUR_VERSION in shown
-    assert "20 of 20 tasks lost" in learner.run("kill-chart")
+    assert "all 20 tasks were lost" in learner.run("kill-chart")
 
 
 def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
     learner.outcome("kill-outcome", {"kill-run": [(KILL, ""), ("equal(10, cost=15)", "equal(8, cost=8)")]})
-    assert "Ben did 8 tasks" in learner.run("kill-chart")
+    assert "Ben processed 8 tasks" in learner.run("kill-chart")
 
 
 def test_a_deployment_during_the_last_task_loses_only_that_task(learner):
@@ -47,9 +47,12 @@ def test_a_prefetch_limit_leaves_the_backlog_in_the_queue(learner):
     assert "What happened: 499" in shown
 
 
-def test_without_auto_ack_the_tasks_return_to_the_queue(learner):
-    learner.run("worker-file", (", auto_ack=True", ""))
-    shown = learner.outcome("kill-outcome")
+def test_with_manual_acks_the_tasks_return_to_the_queue(learner):
+    sent = 'print("sent", body)'
+    learner.run(
+        "worker-file", (", auto_ack=True", ""), (sent, f"{sent}; channel.basic_ack(method.delivery_tag)")
+    )
+    shown = learner.outcome("kill-outcome", {"kill-run": ("equal(10, cost=15)", "growing(10, 0, 30)")})
     learner.run("worker-file")
-    assert "What happened: 10\n" in shown
+    assert "What happened: 8: the interrupted task and the rest" in shown
     assert YOUR_VERSION in shown
