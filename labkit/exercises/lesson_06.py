@@ -90,11 +90,14 @@ def restart_after_crashes(lab: Lab, program: str, queue: str) -> None:
         return not crashed() and not lab.ledger.counts().in_flight and not lab.depth(queue)[0]
 
     restarts = 0
-    while restarts < MAX_RESTARTS:
+    while True:
         lab.wait(lambda: crashed() or drained(), "the tasks to be processed", EXPERIMENT_TIMEOUT)
         if not becomes_true(lambda: not drained(), END_TIMEOUT):
             return
         for name in crashed():
+            if restarts == MAX_RESTARTS:
+                print(f"{name} keeps crashing, so the lab gave up after {restarts} restarts.")
+                return
             restarts += 1
             time.sleep(RESTART_DELAY)
             if name in lab.programs:
@@ -102,9 +105,6 @@ def restart_after_crashes(lab: Lab, program: str, queue: str) -> None:
             # It may crash again before the lab has seen it subscribe.
             with ignoring(ProgramError):
                 lab.program(program, names=[name], consumers=queue)
-    for worker in lab.programs.values():
-        worker.stop()
-    print(f"The worker kept crashing, so the lab stopped it after {restarts} restarts.")
 
 
 def count_crashes(run: Run) -> int:

@@ -21,15 +21,15 @@ NO_DEAD_LETTERING = [('"x-dead-letter-exchange": "",', ""), ('"x-dead-letter-rou
         ("poison-outcome", {"poison-run": ('"bob", ', "")}, ["What happened: 1\n"]),
         ("poison-outcome", {"poison-program": ("requeue=True", "requeue=False")}, ["What happened: 9\n"]),
         ("limit-outcome", {"worker": ('limit": 3', 'limit": 1')}, ["What happened: 2\n", "delivery_limit"]),
-        ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["What happened: 10\n"]),
+        ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["What happened: 11\n"]),
         ("limit-outcome", {"worker": NO_DEAD_LETTERING}, ["What happened: 4\n", "'failed' is empty"]),
         ("limit-outcome", {"limit-run": (" 9 GB", "")}, ["What happened: 0\n", "(rejected)"]),
         ("limit-outcome", {"limit-run": ("cost=8", "cost=0")}, ["What happened: 4\n"]),
         ("limit-outcome", {"limit-run": ('["Ada"]', '["Ada", "Ben"]')}, ["What happened: 4\n"]),
         (
             "the-outcome-and-what-3",
-            {"def-fails-once-channel": ('"1": 1500', '"1": 10')},
-            ["What happened: 1, 2, 3\n"],
+            {"def-fails-once-channel": ('"2": "wait",', '"2": "other",')},
+            ["What happened: 2, 1, 3\n"],
         ),
         (
             "the-outcome-and-what-5",
