@@ -68,7 +68,7 @@ LOST_MESSAGES = Experiment(
         ),
         Setting(
             "crash_in",
-            "The task in which Ada crashes",
+            "Task that crashes Ada",
             {**ORDINALS, None: "none"},
             2,
             "crash in task: {}",

@@ -192,9 +192,7 @@ REJECTIONS = Experiment(
             {"ack": "basic_ack", "nack": "basic_nack", "reject": "basic_reject"},
             "reject",
         ),
-        Setting(
-            "requeue", "Requeue (nack and reject only)", {False: "False", True: "True"}, False, "requeue={}"
-        ),
+        Setting("requeue", "Requeue (not for ack)", {False: "False", True: "True"}, False, "requeue={}"),
         count_setting("workers", range(1, 4), default=2),
     ),
     questions=(
@@ -225,7 +223,7 @@ RETRIES = Experiment(
     ),
     questions=(
         "What is the lowest limit that lets a task succeed after failing twice?",
-        "Does the limit also stop a task that crashes the worker before it can reject anything?",
+        "Does the limit also stop a task that crashes the worker?",
         "Where does task 2 end up without a dead-letter queue?",
     ),
     perform=retries,

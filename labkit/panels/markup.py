@@ -13,7 +13,7 @@ from labkit.results.run import Run
 
 TIMELINE = "Timeline"
 LOAD = "API load"
-MAX_COMPARED = 4  # runs
+MAX_COMPARED = 6  # runs
 
 
 def questions(experiment: Experiment) -> str:
@@ -23,24 +23,21 @@ def questions(experiment: Experiment) -> str:
 
 def result(experiment: Experiment, values: Values, measured: Result, *, outdated: bool = False) -> str:
     """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
-    settings = html.escape(experiment.describe(values))
-    if outdated:
-        settings = f"<mark>Previous settings:</mark> {settings}"
-    return f'<p role="status"><small>{settings}</small><br><b>{html.escape(measured.sentence)}</b></p>'
+    label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
+    settings = f"{label} {html.escape(experiment.describe(values))}"
+    return f'<p role="status"><b>{html.escape(measured.sentence)}</b> <small>{settings}</small></p>'
 
 
 def comparison(experiment: Experiment, results: Sequence[tuple[Values, Result]]) -> str:
-    """Return the latest results, newest first, with the settings that differ between them; "" for fewer than two."""
+    """Return the latest results, newest first, with the settings that differ between them."""
     latest = results[-MAX_COMPARED:]
-    if len(latest) < 2:
-        return ""
     varied = [
         setting for setting in experiment.settings if len({values[setting.name] for values, _ in latest}) > 1
     ]
-    differences = replace(experiment, settings=varied)
+    differences = replace(experiment, settings=varied or experiment.settings)
     items = ""
     for values, measured in reversed(latest):
-        settings = differences.describe(values) or "same settings"
+        settings = differences.describe(values)
         items += f"<li>{html.escape(settings)} → <b>{html.escape(measured.summary)}</b></li>"
     return f"<b>Your runs, newest first</b><ul>{items}</ul>"
 

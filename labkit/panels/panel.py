@@ -1,4 +1,4 @@
-"""The widget: settings and questions on the left; the picture, the result and a chart on the right."""
+"""The widget: the settings at the top, then the result and the picture, then the questions next to a chart."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from labkit.panels.experiment import Experiment, Result, Setting, Values
 from labkit.panels.runner import Runner
 
 STYLE = Path(__file__).with_name("panel.css")
-INVITATION = "Choose your settings and press Run. Every run is a real experiment on RabbitMQ."
+COMPARISON = "Compare runs"
+INVITATION = "Choose your settings and press Run."
 CELL_RUNNING = (
     "A cell is still running, and restarting the broker would break it. Wait for it, then press Run."
 )
@@ -40,7 +41,7 @@ class Panel:
         self._notice = ""  # what is shown in place of a result
         self._charts: dict[str, str] = {}
         self._lock = threading.RLock()
-        self._view = display.EmbeddedView()
+        self._view = display.EmbeddedView(INVITATION)
         self._create_widgets()
         self._update()
 
@@ -48,28 +49,22 @@ class Panel:
         self.controls = {setting.name: _control(setting) for setting in self._experiment.settings}
         self.run = ipywidgets.Button(description="▶ Run", button_style="success")
         self.stop = ipywidgets.Button(description="■ Stop")
-        self.chart_choice = ipywidgets.ToggleButtons(options=markup.chart_names(self._experiment))
+        self.chart_choice = ipywidgets.ToggleButtons(
+            options=[*markup.chart_names(self._experiment), COMPARISON]
+        )
         self.status = _html("lkt-status")
         self.chart = _html("lkt-chart")
-        self.earlier = _html("lkt-earlier")
         self.run.on_click(lambda _: self._start())
         self.stop.on_click(lambda _: self._cancel())
         for control in (*self.controls.values(), self.chart_choice):
             control.observe(lambda _: self._update(), "index")
         heard_at_once(self.stop)
-        self._picture = _box("lkt-picture")
-        left = _box(
-            "lkt-left",
-            *self.controls.values(),
-            _box("lkt-buttons", self.run, self.stop),
-            _html("lkt-questions", markup.questions(self._experiment)),
-            self.earlier,
-        )
-        right = _box(
-            "lkt-right", self._picture, _box("lkt-result", self.status, self.chart_choice), self.chart
-        )
+        controls = _box("lkt-controls", *self.controls.values(), _box("lkt-buttons", self.run, self.stop))
+        stage = _box("lkt-stage", self.status, self._view.widget)
+        side = _box("lkt-side", _html("lkt-questions", markup.questions(self._experiment)), self.chart_choice)
+        bottom = _box("lkt-bottom", side, self.chart)
         style = _html("lkt-style", f"<style>{STYLE.read_text(encoding='utf-8')}</style>")
-        self.widget = _box("lkt", style, left, right)
+        self.widget = _box("lkt", style, controls, stage, bottom)
 
     @property
     def values(self) -> Values:
@@ -88,9 +83,7 @@ class Panel:
             if self._experiment.restarts_broker and self._cell_running():
                 self._notice = CELL_RUNNING
             else:
-                self._notice = "Running…"
-                if self._experiment.restarts_broker:
-                    self._notice = "Running… Restarting the broker takes a few seconds."
+                self._notice = ""
                 self.runner = Runner(self._lab, self._experiment, self.values, self._view, self._finish)
                 self.runner.start()
             self._update()
@@ -129,18 +122,18 @@ class Panel:
             for control in (*self.controls.values(), self.run):
                 control.disabled = running
             self.stop.disabled = not running
-            has_picture = running or (self._shown is not None and self._shown[1].run is not None)
-            self._picture.children = (self._view.widget,) if has_picture else ()
             self.status.value = self._status()
-            self.chart.value = self._charts.get(self.chart_choice.value, "")
-            self.chart_choice.layout.display = None if len(self._charts) > 1 else "none"
-            self.earlier.value = markup.comparison(self._experiment, self.results)
+            self.chart_choice.layout.visibility = None if self.results else "hidden"
+            if self.chart_choice.value == COMPARISON:
+                self.chart.value = markup.comparison(self._experiment, self.results)
+            else:
+                self.chart.value = self._charts.get(self.chart_choice.value, "")
 
     def _status(self) -> str:
-        if self._shown is None:
-            return f'<p role="status">{html.escape(self._notice or INVITATION)}</p>'
-        values, result = self._shown
-        return markup.result(self._experiment, values, result, outdated=values != self.values)
+        if self._shown is not None:
+            values, result = self._shown
+            return markup.result(self._experiment, values, result, outdated=values != self.values)
+        return f'<p role="status">{html.escape(self._notice)}</p>' if self._notice else ""
 
 
 def _control(setting: Setting) -> Any:
@@ -151,6 +144,10 @@ def _control(setting: Setting) -> Any:
         description=setting.label,
     )
     control.add_class("lkt-setting")
+    if (
+        max(map(len, setting.options.values())) > 2
+    ):  # the slider must not change its length while it's dragged
+        control.add_class("lkt-long-readout")
     return control
 
 

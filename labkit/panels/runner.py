@@ -87,7 +87,7 @@ class Runner(threading.Thread):
             self._lab = lab
             if self._stop_reason:
                 raise CancelledError(self._stop_reason)
-            with nullcontext() if self._screen is None else Watch(lab, screen=self._screen):
+            with nullcontext() if self._screen is None else Watch(lab, faults=[], screen=self._screen):
                 return self._experiment.perform(lab, **self.values)
 
     def _open_lesson_lab(self) -> Lab:

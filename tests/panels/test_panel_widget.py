@@ -10,7 +10,7 @@ from labkit.errors import BrokerError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.panels import dispatch, restart, runner, showing
 from labkit.panels.experiment import QUEUE, Experiment, Result, count_setting, emails
-from labkit.panels.panel import CELL_RUNNING, Panel
+from labkit.panels.panel import CELL_RUNNING, COMPARISON, Panel
 
 SECONDS_PER_DOT = 0.002
 
@@ -60,7 +60,8 @@ def test_a_result_keeps_the_settings_that_it_belongs_to(lab):
     assert "Previous settings:</mark> workers: 1" in panel.status.value
     panel.run.click()
     assert "&lt;2&gt; done." in finished(panel)
-    assert "workers: 2 → <b>2 done</b></li><li>workers: 1 → <b>1 done" in panel.earlier.value
+    panel.chart_choice.value = COMPARISON
+    assert "workers: 2 → <b>2 done</b></li><li>workers: 1 → <b>1 done" in panel.chart.value
 
 
 def test_a_run_leaves_the_lessons_queues_workers_and_tap_alone(lab):
