@@ -1,18 +1,12 @@
-"""What the live view draws, kept to be looked at."""
-
-import html
-import re
-import threading
-
-TASK = r'class="lk-task ([^"]*)"[^>]*>(?:<u style="([^"]*)"></u>)?<b>([^<]*)</b>'
+"""Keep what the live view draws, and read its scenes."""
 
 
 class Replay:
-    """A screen that keeps every picture."""
+    """A screen that keeps every scene."""
 
     def __init__(self):
-        self.scenes, self.last = [], None
-        self.began = threading.Event()
+        self.scenes = []
+        self.last = None
 
     def draw(self, scene, text):
         self.scenes.append(scene)
@@ -21,21 +15,30 @@ class Replay:
         self.last = scene
 
 
-def words(scene):
-    """Return every text in the picture."""
-    return [html.unescape(text) for text in re.findall(r">([^<>]+)<", scene["html"])]
+def workers(scene):
+    """Return each worker's row by its name."""
+    return {worker["name"]: worker for worker in scene["workers"]}
 
 
-def rows(scene):
-    """Return what each row shows: "queue", "worker crashed", "end lost"."""
-    return re.findall(r'class="lk-row ([^"]*)"', scene["html"])
+def statuses(scene):
+    """Return the workers' statuses, such as "working" or "crashed"."""
+    return [worker["status"] for worker in scene["workers"]]
+
+
+def labels(tokens):
+    return [token.label for token in tokens]
+
+
+def bins(scene):
+    """Return the labels of the tasks in each bin by its title."""
+    return {group["title"]: labels(group["tokens"]) for group in scene["bins"]}
 
 
 def looks(scene):
-    """Return the style of each task's box by its label."""
-    return {html.unescape(label).lstrip("✓"): look for look, _, label in re.findall(TASK, scene["html"])}
-
-
-def work(scene):
-    """Return by task how much of it is done, as CSS: a share, or a movement that goes on by itself."""
-    return {label: style for _, style, label in re.findall(TASK, scene["html"]) if style}
+    """Return the look of each task by its label; of a task that is drawn twice, that of the message itself."""
+    tokens = [token for worker in scene["workers"] for token in worker["tray"]]
+    for worker in scene["workers"]:
+        tokens += [*worker["buffer"], *filter(None, [worker["current"]])]
+    for place in (*scene["queues"], *scene["bins"]):
+        tokens += place["tokens"]
+    return {token.label: token.look for token in tokens}

@@ -8,6 +8,7 @@
 ``counter``        counts and times a consumer's messages
 ``dispatch``       prefetch 1 compared with the greedy schedule
 ``live_view``      throughput with and without the live view
+``picture``        how smoothly a browser draws the live view
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line
 ``startup``        how long the lab takes to start

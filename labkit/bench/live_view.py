@@ -1,4 +1,4 @@
-"""Measure how much the live view slows a run down, and how many frames per second it draws."""
+"""Measure how much the live view slows a run down, and how many scenes per second it sends."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     name = f"live view on, {WORKERS} workers"
     unwatched = partial(_run, lab, count)
     ratio = speed_ratio(name, watched, unwatched, other="live view off", rounds=rounds, goal=MIN_RATIO)
-    frames = Measure("live view, frames a second", median(frame_rates), "frames/s")
+    frames = Measure("live view, scenes per second", median(frame_rates), "scenes/s")
     cpu = Measure("live view, processor time of drawing", median(cpu_shares), "% of a core", MAX_CPU_PERCENT)
     return Section([ratio, frames, cpu])
 

@@ -60,6 +60,7 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
     total = len(where.places)
     if not total:
         return "No tasks were published."
+    cause = _cause(state, workers)
     done = where.done_word()
     counts = [(where.count(states.DONE), "was", done)]
     counts += [(where.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
@@ -79,8 +80,8 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
         parts += [f"{count:,} {_agree(verb, count)} {words}" for count, verb, words in others]
         sentence = listed(parts)
     if where.count(states.DONE) == total:
-        sentence += f" in {seconds(duration)}{_shares(workers)}"
-    sentence = f"{_cause(state, workers)}{sentence}{_remarks(state, where)}."
+        sentence += f" in {seconds(duration)}{'' if cause else _shares(workers)}"
+    sentence = f"{cause}{sentence}{_remarks(state, where)}."
     return sentence[0].upper() + sentence[1:]
 
 

@@ -8,7 +8,7 @@ import secrets
 from labkit.live.scene import Scene
 
 LEAD_IN = 0.3  # seconds of film before the first task
-LINGER = 1.3  # seconds of film after the last change, in which the tasks reach their places
+LINGER = 1.7  # seconds of film after the last change, in which the tasks reach their places
 MAX_SILENCE = 3.0  # seconds without a new scene after which the browser stops a running clock
 MAX_SCENES = 900  # that are kept; a longer film is thinned out
 

@@ -133,7 +133,9 @@ class LabObserver:
         }
         at_risk = [number for number, task_id in waiting.items() if task_id not in published_since]
         transient = [number for number in at_risk if waiting[number] in routing.transient]
-        for candidates in (at_risk, transient):
+        # If persistent messages are missing from a durable queue, a client may just have fetched them.
+        was_deleted = queue in self._seen.gone_in_restart or self._seen.queues[queue].durable is False
+        for candidates in (at_risk, transient) if was_deleted else (transient,):
             if len(candidates) == len(waiting) - ready:
                 lost.update(dict.fromkeys(candidates, self.ledger.now()))
                 return

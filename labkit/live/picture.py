@@ -28,6 +28,7 @@ BINS = {
     REJECTED: ("rejected", "Rejected"),
     states.LOST: ("lost", "Lost"),
     states.UNROUTABLE: ("other", "Unroutable"),
+    states.HANDED_OVER: ("other", "Handed over"),
     states.DONE_ELSEWHERE: ("other", "Done elsewhere"),
     states.UNKNOWN: ("other", "Unaccounted for"),
     states.UNPUBLISHED: ("other", "Never published"),
@@ -178,13 +179,14 @@ class Picture:
 
     def _bins(self, *, has_workers: bool) -> list[Bin]:
         where = self._where
+        workers = self.state.workers
         bins = []
         for place, (kind, title) in BINS.items():
             count = where.count(place)
             if place == states.DEAD_LETTERED and self._dead_letter_queues:
                 kind, title = "dead queue", listed(self._dead_letter_queues)
-            elif not count:
-                continue
+            elif not count or (place == states.HANDED_OVER and any(worker.automatic for worker in workers)):
+                continue  # tasks that were handed over to a known worker are drawn with that worker
             if place == states.LOST and self.state.restarts and not has_workers:
                 for row, tasks in enumerate(self._by_row(where.tasks(place))):
                     if tasks:

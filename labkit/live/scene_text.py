@@ -24,7 +24,10 @@ def scene_text(scene: Scene) -> str:
     if scene["moreWorkers"]:
         lines.append(f"and {scene['moreWorkers']} more")
     for group in scene["bins"]:
-        lines.append(_line(group["title"], str(group["count"]), _labels(group["tokens"], group["count"])))
+        labels = _labels(group["tokens"], group["count"])
+        if group["beside"] is not None:
+            labels += f" (from {scene['queues'][group['beside']]['name'] or 'the queue'})"
+        lines.append(_line(group["title"], str(group["count"]), labels))
     lines.append(scene["metrics"])
     return "\n".join(line[:WIDTH] for line in lines if line)
 

@@ -1,7 +1,6 @@
-"""The live view shows what the ledger records, costs little, and leaves a still picture."""
+"""The live view shows what the ledger records, costs little, and rests on the result."""
 
 import json
-import random
 import re
 import subprocess
 import sys
@@ -11,20 +10,21 @@ from types import SimpleNamespace
 
 import foreigners
 import pytest
-from films import Replay, looks, rows, words, work
+from films import Replay, bins, labels, looks, statuses, workers
+from made_up_runs import done, ledger_of, some_history
 from waiting import FOREVER, until
 
 from labkit import live, tasks
 from labkit.charts.chart_input import chart_inputs
 from labkit.charts.run_history import RunHistory
 from labkit.errors import SavedRunError, UsageError
-from labkit.exercises import recorded_runs
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView
-from labkit.live.html_player import scenes_of
-from labkit.live.picture import STYLE, Picture, still
+from labkit.live.film import LINGER, MAX_SCENES, Film, Reel
+from labkit.live.html_player import scenes_of, still
+from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
-from labkit.loads import Sample
+from labkit.live.scene_text import scene_text
 from labkit.results.run import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine
@@ -42,80 +42,37 @@ def scene_of(ledger, **more):
     return picture_of(ledger, **more).scene()
 
 
-def some_history(seed, ledger, moves=400, crew=4):
-    """Record random events of a queue and its workers in the ledger; yield after each of them."""
-    rng = random.Random(seed)
-    queue, held, names = [], {}, [f"worker-{n}" for n in range(1, crew + 1)]
-    published = tasks.random(moves, seed=seed)
-    ledger.add(published)
-    waiting = iter(published)
-    for _ in range(moves):
-        move, name = rng.random(), rng.choice(names)
-        if name not in held:
-            ledger.record(Kind.CONNECTED, None, name, rng.choice(["automatic", "manual"]))
-            held[name] = []
-        elif move < 0.3:
-            task = next(waiting)
-            ledger.record(Kind.PUBLISHED, task.id)
-            ledger.record(Kind.CONFIRMED if move < 0.28 else Kind.RETURNED, task.id)
-            if move < 0.28:
-                queue.append(task.id)
-        elif move < 0.6 and queue:
-            held[name].append(queue.pop(0))
-            ledger.record(rng.choice([Kind.DELIVERED, Kind.REDELIVERED]), held[name][-1], name)
-        elif move < 0.9 and held[name]:
-            task_id = held[name].pop(0)
-            ledger.record(Kind.STARTED, task_id, name)
-            ledger.record(Kind.FINISHED if move < 0.85 else Kind.FAILED, task_id, name)
-            end = rng.choice([Kind.ACKNOWLEDGED, None, Kind.REQUEUED, Kind.DEAD_LETTERED, Kind.REJECTED])
-            if end is not None and (move >= 0.85 or end == Kind.ACKNOWLEDGED):
-                ledger.record(end, task_id, name)
-        elif move < 0.93:
-            ledger.record(rng.choice([Kind.CRASHED, Kind.STOPPED, Kind.DISCONNECTED]), None, name)
-            del held[name]
-        elif move < 0.95 and queue:
-            ledger.record(Kind.LOST, queue.pop())
-        yield
-
-
 # ---------------------------------------------------------------- workers whose work is not seen
 
 
-def test_a_foreign_worker_has_a_row_with_its_tasks_and_acknowledgements():
+def test_a_worker_that_may_work_in_parallel_is_not_said_to_work_on_any_one_task():
     scene = scene_of(foreigners.several(), until=2.5)
-    assert {"celery", "▷ holds tasks", "holds 4", "✔ 2", "acknowledged"} <= set(words(scene))
-    assert looks(scene) == {"#3": "held", "#4": "held", "#5": "held", "#6": "held again"}
-    assert not work(scene), "it is unknown what it works on"
+    celery = workers(scene)["celery"]
+    assert (celery["finished"], celery["word"], celery["current"]) == (2, "acknowledged", None)
+    assert labels(celery["buffer"]) == ["#3", "#4", "#5", "#6"]
 
 
-def test_the_present_task_of_a_worker_with_prefetch_one_is_shown():
+def test_the_current_task_of_a_worker_with_prefetch_one_is_shown():
     scene = scene_of(foreigners.killed(), until=2.5)
-    assert looks(scene) == {"#3": "work", "#4": "work"}
-    assert "▷ holds tasks" in words(scene) and "▶ working" not in words(scene), (
-        "it may have forgotten to acknowledge"
-    )
+    assert looks(scene) == {"#1": "done", "#2": "done", "#3": "work", "#4": "work"}
     assert scene["say"] == "2 of 4 tasks acknowledged, 0 ready, 2 with workers."
-    later = picture_of(foreigners.killed(), until=3.5)
-    assert "✕ gone" in words(later.scene()) and "crashed" not in later.text()
-    assert later.say().endswith("worker.py 2 disconnected unexpectedly.")
+    later = scene_of(foreigners.killed(), until=3.5)
+    assert later["say"].endswith("worker.py 2 disconnected unexpectedly."), (
+        "the tap can't know that it crashed"
+    )
 
 
-def test_the_number_of_parallel_tasks_is_shown():
-    assert "holds 3, 2 at once" in words(scene_of(foreigners.two_at_once(), until=0.5))
-
-
-def test_tasks_with_automatic_acknowledgement_are_counted_as_handed_over():
-    picture = picture_of(foreigners.handed_over(), until=2.5)
-    assert {"● connected", "⇥ 14", "handed over", "its work is not seen"} <= set(words(picture.scene()))
-    assert "⇥ 14   handed over" in picture.text()
-    assert picture.say() == "0 of 14 tasks done, 0 ready, 0 with workers, 14 handed over."
+def test_tasks_with_automatic_acknowledgement_are_only_said_to_be_handed_over():
+    scene = scene_of(foreigners.handed_over(), now=9, final=True)
+    assert {look.split()[0] for look in looks(scene).values()} == {"handed"}
+    assert scene["caption"] == "All 14 tasks were handed over."
 
 
 @pytest.mark.parametrize("run", foreigners.ALL)
-def test_every_moment_of_a_run_of_foreign_workers_can_be_drawn(run):
-    for moment in (0.1, 0.5, 1.5, 2.1, 3.0, 7.0):
-        picture = picture_of(run(), until=moment)
-        assert picture.html() and picture.text() and picture.say().endswith(".")
+def test_every_moment_of_a_run_of_foreign_workers_can_be_described(run):
+    for scene in scenes_of(Run("foreign", run())):
+        assert scene_text(scene)
+        assert scene["caption"].endswith(".")
 
 
 # ---------------------------------------------------------------- the picture says what the ledger says
@@ -137,106 +94,37 @@ def test_the_picture_always_has_the_counts_of_the_ledger(seed):
             ]
 
 
-# Elements that lie outside the picture, boxes upon each other, and boxes with a label that is cut off.
-WRONG = """() => {
-  const picture = document.querySelector('.lk-picture'), room = picture.getBoundingClientRect(), found = [];
-  for (const one of picture.querySelectorAll('*')) {
-    const box = one.getBoundingClientRect();
-    if (!box.width) continue;
-    if (box.left < room.left - 1 || box.right > room.right + 1) found.push([one.className, one.textContent]);
-    const next = one.nextElementSibling?.getBoundingClientRect();
-    if (one.matches('.lk-task + .lk-task') && next?.width && next.left < box.right - 0.5) found.push(one.textContent);
-    if (one.matches('.lk-task b') && box.top < one.parentNode.getBoundingClientRect().bottom) {
-      if (box.width > one.parentNode.getBoundingClientRect().width) found.push(one.textContent);
-    }
-  }
-  return found;
-}"""
-
-
-@pytest.mark.parametrize("crew", [1, 3, 8, 9, 24, 25, 64, 70])
-def test_everything_is_inside_the_picture_for_any_width_and_number_of_workers(crew, page):
-    ledger = Ledger()
-    for move, _ in enumerate(some_history(crew, ledger, moves=900, crew=crew)):
-        if move % 300 != 299:
-            continue
-        page.set_content(still(scene_of(ledger, title="a title")))
-        for width in (440, 720, 1180):
-            page.set_viewport_size({"width": width, "height": 720})
-            assert page.evaluate(WRONG) == []
-            height = page.locator(".lk-picture").bounding_box()["height"]
-            assert height <= (640 if width >= 720 else 1100), "it fits on a projector"
-
-
-def ledger_of(workload, *events):
-    """Return the ledger of published tasks and these events: (kind, number of the task or None, worker or None)."""
-    ledger = Ledger()
-    ledger.add(workload)
-    for task in workload:
-        ledger.record(Kind.PUBLISHED, task.id)
-    for kind, number, worker in events:
-        ledger.record(
-            kind, number and workload[number - 1].id, worker, "manual" if kind is Kind.CONNECTED else None
-        )
-    return ledger
-
-
-def done(worker, number, *more):
-    """Return the events of a task that a worker does."""
-    return [(kind, number, worker) for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, *more)]
-
-
-def test_heavy_tasks_are_wider():
-    boxes = picture_of(ledger_of(tasks.alternating(10, heavy=5, light=1))).queue.boxes
-    assert [box.label for box in boxes] == [str(number) for number in range(1, 11)]
-    assert boxes[0].width > 2 * boxes[1].width
-
-
-def test_tasks_that_do_not_fit_into_the_queue_are_counted():
-    scene = scene_of(ledger_of(tasks.equal(500)))
-    hidden = next(int(word[1:]) for word in words(scene) if re.fullmatch(r"\+\d+", word))
-    assert hidden + len(looks(scene)) == 500
-    assert "500 ready" in words(scene)
-
-
-@pytest.mark.parametrize(
-    ("unacknowledged", "says"), [(1, "RabbitMQ counts: "), (16, "RabbitMQ counted a moment ago: ")]
-)
-def test_the_brokers_count_does_not_contradict_the_picture(unacknowledged, says):
-    """It is up to two seconds old, and the picture shows what the workers hold now."""
-    ledger = ledger_of(tasks.equal(1), (Kind.CONNECTED, None, "Ada"), (Kind.DELIVERED, 1, "Ada"))
-    shown = words(scene_of(ledger, sample=Sample(0.5, (), 0, unacknowledged)))
-    assert any(word.startswith(f"{says}0 ready, {unacknowledged} unack") for word in shown), shown
-
-
-def test_the_last_picture_has_no_count_that_is_out_of_date():
-    done = [(kind, 1, "Ada") for kind in (Kind.DELIVERED, Kind.STARTED, Kind.FINISHED, Kind.ACKNOWLEDGED)]
-    ledger = ledger_of(tasks.equal(1), (Kind.CONNECTED, None, "Ada"), *done)
-    for unacknowledged, is_shown in ((0, True), (1, False)):
-        shown = words(scene_of(ledger, sample=Sample(0.5, (), 0, unacknowledged)))
-        assert any(word.startswith("RabbitMQ count") for word in shown) is is_shown
+def test_a_long_queue_is_counted_in_full_and_drawn_from_its_head():
+    (queue,) = scene_of(ledger_of(tasks.equal(500)))["queues"]
+    assert queue["count"] == 500
+    assert labels(queue["tokens"])[:2] == ["1", "2"]
+    assert len(queue["tokens"]) < 100
 
 
 def test_a_broker_that_is_down_is_shown_and_described():
     ledger = ledger_of(tasks.equal(200), (Kind.BROKER_DOWN, None, None))
     scene = scene_of(ledger)
-    assert "queue down" in rows(scene) and "✕ the broker is down" in words(scene)
-    assert "The broker is down." in scene["say"]
+    assert scene["down"]
+    assert "RabbitMQ is down." in scene["say"]
     ledger.record(Kind.BROKER_UP)
-    assert "queue down" not in rows(scene_of(ledger))
+    assert not scene_of(ledger)["down"]
 
 
-def test_lost_rejected_and_unroutable_tasks_are_named():
-    joined, lost, returned = (Kind.CONNECTED, None, "w"), (Kind.LOST, 1, None), (Kind.RETURNED, 2, None)
-    rejected = (Kind.DELIVERED, 3, "w"), (Kind.DEAD_LETTERED, 3, "w")
-    scene = scene_of(ledger_of(tasks.equal(4), joined, lost, returned, *rejected))
-    assert looks(scene) == {"1": "lost", "2": "dead", "3": "dead", "4": "wait"}
-    assert {"1 lost", "1 unroutable", "1 dead-lettered"} <= set(words(scene))
+def test_lost_rejected_dead_lettered_and_unroutable_tasks_are_told_apart():
+    events = [(Kind.CONNECTED, None, "w"), (Kind.LOST, 1, None), (Kind.RETURNED, 2, None)]
+    events += [(Kind.DELIVERED, 3, "w"), (Kind.DEAD_LETTERED, 3, "w")]
+    events += [(Kind.DELIVERED, 4, "w"), (Kind.REJECTED, 4, "w")]
+    scene = scene_of(ledger_of(tasks.equal(6), *events), final=True)
+    assert bins(scene) == {"Lost": ["1"], "Unroutable": ["2"], "Dead-lettered": ["3"], "Rejected": ["4"]}
+    assert workers(scene)["w"]["nacks"] == 2
+    assert scene["caption"] == (
+        "1 of 6 tasks was lost, 1 was rejected, 1 was dead-lettered, 1 was unroutable and 2 are still queued."
+    )
 
 
 def test_requeued_tasks_are_marked():
     events = (Kind.CONNECTED, None, "w"), (Kind.DELIVERED, 1, "w"), (Kind.CRASHED, None, "w")
-    assert looks(scene_of(ledger_of(tasks.equal(2), *events))) == {"1": "wait again", "2": "wait"}
+    assert looks(scene_of(ledger_of(tasks.equal(2), *events))) == {"1": "ready again", "2": "ready"}
 
 
 def test_a_worker_that_never_acknowledges_keeps_its_tasks_in_the_picture():
@@ -244,26 +132,50 @@ def test_a_worker_that_never_acknowledges_keeps_its_tasks_in_the_picture():
     assert looks(scene_of(ledger_of(tasks.equal(2), *events))) == {"1": "unacked", "2": "unacked"}
 
 
-def test_many_workers_are_drawn_as_tiles_each_with_what_it_does_and_holds():
-    names = [f"worker-{number}" for number in range(1, 65)]
-    events = [(Kind.CONNECTED, None, name) for name in names]
-    events += [(Kind.DELIVERED, number + 1, names[number % 64]) for number in range(130)]
-    events += [(Kind.STARTED, number, name) for number, name in enumerate(names, 1)]
-    scene = scene_of(ledger_of(tasks.equal(130), *events, (Kind.CRASHED, None, "worker-64")))
-    assert rows(scene).count("worker working") == 63 and rows(scene).count("worker crashed") == 1
-    assert len(work(scene)) == 63
-    assert words(scene).count("+2") == 2 and words(scene).count("+1") == 61
-    assert "worker-64 crashed." in scene["say"]
+def test_the_result_says_who_did_what():
+    events = [(Kind.CONNECTED, None, name) for name in ("Ada", "Ben", "Cleo")]
+    for worker, task in (("Ada", 1), ("Ben", 2), ("Ada", 3)):
+        events += done(worker, task, Kind.ACKNOWLEDGED)
+    scene = scene_of(ledger_of(tasks.equal(3), *events), final=True)
+    assert [labels(worker["tray"]) for worker in scene["workers"]] == [["1", "3"], ["2"], []]
+    assert re.fullmatch(
+        r"All 3 tasks were done in .*s: 2 by Ada, 1 by Ben and none by Cleo\.", scene["caption"]
+    )
 
 
-def test_a_difference_between_finished_work_and_done_tasks_is_explained():
-    events = [(Kind.CONNECTED, None, name) for name in "ab"] + done("a", 1, Kind.ACKNOWLEDGED)
-    simple = words(scene_of(ledger_of(tasks.equal(4), *events)))
-    assert not [word for word in simple if word.startswith("✔ 1  =")], "nothing to explain"
-    events += [*done("a", 2), (Kind.DISCONNECTED, None, "a"), *done("b", 2, Kind.ACKNOWLEDGED), *done("b", 3)]
-    shown = words(scene_of(ledger_of(tasks.equal(4), *events), now=60))
-    assert "✔ 4  =  2 done  +  1 done once more  +  1 not acknowledged" in shown
-    assert sum(int(word[2:]) for word in shown if re.fullmatch(r"✔ \d+", word)) == 4
+def test_a_task_that_was_done_twice_is_shown_with_both_workers():
+    events = [(Kind.CONNECTED, None, "Ada"), (Kind.CONNECTED, None, "Ben")]
+    events += [*done("Ada", 1), (Kind.CRASHED, None, "Ada"), *done("Ben", 1, Kind.ACKNOWLEDGED)]
+    scene = scene_of(ledger_of(tasks.equal(1), *events), final=True)
+    assert ["twice" in worker["tray"][0].look for worker in scene["workers"]] == [True, True]
+    assert re.fullmatch(
+        r"After Ada crashed, the task was done in .*s; task 1 was done twice\.", scene["caption"]
+    )
+
+
+# ---------------------------------------------------------------- the film
+
+
+def test_a_film_runs_in_real_time_but_skips_the_waiting_before_and_after_the_work():
+    events = [(0, Kind.CONNECTED, None, "w", "manual"), (100, Kind.PUBLISHED, "t", None, None)]
+    events += [(101, kind, "t", "w", None) for kind in (Kind.DELIVERED, Kind.STARTED)]
+    events += [(110, kind, "t", "w", None) for kind in (Kind.FINISHED, Kind.ACKNOWLEDGED)]
+    scenes = scenes_of(Run("slow", Ledger.from_events([*events, (200, Kind.STOPPED, None, "w", None)])))
+    assert scenes[1]["t"] < 1
+    assert scenes[3]["t"] - scenes[1]["t"] == pytest.approx(10)
+    assert scenes[-1]["until"] < 12 + LINGER
+
+
+def test_a_long_film_is_thinned_out_and_keeps_its_beginning_and_its_results():
+    scene = scene_of(ledger_of(tasks.equal(1)))
+    film = Film()
+    reel = Reel()
+    for second in range(3 * MAX_SCENES):
+        reel.add(film.stamp({**scene, "at": second, "say": str(second), "final": second == 101}))
+    kept = json.loads(reel.to_json())
+    assert len(kept) <= MAX_SCENES
+    assert [scene["at"] for scene in kept if scene["final"]] == [101]
+    assert (kept[0]["at"], kept[-1]["at"]) == (0, 3 * MAX_SCENES - 1)
 
 
 # ---------------------------------------------------------------- the view of a real run
@@ -284,22 +196,24 @@ def watch(lab, **more):
 
 
 def tasks_done(frame):
-    return int(re.search(r"(\d+) done", frame["html"])[1])
+    return sum(worker["finished"] for worker in frame["workers"])
 
 
 def test_the_picture_follows_the_run_and_ends_with_its_last_state(lab):
     queue = lab.queue("work")
     # So slow that the first tasks last until the picture has shown their progress.
-    workers = lab.workers(2, queue, prefetch=1, speed=1 / FOREVER)
+    crew = lab.workers(2, queue, prefetch=1, speed=1 / FOREVER)
     screen = Replay()
     view, frames = live.Watch(lab, screen=screen), screen.scenes
     with view:
         lab.publish(queue, tasks.equal(5, cost=2))
-        until(lambda: any("animation" in style for style in work(frames[-1]).values()), "a task's progress")
-        for worker in workers:
+        until(lambda: statuses(frames[-1]) == ["working", "working"], "both workers to work")
+        assert [worker["setting"] for worker in frames[-1]["workers"]] == ["prefetch 1", "prefetch 1"]
+        assert frames[-1]["queues"][0]["name"] == "work"
+        for worker in crew:
             worker.speed = 1
-        for done in (5, 10, 15):
-            until(lambda done=done: tasks_done(frames[-1]) == done, f"a picture with {done} tasks done")
+        for count in (5, 10, 15):
+            until(lambda count=count: tasks_done(frames[-1]) == count, f"a picture with {count} tasks done")
             lab.publish(queue, tasks.equal(5, cost=2))
         run = lab.finish(timeout=TIMEOUT)
     assert view.problem is None
@@ -319,13 +233,13 @@ def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
         lab.wait(lambda: lab.ledger.finished_by(first.name), "something done", TIMEOUT)
         first.crash()
         lab.finish(timeout=TIMEOUT)
-    crashed = [frame for frame in frames if "worker crashed" in rows(frame)]
+    crashed = [frame for frame in frames if "crashed" in statuses(frame)]
     assert crashed
     assert "worker-1 crashed." in crashed[-1]["say"]
     assert any("again" in look for frame in crashed for look in looks(frame).values())
 
 
-def test_tasks_lost_with_a_worker_stay_crossed_out_in_its_row(lab):
+def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):
     queue = lab.queue("work")
     (worker,) = lab.workers(1, queue, ack="automatic")
     view, _ = watch(lab)
@@ -337,7 +251,8 @@ def test_tasks_lost_with_a_worker_stay_crossed_out_in_its_row(lab):
     last = view.scene
     lost = [label for label, look in looks(last).items() if look == "lost"]
     assert lost == [task.rpartition("-")[2] for task in run.ledger.lost()]
-    assert any(text.endswith(f"+  {len(lost)} lost") for text in words(last))
+    assert lost
+    assert last["caption"].startswith("After worker-1 crashed, ")
 
 
 def test_a_paused_worker_and_its_progress_stand_still(lab):
@@ -348,11 +263,12 @@ def test_a_paused_worker_and_its_progress_stand_still(lab):
         lab.publish(queue, tasks.equal(1, cost=20))
         lab.wait(lambda: worker.state == "working", "it works", TIMEOUT)
         worker.pause()
-        lab.wait(lambda: "worker paused" in rows(frames[-1]), "the pause is drawn", TIMEOUT)
-        share = work(frames[-1])["1"]  # a width: the browser does not go on by itself either
+        lab.wait(lambda: statuses(frames[-1]) == ["paused"], "the pause is drawn", TIMEOUT)
+        progress = frames[-1]["workers"][0]["progress"]
         more = len(frames) + 2
         lab.wait(lambda: len(frames) >= more, "more frames", TIMEOUT)
-        assert share.startswith("width") and work(frames[-1])["1"] == share
+        assert frames[-1]["workers"][0]["progress"] == progress
+        assert frames[-1]["workers"][0]["pace"] == 0, "or the browser would move it on"
         worker.resume()
         lab.finish(timeout=TIMEOUT)
 
@@ -383,9 +299,20 @@ def test_in_a_with_block_the_view_shows_one_experiment_after_the_other(lab):
             queue = lab.queue("work")
             lab.workers(1, queue)
             lab.run(tasks.equal(count), queue, timeout=TIMEOUT)
-    said = [frame["say"] for frame in frames]
-    assert any(sentence.startswith("3 of 3") for sentence in said)
-    assert view.scene["say"].startswith("4 of 4")
+            until(lambda count=count: f"All {count} tasks" in view.scene["caption"], "its result")
+    results = [frame for frame in frames if frame["final"]]
+    assert [(frame["take"], frame["published"]) for frame in results] == [(0, 3), (1, 4)]
+    assert results[0]["until"] <= results[1]["t"]
+
+
+def test_an_unfinished_experiment_from_an_earlier_cell_is_not_part_of_the_film(lab):
+    lab.publish(lab.queue("work"), tasks.equal(5))
+    view, _ = watch(lab)
+    with view:
+        queue = lab.queue("work")
+        lab.workers(1, queue)
+        lab.run(tasks.equal(2), queue, timeout=TIMEOUT)
+    assert (view.scene["take"], view.scene["published"]) == (0, 2)
 
 
 def test_the_view_reads_every_event_exactly_once(lab, monkeypatch):
@@ -423,7 +350,7 @@ def test_an_error_in_the_view_is_shown_and_does_not_end_the_run(lab):
     with live.Watch(lab, screen=screen) as view:
         run = lab.run(tasks.equal(5), queue, timeout=TIMEOUT)
     assert run.counts.done == 5
-    assert "gone" in str(view.problem) and "the browser has gone" in words(screen.last)[0]
+    assert "gone" in str(view.problem) and "the browser has gone" in screen.last["caption"]
 
 
 def test_the_clock_stops_at_the_end_of_the_work_also_after_a_crash_and_in_a_playback(lab):
@@ -468,10 +395,10 @@ def test_the_text_has_a_line_for_the_queue_and_for_each_worker():
     ledger = Ledger()
     for _ in some_history(5, ledger, moves=60):
         pass
-    lines = picture_of(ledger).text().splitlines()
-    assert lines[0].startswith(f"{ledger.counts().published} published")
-    names = [line.split()[0] for line in lines[1:] if not line.startswith("✔")]
-    assert names[: len(ledger.workers) + 1] == ["queue", *ledger.workers]
+    lines = scene_text(scene_of(ledger)).splitlines()
+    assert f"of {ledger.counts().published} tasks done" in lines[0]
+    names = [line.split()[0] for line in lines]
+    assert names[names.index("queue") + 1 :][: len(ledger.workers)] == ledger.workers
     assert max(map(len, lines)) <= 80
 
 
@@ -480,10 +407,10 @@ def test_nothing_for_notebooks_is_imported_in_a_terminal():
         "import sys; from labkit import live\n"
         "print([name for name in ('IPython', 'ipywidgets', 'anywidget', 'matplotlib') if name in sys.modules])"
     )
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, timeout=60, check=True
     )
-    assert done.stdout.strip() == "[]"
+    assert result.stdout.strip() == "[]"
 
 
 def test_a_still_picture_needs_no_script_and_has_a_description():
@@ -492,7 +419,7 @@ def test_a_still_picture_needs_no_script_and_has_a_description():
         pass
     still_picture = still(scene_of(ledger, title="<Round & round>"))
     assert "<script" not in still_picture and "http" not in still_picture
-    assert f'aria-label="{ledger.counts().done} of' in still_picture
+    assert f"{ledger.counts().done} of" in still_picture
     assert "&lt;Round &amp; round&gt;" in still_picture
 
 
@@ -534,7 +461,7 @@ def test_a_playback_can_go_to_any_moment(playback):
         playback.go_to(moment)
         assert playback.scene["say"].startswith(said)
     assert looks(playback.scene)["2"] == "work"
-    assert work(playback.scene)["2"].endswith("1.000s -0.500s linear both"), "half of the second that it took"
+    assert workers(playback.scene)["w"]["progress"] == 0.5, "half of the second that it took"
     playback.go_to(99)
     assert "w crashed." in playback.scene["say"]
 
@@ -595,12 +522,10 @@ def test_tasks_done_elsewhere_are_counted_in_picture_and_text():
         ledger.record(Kind.PUBLISHED, f"t-{number}")
         ledger.record(kind, f"t-{number}")
     scene = scene_of(ledger)
-    said = "3 published  =  0 ready  +  0 with workers  +  0 done  +  1 lost  +  1 handed over  +  1 done elsewhere"
-    assert said in "  ".join(words(scene))
     assert scene["say"] == (
         "0 of 3 tasks done, 0 ready, 0 with workers, 1 lost, 1 handed over, 1 done elsewhere."
     )
-    assert {"1 lost", "1 handed over", "1 done elsewhere"} <= set(words(scene))
+    assert bins(scene).keys() == {"Lost", "Handed over", "Done elsewhere"}
 
 
 def test_a_playback_shows_the_progress_of_foreign_workers():
@@ -608,35 +533,7 @@ def test_a_playback_shows_the_progress_of_foreign_workers():
     try:
         playing.pause()
         playing.go_to(2.5)
-        style = work(playing.scene)["#3"]
+        worker = workers(playing.scene)["worker.py"]
     finally:
         playing.stop()
-    assert "3.000s -1.500s" in style, "delivered at 1 s, answered at 4 s"
-
-
-BURST = """(scenes) => {
-    const model = { get: (name) => ({ scene, faults: "{}", task_history: "" })[name], on: (name, to) => on[name] = to };
-    const on = {};
-    let scene = scenes[0];
-    render({ model, el: document.body });
-    for (scene of scenes) on["change:scene"]();
-}"""
-
-
-def test_a_browser_that_falls_behind_draws_the_newest_scene_with_a_few_layouts(page):
-    """Otherwise scenes pile up in a slow browser, and a click takes a minute."""
-    scenes = [json.dumps(scene) for _, scene in scenes_of(recorded_runs.recorded("01-chart"))]
-    script = STYLE.with_name("live.js").read_text(encoding="utf-8").partition("export default")[0]
-    page.set_content(f"<style>{STYLE.read_text(encoding='utf-8')}</style><script>{script}</script>")
-    chromium = page.context.new_cdp_session(page)
-    chromium.send("Performance.enable")
-    middle = len(scenes) // 2
-    page.evaluate(BURST, scenes[2:middle])
-    page.wait_for_function(
-        "(scene) => document.querySelector('.lk-picture').textContent === "
-        "new DOMParser().parseFromString(JSON.parse(scene).html, 'text/html').body.textContent",
-        arg=scenes[middle - 1],
-    )
-    frames = int(page.locator(".lk-live").get_attribute("data-frames"))
-    counted = {each["name"]: each["value"] for each in chromium.send("Performance.getMetrics")["metrics"]}
-    assert frames == 2 < middle - 2 and counted["LayoutCount"] <= 5 * frames
+    assert worker["progress"] == 0.5, "delivered at 1 s, answered at 4 s"

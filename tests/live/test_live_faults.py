@@ -3,10 +3,11 @@
 import contextlib
 import sys
 import time
+from types import SimpleNamespace
 
 import pika
 import pytest
-from films import Replay, words
+from films import Replay, workers
 from pika.exceptions import AMQPError
 from waiting import until
 
@@ -14,6 +15,7 @@ from labkit import live, tasks
 from labkit.errors import UsageError
 from labkit.ledger import Kind
 from labkit.live import faults
+from labkit.notebook import take_interventions
 
 TIMEOUT = 60  # seconds, generous for a busy machine
 SECONDS_PER_DOT = 0.05  # in the shared lab
@@ -78,7 +80,33 @@ def test_a_process_behind_a_tap_is_one_target_for_all_faults(lab, view):
     with lab.tap():
         lab.processes(1, queue, names=["Ada"], prefetch=7)
         until(lambda: offered(view) == {"Ada": NETWORK | PROCESS}, "Ada's connection and process are one")
-        until(lambda: "prefetch 7" in words(view.scene), "its prefetch is beside it")
+        until(lambda: [row["prefetch"] for row in view.scene["workers"]] == [7], "its prefetch to be shown")
+
+
+@pytest.mark.parametrize(
+    ("lesson", "names"),
+    [("00", []), ("01", []), ("02", ["kill"]), ("03b", ["kill"]), ("mine", list(faults.FAULTS))],
+)
+def test_a_lesson_offers_only_the_faults_that_it_has_introduced(lesson, names):
+    assert faults.offered(SimpleNamespace(lesson=lesson), None) == names
+
+
+@pytest.mark.parametrize("wrong", ["kill", ["dance"], 3])
+def test_unknown_faults_are_refused(lab, wrong):
+    with pytest.raises(UsageError, match="fault"):
+        live.watch(lab, faults=wrong)
+
+
+def test_only_the_chosen_faults_are_offered_and_a_successful_one_is_noted(lab):
+    (ada,) = lab.workers(1, lab.queue("work"), names=["Ada"])
+    take_interventions()
+    with live.Watch(lab, screen=Replay(), faults=["Kill", "Resume"]) as view:
+        until(lambda: offered(view) == {"Ada": {"kill"}}, "Ada to be a target")
+        assert [name for name, *_ in view.scene["faults"]["faults"]] == ["kill", "thaw"]
+        press(view, "kill", "Ben")
+        press(view, "kill", "Ada")
+    assert ada.state == "crashed"
+    assert take_interventions() == ["pressed Kill for Ada"]
 
 
 def test_an_impossible_fault_is_refused_and_does_no_harm(lab, view, client):
@@ -159,6 +187,7 @@ def test_a_worker_without_a_tap_is_shown_with_its_tasks_and_prefetch(lab, view, 
 
         def shown():
             other.process_data_events(0.05)
-            return {"stranger", "elsewhere", "holds 5 of 5", "prefetch 5"} <= set(words(view.scene))
+            row = workers(view.scene).get("stranger", {})
+            return (row.get("status"), row.get("waiting"), row.get("prefetch")) == ("elsewhere", 5, 5)
 
         until(shown, "the broker's metrics to be in the picture")

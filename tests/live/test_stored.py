@@ -1,6 +1,4 @@
-"""A stored notebook shows still pictures: no widget without a kernel, and no unfinished progress bar."""
-
-import re
+"""A stored notebook keeps its pictures as players: no widget without a kernel, and no unfinished progress bar."""
 
 import nbclient
 import nbformat
@@ -72,20 +70,15 @@ def test_an_exported_lesson_shows_the_last_pictures_and_no_widgets_or_bars(broke
     for cell, done in zip(outputs[1:4], (10, 7, 7), strict=True):
         (shown,) = cell
         assert VIEW not in shown, "the widget has made way for the last frame"
-        assert (
-            'class="lk-picture"' in shown["text/html"]
-            and f"{done} of {done} tasks done" in shown["text/html"]
-        )
-        assert f"{done} published" in shown["text/plain"]
+        assert 'class="lk-film"' in shown["text/html"]
+        assert f"All {done} tasks were done" in shown["text/plain"]
     (running,) = outputs[4]
-    assert VIEW in running and 'class="lk-picture"' in running["text/html"], (
-        "still a widget, with a picture beside it"
+    assert VIEW in running and 'class="lk-still"' in running["text/html"], (
+        "still a widget, with text beside it"
     )
 
     page = exported(notebook)
     for left in ("VBox(", "HBox(", "Output()", "LiveView(", "it/s]", "<progress"):
         assert left not in page, left
-    pictures = re.findall(r'<div [^>]*"lk-picture"[^>]*>', page)
-    assert 'aria-label="10 of 10 tasks done' in pictures[0], "the last frame of the run"
-    assert len(pictures) == 4
+    assert "All 10 tasks were done" in page, "the result, for readers without scripts"
     assert "Two workers" in page and "Not over yet" in page

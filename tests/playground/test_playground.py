@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
 from conftest import opened_page
-from films import Replay, rows, words
+from films import Replay, statuses
 from waiting import until
 
 from labkit import management, tasks
@@ -83,7 +83,7 @@ def test_every_strategy_runs_on_the_same_tasks_and_is_shown(playground, screen):
     results = playground.run()
     assert [result.name for result in results] == ["no prefetch limit", "prefetch 1"]
     assert [result.done for result in results] == [8, 8]
-    titles = {words(scene)[0] for scene in screen.scenes}
+    titles = {scene["title"] for scene in screen.scenes}
     assert {"no prefetch limit  (1 of 2)", "prefetch 1  (2 of 2)"} <= titles
     assert playground.message == results.text
 
@@ -120,7 +120,7 @@ def test_a_fault_by_hand_is_injected_and_added_to_the_code(playground, screen):
     with pytest.raises(UsageError, match="worker-1 is not running"):
         playground.act("slow down", "worker-1")
     playground.act("slow down", "worker-2")
-    until(lambda: any("worker crashed" in rows(one) for one in screen.scenes), "the crash is seen")
+    until(lambda: any("crashed" in statuses(one) for one in screen.scenes), "the crash is seen")
     assert playground._lab.active[1].speed == 0.5
     playground.stop()
     assert re.search(r'happen\(lab, "crash", "worker-1", after=\d+\.?\d*, which=1\)', playground.code())
@@ -194,7 +194,7 @@ def test_a_restart_of_the_broker_is_shown_and_no_task_is_lost(playground, broker
     until(lambda: not playground.running, "the end of the comparison", 2 * TIMEOUT)
     assert playground.problem is None
     assert playground.results[0].run.counts.done == 12
-    assert any("queue down" in rows(scene) for scene in screen.scenes)
+    assert any(scene["down"] for scene in screen.scenes)
     assert playground.results[0].run.ledger.downtimes()
 
 
@@ -502,7 +502,7 @@ def test_a_class_compares_two_strategies_on_the_page(page, unreachable, broker):
         f"() => document.querySelector('.lk-live').dataset.frames > {before + 5}", timeout=RUN
     )
     press(page, "✕ Crash")
-    page.locator(".lk-row.worker.crashed").wait_for(timeout=RUN)
+    page.locator(".lk-worker.trouble").wait_for(timeout=RUN)
     page.locator(".lk-task.again").first.wait_for(timeout=RUN)
     press(page, "■ Stop")
     wait_for_message(page, "Stopped")
@@ -548,7 +548,7 @@ UNREADABLE = """() => {
     });
   }).map((one) => one.outerHTML.slice(0, 160));
 }"""
-SMALLEST = """() => Math.min(...[...document.querySelectorAll('.lk-picture :is(b, p, span, small)')].map(
+SMALLEST = """() => Math.min(...[...document.querySelectorAll('.lk-caption span')].map(
   (one) => parseFloat(getComputedStyle(one).fontSize)))"""
 
 
@@ -561,12 +561,13 @@ def test_eight_workers_fit_on_a_projector_of_either_size(page, broker):
         "processes"
     )  # the faults of the tap are there as well
     press(page, "▶ Run")
-    page.locator(".lk-row.worker").nth(7).wait_for(timeout=RUN)
+    page.locator(".lk-worker").nth(7).wait_for(timeout=RUN)
     for width, height in ((1920, 1080), (1280, 720)):
         page.set_viewport_size({"width": width, "height": height})
         until(lambda: page.evaluate(OUTSIDE) == [], f"everything is seen at {width}×{height}")
         until(lambda: page.evaluate(SMALLEST) >= 13.9, "letters that are read from the last row")
-    for name in ("↻ Restart broker", "✕ Kill broker", "Swallow ack"):
+    page.get_by_role("button", name="Inject a fault").click()
+    for name in ("↻ Restart broker", "✕ Kill broker", "Drop the next ack"):
         assert page.get_by_role("button", name=name).is_visible()
     press(page, "■ Stop")
     wait_for_message(page, "Stopped")
@@ -584,7 +585,7 @@ def test_after_a_restart_of_the_kernel_the_next_run_works(page, site, broker):
     page.get_by_role("menuitem", name="Kernel", exact=True).click()
     page.get_by_role("menuitem", name="Restart Kernel and Run All Cells…").click()
     page.locator(".jp-Dialog button.jp-mod-accept").click()
-    page.get_by_text("Choose, and press Run").wait_for(timeout=RUN)
+    page.get_by_text("Choose the settings, then press Run.").wait_for(timeout=RUN)
     press(page, "▶ Run")
     wait_for_message(page, "Fastest")
     until(lambda: not left_behind(broker), "nothing is left")

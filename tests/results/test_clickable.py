@@ -1,15 +1,10 @@
 """A click on a task in a picture, or Enter, opens its history: in a real browser, without a kernel or a script."""
 
-import json
-from pathlib import Path
-
 import pytest
 
-from labkit import charts, live, tasks
+from labkit import charts, tasks
 from labkit.ledger import Kind, Ledger
-from labkit.live.display import history
-from labkit.live.picture import Picture, still
-from labkit.live.run_state import RunState
+from labkit.live.histories import history
 from labkit.results import task_popups
 
 
@@ -61,48 +56,6 @@ def test_with_the_keyboard_alone_every_task_can_be_opened_those_without_a_bar_to
         page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     assert histories(page)[1].startswith("Task #3") and histories(page)[1].endswith("Now: waiting.")
-
-
-def scene_of(ledger):
-    state = RunState(ledger)
-    state.read()
-    return Picture(state, now=2.0, pace=lambda _: (0.0, 0.0)).scene()
-
-
-def test_a_still_of_the_live_view_opens_them_too(page, ledger):
-    page.set_content(still(scene_of(ledger), ledger))
-    for number in (3, 1):  # one waits in the queue, the other one is done and in no box
-        page.get_by_title(f"Task #{number}").click()
-    assert [each.split("\n")[0] for each in histories(page)] == ["Task #1", "Task #3"]
-
-
-def test_in_the_live_view_a_click_or_a_number_opens_a_tasks_history(page, ledger):
-    scene = scene_of(ledger)
-    code = (Path(live.__file__).parent / "live.js").read_text().replace("export default", "window.view =")
-    page.set_content("<div id=here></div>")
-    page.add_script_tag(content=code)
-    page.evaluate(
-        """([scene, markup]) => {
-            const values = { scene, faults: "{}", task_history: "" }, heard = {};
-            window.asked = [];
-            const model = {
-                get: (name) => values[name], on: (name, then) => { heard[name] = then; }, off: () => {},
-                send: (message) => {
-                    if (!("task" in message)) return;
-                    asked.push(message.task); values.task_history = markup; heard["change:task_history"]();
-                },
-            };
-            view.render({ model, el: document.getElementById("here") });
-        }""",
-        [json.dumps(scene), history(ledger, "3")],
-    )
-    page.locator(".lk-task").first.click()
-    page.get_by_label("type its number").fill("2")
-    page.keyboard.press("Enter")
-    clicked, typed = page.evaluate("asked")
-    assert history(ledger, clicked) == history(ledger, "3"), "the only one that is in the picture"
-    assert typed == "2"
-    assert histories(page)[0].startswith("Task #3")
 
 
 def test_an_unknown_task_number_is_refused_and_markup_in_a_name_stays_text(ledger):

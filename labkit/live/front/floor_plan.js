@@ -16,14 +16,15 @@ export function stageHeight(width) {
 }
 
 // Returns rectangles for everything, and `wire(queue, worker)`: the points of the way from one to the other.
-export function floorPlan(scene, width) {
-  const plan = width < NARROW_BELOW ? narrowPlan(scene, width) : widePlan(scene, width);
+// `smallCards` leaves more room for the finished tasks.
+export function floorPlan(scene, width, smallCards) {
+  const plan = (width < NARROW_BELOW ? narrowPlan : widePlan)(scene, width, smallCards);
   const below = scene.bins.filter((bin) => bin.beside === null);
   plan.bins = scene.bins.map((bin) => {
     if (bin.beside !== null) {
       const tube = plan.queues[bin.beside];
-      const x = tube.x + tube.w + 20;
-      return { x, y: tube.y, w: Math.min(width - x, tube.w), h: tube.h, inline: true };
+      const x = tube.x + tube.w + (plan.narrow ? 8 : 20);
+      return { x, y: tube.y, w: width - x, h: tube.h, inline: true };
     }
     const share = (plan.binArea.w + 8) / below.length;
     return { ...plan.binArea, x: plan.binArea.x + share * below.indexOf(bin), w: share - 8 };
@@ -57,7 +58,8 @@ function desks(count, area, cardShare) {
   const columns = Math.ceil(count / rows);
   const perColumn = Math.ceil(count / columns);
   const pitch = Math.min(96, area.h / perColumn);
-  const top = area.y + (area.h - pitch * perColumn) / 2;
+  // Lifted, if there is room, so that the tasks and not the cards are level with the queue
+  const top = area.y + Math.max(0, (area.h - pitch * perColumn) / 2 - LABEL_HEIGHT / 2);
   const gap = pitch >= 60 ? 8 : 3;
   return Array.from({ length: count }, (_, index) => {
     const y = Math.round(top + (index % perColumn) * pitch + gap / 2);
@@ -80,7 +82,7 @@ export function curve(from, to) {
   });
 }
 
-function widePlan(scene, width) {
+function widePlan(scene, width, smallCards) {
   const crowded = scene.workers.length > MAX_WORKER_ROWS;
   const tubeWidth = Math.round(width * (queuesOnly(scene) ? 0.48 : crowded ? 0.17 : 0.245));
   const single = scene.queues.length === 1;
@@ -92,17 +94,17 @@ function widePlan(scene, width) {
     producer: { x: 19, y: middle(queues) - 23, w: 46, h: 46 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene.workers.length, workerArea, 0.57),
+    desks: desks(scene.workers.length, workerArea, smallCards ? 0.34 : 0.57),
     binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: 112 + tubeWidth, h: BIN_HEIGHT },
     hint: single ? { x: 0, y: 2, w: left - 30, h: 34 } : null,
     wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
   };
 }
 
-function narrowPlan(scene, width) {
+function narrowPlan(scene, width, smallCards) {
   const bottom = NARROW_HEIGHT - (hasBinsBelow(scene) ? BIN_HEIGHT + 4 : 0);
   const band = queuesOnly(scene) ? bottom : Math.min(56 * scene.queues.length, 120);
-  const tubeWidth = queuesOnly(scene) ? Math.round((width - 76) * 0.52) : width - 76 - 18;
+  const tubeWidth = queuesOnly(scene) ? Math.round((width - 76) * 0.45) : width - 76 - 18;
   const queues = tubes(scene.queues.length, 76, tubeWidth, 0, band);
   const workerArea = { x: 24, y: band + 12, w: width - 24, h: bottom - band - 12 };
   const turn = band + 6;
@@ -111,7 +113,7 @@ function narrowPlan(scene, width) {
     producer: { x: 12, y: middle(queues) - 17, w: 34, h: 34 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene.workers.length, workerArea, 0.63),
+    desks: desks(scene.workers.length, workerArea, smallCards ? 0.38 : 0.63),
     binArea: { x: 0, y: bottom + 3, w: width, h: BIN_HEIGHT },
     hint: null,
     wire: (tube, entry) => [

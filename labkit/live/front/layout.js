@@ -5,6 +5,7 @@ import { MAX_TASK_WIDTH, lineUp, stack, taskWidth } from "./packing.js";
 
 const ROOMY_CARD = 46;  // px of height from which a card has a line of its own for the worker's name
 const SLOT_WIDTH = 22;
+const BUFFER_LABEL_WIDTH = 44;
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped"];
 
@@ -20,17 +21,25 @@ function inset({ x, y, w, h }, dx, dy) {
   return { x: x + dx, y: y + dy, w: w - 2 * dx, h: h - 2 * dy };
 }
 
-export class Layout {
+// At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers.
+export function layOut(scene, width) {
+  const layout = new Layout(scene, width, false);
+  const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.waiting);
+  const cramped = [...layout.tasks.values()].some((task) => task.zone === "tray" && task.look.includes("sliver"));
+  return atRest && cramped ? new Layout(scene, width, true) : layout;
+}
+
+class Layout {
   parts = new Map();  // by key: { look, x, y, w, h, texts }
   tasks = new Map();  // by key: a token with its rectangle, its `zone`, and its `queue` or `worker`
   wires = [];         // { points, look }
   inlets = [];        // by queue: the way from the producer
   routes = new Map(); // by worker's name: { wire, slot, buffer, queue, button, roomy }
 
-  constructor(scene, width) {
+  constructor(scene, width, smallCards) {
     this.scene = scene;
     this.width = width;
-    this.plan = floorPlan(scene, width);
+    this.plan = floorPlan(scene, width, smallCards);
     this.#addProducer();
     scene.queues.forEach((queue, index) => this.#addQueue(queue, index));
     scene.bins.forEach((bin, index) => this.#addBin(bin, this.plan.bins[index]));
@@ -88,9 +97,10 @@ export class Layout {
     this.wires.push({ points: inlet, look: state && "unused" });
     this.#part(`queue ${index}`, `lk-queue ${state}`, tube, queue.gone ? "This queue is gone" : "");
     const label = { x: tube.x, y: tube.y - 19, w: narrow && !workerArea ? this.width - tube.x : tube.w, h: 18 };
-    const status = this.scene.down ? "RabbitMQ is down" : `${queue.count} ready`;
+    const down = this.scene.queues.length > 1 ? "down" : "RabbitMQ is down";
+    const status = this.scene.down ? down : queue.gone ? "" : `${queue.count} ready`;
     // Next to workers there is only room for the name.
-    const note = workerArea ? (queue.name && "queue") : queue.note;
+    const note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
     this.#part(`queue name ${index}`, `lk-label ${state}`, label, queue.name || "Queue", note, status);
     if (workerArea && queue.note && !narrow && this.scene.queues.length === 1) {
       this.#part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 2, h: 18 }, queue.note);
@@ -104,7 +114,7 @@ export class Layout {
     let room;
     if (frame.inline) {
       this.#part(key, `lk-bin inline ${bin.kind}`, frame, `${bin.count} lost`);
-      room = inset({ ...frame, x: frame.x + 48, w: frame.w - 48 }, 5, 5);
+      room = inset({ ...frame, x: frame.x + 44, w: frame.w - 44 }, 5, 5);
     } else {
       const tube = { ...frame, y: frame.y + 18, h: frame.h - 18 };
       this.#part(key, isQueue ? "lk-queue dead" : `lk-bin ${bin.kind}`, tube);
@@ -131,7 +141,7 @@ export class Layout {
       const header = { x: card.x + 8, y: card.y + 3, w: card.w - 16, h: 18 };
       this.#part(`name ${name}`, `lk-label ${state} header`, header, name, worker.setting, worker.status);
     } else {
-      const short = nameWidth < 60 ? name.split(/[- ]/).at(-1) : name;
+      const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
       const count = tray || nameWidth < 60 ? "" : `✓${worker.finished}`;
       this.#part(`name ${name}`, `lk-label ${state}`, { x: card.x + 5, y: centerOf(card).y - 9, w: nameWidth - 5, h: 18 }, short, "", count);
       if (state && tray && !worker.waiting) this.#part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
@@ -143,7 +153,7 @@ export class Layout {
       const box = { ...token, x: slot.x + (slot.w - w) / 2, y: buffer.y, w, h: buffer.h };
       this.#addTasks([box], { zone: "work", worker: name, progress: worker.progress, pace: worker.pace });
     }
-    if (tray) this.#addBuffer(worker, buffer, state);
+    if (tray) this.#addBuffer(worker, buffer, state, roomy);
 
     const wire = this.plan.wire(this.plan.queues[worker.queue], centerOf(roomy ? lane : card));
     if (card.x === this.plan.workerArea.x) {
@@ -154,12 +164,16 @@ export class Layout {
   }
 
   // The tasks that wait at a worker, and an empty slot for each further one that its prefetch count allows.
-  #addBuffer(worker, room, state) {
+  #addBuffer(worker, room, state, roomy) {
     const { name } = worker;
     const line = this.#addLine(name, worker.buffer, worker.waiting, room, { zone: "buffer", worker: name });
     if (line.hidden || state === "trouble") return;
     const free = worker.prefetch - 1 - worker.waiting;
     const fitting = Math.floor((line.left - room.x + 3) / (SLOT_WIDTH + 3));
+    const unused = line.left - room.x - Math.max(0, free) * (SLOT_WIDTH + 3);
+    if (roomy && worker.prefetch !== 1 && unused > BUFFER_LABEL_WIDTH) {
+      this.#part(`buffer ${name}`, "lk-buffer", { ...room, w: BUFFER_LABEL_WIDTH }, "buffer");
+    }
     for (let index = 0; index < Math.min(free, fitting); index++) {
       const x = line.left - SLOT_WIDTH - index * (SLOT_WIDTH + 3);
       this.#part(`slot ${name} ${index}`, "lk-slot", { ...room, x, w: SLOT_WIDTH });

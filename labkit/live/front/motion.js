@@ -4,12 +4,14 @@
 // A task is drawn at its place in the current scene, plus what is left of each recent move. Moves that overlap in time
 // therefore blend, and the picture is never more than MAX_MOVE behind the run.
 import { clamp } from "./dom.js";
-import { Layout, centerOf } from "./layout.js";
+import { centerOf, layOut } from "./layout.js";
 
-const MAX_MOVE = 1.25;    // seconds, including the stagger
-const MAX_STAGGER = 0.4;  // seconds between the first and the last task that set off in the same scene
+const MAX_MOVE = 1.7;     // seconds from a scene until all of its moves are over
+const MAX_TRIP = 0.8;     // seconds
+const ACK_LEAD = 0.15;    // seconds by which an ack sets off before the task that it makes room for
+const MAX_STAGGER = 0.35; // seconds between the first and the last task that set off in the same scene
 const TRAVEL_SPEED = 800; // px per second
-const ANSWER_SECONDS = 0.55;
+const ANSWER_SECONDS = 0.45;
 const MAX_CACHED = 80;    // scenes
 
 function lengthsOf(points) {
@@ -76,12 +78,30 @@ function movesBetween(before, layout) {
     if (!between.length && !from.unseen && from.x === to.x && from.y === to.y && from.w === to.w) continue;
     const path = pathThrough([centerOf(from), ...between, centerOf(to)]);
     const falls = to.zone === "bin" && from.zone !== "bin";
-    const seconds = falls ? 0.8 : clamp(path.length / TRAVEL_SPEED, 0.22, MAX_MOVE - MAX_STAGGER);
+    const speed = layout.plan.narrow ? 2 * TRAVEL_SPEED : TRAVEL_SPEED;  // its wires are twice as long
+    const seconds = falls ? MAX_TRIP : clamp(path.length / speed, 0.2, MAX_TRIP);
     moves.push({ key, from, to, path, seconds, delay: 0, travels: falls || between.length > 0 });
   }
   const travelers = moves.filter((move) => move.travels).sort((a, b) => a.to.task - b.to.task);
   travelers.forEach((move, index) => { move.delay = index * Math.min(0.07, MAX_STAGGER / travelers.length); });
   return moves;
+}
+
+// Tasks travel more slowly in the picture than in reality, so a task finishes one trip before it moves on.
+// `arrivals` has the seconds until each traveling task gets there.
+function waitForArrivals(moves, arrivals, answers) {
+  for (const move of moves) {
+    const madeRoom = move.travels && answers.some((answer) => answer.worker === move.to.worker);
+    const wait = Math.max(arrivals.get(move.key) ?? 0, move.delay + (madeRoom && move.from.zone === "queue" ? ACK_LEAD : 0));
+    move.delay = Math.min(wait, MAX_MOVE - move.seconds);
+  }
+  for (const answer of answers) {
+    const cause = moves.find(({ from, to }) => (from.worker ?? to.worker) === answer.worker && !["buffer", "work"].includes(to.zone))
+      ?? moves.find(({ from }) => from.worker === answer.worker);
+    // A task that is published and finished within one scene is acknowledged when it reaches its worker.
+    const trip = cause?.travels && cause.to.zone === "tray" ? cause.seconds * 0.8 : 0;
+    answer.delay = Math.min((cause?.delay ?? 0) + trip, MAX_MOVE - ANSWER_SECONDS);
+  }
 }
 
 // The acks and nacks that workers sent since the scene before; one of a kind stands for all.
@@ -97,6 +117,7 @@ function answersBetween(before, layout) {
 
 export class Motion {
   #layouts = new Map();  // by scene
+  #moves = new Map();
   #changes = new Map();
 
   constructor(width) { this.width = width; }
@@ -110,15 +131,30 @@ export class Motion {
   }
 
   #layout(scene) {
-    return this.#cached(this.#layouts, scene, () => new Layout(scene, this.width));
+    return this.#cached(this.#layouts, scene, () => layOut(scene, this.width));
+  }
+
+  #layoutBefore(scenes, index) {
+    return scenes[index - 1]?.take === scenes[index].take ? this.#layout(scenes[index - 1]) : null;
+  }
+
+  #movesOf(scenes, index) {
+    return this.#cached(this.#moves, scenes[index], () => movesBetween(this.#layoutBefore(scenes, index), this.#layout(scenes[index])));
   }
 
   #change(scenes, index) {
     const scene = scenes[index];
     return this.#cached(this.#changes, scene, () => {
-      const before = scenes[index - 1]?.take === scene.take ? this.#layout(scenes[index - 1]) : null;
-      const layout = this.#layout(scene);
-      return { moves: movesBetween(before, layout), answers: answersBetween(before, layout) };
+      const arrivals = new Map();
+      for (let at = index - 1; scenes[at]?.take === scene.take && scene.t - scenes[at].t < MAX_TRIP + MAX_STAGGER; at--) {
+        for (const { key, delay, seconds, travels } of this.#movesOf(scenes, at)) {
+          if (travels && !arrivals.has(key)) arrivals.set(key, scenes[at].t + delay + seconds - scene.t);
+        }
+      }
+      const moves = this.#movesOf(scenes, index).map((move) => ({ ...move }));
+      const answers = answersBetween(this.#layoutBefore(scenes, index), this.#layout(scene));
+      waitForArrivals(moves, arrivals, answers);
+      return { moves, answers };
     });
   }
 
@@ -131,8 +167,9 @@ export class Motion {
       const age = position - scenes[at].t;
       const change = this.#change(scenes, at);
       for (const move of change.moves) addOffset(offsets, move, age);
-      for (const { kind, roomy, worker, path } of age < ANSWER_SECONDS ? change.answers : []) {
-        answers.push({ key: `${kind} ${worker} ${scenes[at].t}`, kind, roomy, ...pointAlong(path, age / ANSWER_SECONDS) });
+      for (const { kind, roomy, worker, path, delay } of change.answers) {
+        const share = (age - delay) / ANSWER_SECONDS;
+        if (share > 0 && share < 1) answers.push({ key: `${kind} ${worker} ${scenes[at].t}`, kind, roomy, ...pointAlong(path, share) });
       }
     }
     return { layout: this.#layout(scenes[index]), offsets, answers };
@@ -142,15 +179,18 @@ export class Motion {
 function addOffset(offsets, { key, from, to, path, seconds, delay, travels }, age) {
   const share = clamp((age - delay) / seconds, 0, 1);
   if (share === 1) return;
-  const offset = offsets.get(key) ?? { x: 0, y: 0, w: 0, opacity: 1, travels: false };
+  const offset = offsets.get(key) ?? { x: 0, y: 0, w: 0, h: 0, opacity: 1, travels: false };
   const point = pointAlong(path, ease(share));
   const end = path.points.at(-1);
   offset.x += point.x - end.x;
   offset.y += point.y - end.y;
   offset.w += (from.w - to.w) * (1 - ease(share));
+  offset.h += (from.h - to.h) * (1 - ease(share));
   offset.travels ||= travels;
   if (from.unseen) offset.opacity = Math.min(offset.opacity, share * 6);
   // A task takes on the look of its new place when it gets there. Older moves come later, and win.
-  if (travels && to.zone !== "bin" && share < 0.75) offset.look = from.look?.includes("again") || to.look.includes("again") ? "ready again" : "ready";
+  if (share === 0 && from.look) offset.look = from.look;
+  else if (travels && to.zone !== "bin" && share < 0.75) offset.look = to.look.includes("again") ? "ready again" : "ready";
+  else if (travels && to.zone !== "bin") offset.look = to.look;
   offsets.set(key, offset);
 }

@@ -41,7 +41,8 @@ export class Playhead {
 
   // Add scenes that came before this page was watching.
   addEarlier(scenes) {
-    if (scenes[0]?.film !== this.newest.film) return;
+    // Jupyter may hand over a message before the change of a trait that was sent earlier.
+    if (scenes[0].film !== this.newest.film) this.add(scenes.at(-1));
     const last = scenes.at(-1).t;
     const newer = this.scenes.filter((scene) => scene.t >= last);
     this.scenes = [...scenes.filter((scene) => scene.t < (newer[0] ?? this.newest).t), ...(newer.length ? newer : [this.newest])];

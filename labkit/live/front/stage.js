@@ -122,8 +122,9 @@ export class Stage {
   #place(element, task, offset, age) {
     const w = task.w + (offset?.w ?? 0);
     const x = task.x + (offset?.x ?? 0) - (w - task.w) / 2;
-    const y = task.y + (offset?.y ?? 0);
-    let css = `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px);width:${Math.round(w)}px;height:${task.h}px`;
+    const h = task.h + (offset?.h ?? 0);
+    const y = task.y + (offset?.y ?? 0) - (h - task.h) / 2;
+    let css = `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px);width:${Math.round(w)}px;height:${Math.round(h)}px`;
     if (offset) css += `;opacity:${offset.opacity.toFixed(2)};z-index:${offset.travels ? 2 : 1}`;
     if (task.zone === "work") css += `;--progress:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}%`;
     const look = offset?.look && !task.look.includes("sliver") ? offset.look : task.look;

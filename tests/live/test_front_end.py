@@ -1,0 +1,204 @@
+"""The picture in a real browser: what moves where, its controls, its size, and that it never falls behind."""
+
+import json
+
+import pytest
+from made_up_runs import some_history
+from waiting import until
+
+from labkit import live
+from labkit.ledger import Kind, Ledger
+from labkit.live import front_end
+from labkit.live.html_player import player_html, scenes_of
+from labkit.results.run import Run
+from labkit.tasks import Task
+
+# A widget whose kernel is the test: `receive` is a change of a trait, and `sent` has the messages for the kernel.
+WIDGET = """
+const listeners = {};
+const traits = { faults: "{}" };
+window.sent = [];
+window.receive = (name, value) => {
+  traits[name] = JSON.stringify(value);
+  listeners[`change:${name}`]?.();
+};
+window.answer = (message) => listeners["msg:custom"](message);
+window.start = () => render({
+  el: document.body,
+  model: {
+    get: (name) => traits[name],
+    on: (name, listener) => { listeners[name] = listener; },
+    send: (message) => sent.push(message),
+  },
+});
+"""
+# Tasks that are outside the picture or on top of each other
+MISPLACED = """() => {
+  const room = document.querySelector(".lk-picture").getBoundingClientRect();
+  const boxes = [...document.querySelectorAll(".lk-task")].map((task) => [task.title, task.getBoundingClientRect()]);
+  const outside = (a) => a.left < room.left - 1 || a.right > room.right + 1
+    || a.top < room.top || a.bottom > room.bottom;
+  const overlap = (a, b) => a !== b && a.left < b.right - 1 && b.left < a.right - 1
+    && a.top < b.bottom - 1 && b.top < a.bottom - 1;
+  return boxes.filter(([, a]) => outside(a) || boxes.some(([, b]) => overlap(a, b))).map(([title]) => title);
+}"""
+SCRUB = """(scrubber, seconds) => new Promise((resolve) => {
+  scrubber.value = seconds;
+  scrubber.dispatchEvent(new Event("input"));
+  requestAnimationFrame(() => requestAnimationFrame(resolve));
+})"""
+
+
+@pytest.fixture(scope="module")
+def run():
+    """Ada finishes task 1 after 3 s and crashes after 6 s with task 2, which is then still queued after 9 s."""
+    events = [(0, Kind.CONNECTED, None, "Ada", "manual")]
+    events += [(0, Kind.PUBLISHED, task, None, None) for task in ("1", "2")]
+    events += [(0, Kind.DELIVERED, task, "Ada", None) for task in ("1", "2")]
+    events += [(0, Kind.STARTED, "1", "Ada", None)]
+    events += [(3, kind, "1", "Ada", None) for kind in (Kind.FINISHED, Kind.ACKNOWLEDGED)]
+    events += [(3, Kind.STARTED, "2", "Ada", None), (6, Kind.CRASHED, None, "Ada", None)]
+    ledger = Ledger.from_events([*events, (9, Kind.CONNECTED, None, "Ben", "manual")])
+    ledger.add([Task("1", b"", cost=1), Task("2", b"", cost=8)])
+    return Run("crash", ledger, about={"workers": [{"name": "Ada", "prefetch": 3}]})
+
+
+@pytest.fixture
+def player(page, run, tmp_path):
+    page.goto(live.export(run, tmp_path / "run.html").as_uri())
+    page.get_by_role("button", name="Replay").wait_for()
+    return page
+
+
+def open_widget(page, scene):
+    script = front_end.script("widget.js").partition("export default")[0]
+    page.set_content(f"<style>{front_end.style()}</style><script>{script}{WIDGET}</script>")
+    page.evaluate("(scene) => { receive('scene', scene); start(); }", as_json(scene))
+
+
+def as_json(scenes):
+    return json.loads(json.dumps(scenes))
+
+
+def scrub(page, seconds):
+    page.get_by_label("Position in the run").evaluate(SCRUB, seconds)
+
+
+def task(page, label):
+    return page.locator(f".lk-task[title^='Task {label},']")
+
+
+def is_inside(inner, outer):
+    inner = inner.bounding_box()
+    outer = outer.bounding_box()
+    return all(
+        outer[start] <= inner[start] and inner[start] + inner[size] <= outer[start] + outer[size]
+        for start, size in (("x", "width"), ("y", "height"))
+    )
+
+
+def test_it_rests_on_the_result_and_can_be_scrubbed_to_tasks_and_acks_in_flight(player):
+    queue = player.locator(".lk-queue")
+    worker = player.locator(".lk-worker").first
+    assert "After Ada crashed, 1 of 2 tasks was done and 1 is still queued." in player.inner_text(
+        ".lk-caption"
+    )
+    assert is_inside(task(player, 2), queue)
+
+    scrub(player, 2)
+    assert is_inside(task(player, 1), player.locator(".lk-slot.working"))
+    assert is_inside(task(player, 2), worker)
+    assert task(player, 2).bounding_box()["width"] > 1.5 * task(player, 1).bounding_box()["width"]
+    assert player.locator(".lk-slot").count() == 2, "the task in progress, and one of three slots is free"
+
+    scrub(player, 3.1)
+    earlier = player.locator(".lk-answer.ack").bounding_box()["x"]
+    scrub(player, 3.3)
+    assert queue.bounding_box()["x"] < player.locator(".lk-answer.ack").bounding_box()["x"] < earlier
+
+    scrub(player, 6.1)
+    assert not is_inside(task(player, 2), queue), "it is on its way back"
+    assert player.locator(".lk-worker.trouble").count() == 1
+
+
+def test_with_reduced_motion_tasks_are_at_their_places_immediately(player):
+    player.emulate_media(reduced_motion="reduce")
+    scrub(player, 3.1)
+    assert player.locator(".lk-answer").count() == 0
+    scrub(player, 6.1)
+    assert is_inside(task(player, 2), player.locator(".lk-queue"))
+
+
+def test_it_can_be_replayed_and_a_history_opened_with_the_keyboard_alone(player):
+    player.keyboard.press("Tab")
+    first = player.evaluate("document.activeElement.textContent")
+    player.keyboard.press("ArrowRight")
+    player.keyboard.press("Enter")
+    (other,) = {"1", "2"} - {first}
+    assert player.inner_text(".lk-task-history").startswith(f"Task {other}")
+    player.keyboard.press("Escape")
+    player.keyboard.press("Tab")
+    player.keyboard.press("Enter")
+    player.get_by_role("button", name="Pause").wait_for()
+    player.get_by_label("Replay speed").select_option("10")
+    player.get_by_role("button", name="Replay").wait_for()
+
+
+def test_a_click_on_a_finished_task_opens_its_history(player):
+    task(player, 1).click()
+    assert "Ada acknowledges it" in player.inner_text(".lk-task-history")
+
+
+@pytest.mark.parametrize(
+    "crew", [3, 8, pytest.param(1, marks=pytest.mark.night), pytest.param(70, marks=pytest.mark.night)]
+)
+def test_the_tasks_fit_and_the_height_is_constant_for_any_width_and_number_of_workers(crew, page):
+    ledger = Ledger()
+    for _ in some_history(crew, ledger, moves=300, crew=crew):
+        pass
+    page.emulate_media(reduced_motion="reduce")
+    page.set_content(player_html(scenes_of(Run("random", ledger))))
+    page.locator(".lk-live").wait_for()
+    for width, max_height in ((850, 300), (480, 360), (390, 360)):
+        page.set_viewport_size({"width": width, "height": 720})
+        heights = set()
+        for seconds in (0, 99):
+            scrub(page, seconds)
+            assert page.evaluate(MISPLACED) == []
+            heights.add(page.locator(".lk-live").bounding_box()["height"])
+        assert len(heights) == 1
+        assert heights.pop() <= max_height
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
+def test_a_browser_that_gets_many_scenes_at_once_shows_the_newest_in_its_next_frame(page, run):
+    """Otherwise scenes pile up in a slow browser."""
+    scenes = as_json(scenes_of(run))
+    open_widget(page, scenes[0])
+    caption = page.evaluate(
+        """(scenes) => new Promise((resolve) => {
+            for (const scene of scenes) receive("scene", scene);
+            requestAnimationFrame(() => resolve(document.querySelector(".lk-caption span").textContent));
+        })""",
+        scenes[1:-1],
+    )
+    assert caption == scenes[-2]["caption"] != scenes[1]["caption"]
+
+
+def test_a_live_view_can_be_paused_and_rewound_while_the_run_goes_on(page, run):
+    scenes = as_json(scenes_of(run))
+    open_widget(page, scenes[1])
+    assert page.evaluate("sent") == [{"missed": True}]
+    page.evaluate("(scenes) => answer({ scenes })", json.dumps(scenes[:2]))
+    faults = {"faults": [["kill", "Kill", ""]], "targets": [["Ada", "Ada", ["kill"]]], "result": ""}
+    page.evaluate("(faults) => receive('faults', faults)", faults)
+    page.get_by_role("button", name="Kill Ada").click()
+    assert page.evaluate("sent.at(-1)") == {"fault": "kill", "target": "Ada"}
+
+    scrub(page, 1)
+    page.evaluate("(scene) => receive('scene', scene)", scenes[2])
+    scrub(page, 2)
+    assert page.inner_text(".lk-caption span") == scenes[0]["caption"]
+    assert page.get_by_role("button", name="Kill Ada").count() == 0, "there is no killing in the past"
+    page.get_by_role("button", name="Go live").click()
+    until(lambda: "Ada crashed" in page.inner_text(".lk-caption"), "the newest scene")
