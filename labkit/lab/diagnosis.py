@@ -81,6 +81,9 @@ class ProbedScript:
             return self._exception(report)
         if (report := reports.get("crash")) and (traceback := last_traceback(report["traceback"])):
             return _crash(self._name, traceback)
+        if (report := reports.get("caught typo")) and (traceback := last_traceback(report["traceback"])):
+            what = f"{self._name} raised {traceback.short_name}, which its except clause treated as a failed task."
+            return Diagnosis(what, traceback.text)
         if report := reports.get("bad tag"):
             return Diagnosis(
                 f"{self._name} calls {report['call']} without a valid delivery tag.",

@@ -31,6 +31,12 @@ ACK = "    channel.basic_ack(method.delivery_tag)\n"
 WAIT = 'input("Waiting for tasks.")'
 TYPO = {"print(": "prnt("}
 NAME_ERROR = 'File "worker.py", line 8, in work\n    prnt("started", body)'
+CATCH_ALL = """\
+    try:
+        snd_email(body)
+    except Exception:
+        channel.basic_reject(method.delivery_tag, requeue=False)
+"""
 night = pytest.mark.night
 
 
@@ -77,6 +83,7 @@ RARER_MISTAKES = {
         "raised NameError in work()",
         NAME_ERROR,
     ),
+    "caught exception": ({ACK: CATCH_ALL}, "raised NameError, which its except clause", "snd_email(body)"),
     "wrong signature": ({"properties, body):": "body):"}, "raised TypeError", "takes 3 positional"),
     "ack never called": ({"(method.delivery_tag)": ""}, "forgot to acknowledge", "basic_ack"),
     "ack without a tag": ({"method.delivery_tag": ""}, "without a valid delivery tag", "line 10"),

@@ -19,7 +19,7 @@ import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
-from types import TracebackType
+from types import ModuleType, TracebackType
 from typing import Any
 
 import pika
@@ -120,6 +120,8 @@ class Probe:
         def basic_answer(channel: Any, *args: Any, **kwargs: Any) -> Any:
             tag = args[0] if args else kwargs.get("delivery_tag", 0)
             multiple = args[1] if len(args) > 1 else kwargs.get("multiple", False)
+            if _is_typo(sys.exc_info()[1]):  # ``except Exception`` would reject every message because of it
+                self._report("caught typo", traceback=traceback.format_exc())
             if isinstance(tag, int) and (tag or multiple):
                 self._has_answered = True
                 self._unanswered.discard((id(channel), tag))
@@ -146,6 +148,13 @@ class Probe:
             return
         if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:
             self._report("early exit")
+
+
+def _is_typo(error: BaseException | None) -> bool:
+    """Return True for an exception that a misspelled name causes, and that no message can cause."""
+    if isinstance(error, AttributeError):
+        return isinstance(error.obj, ModuleType)
+    return isinstance(error, NameError)
 
 
 def _calling_line() -> dict[str, object]:
