@@ -21,6 +21,7 @@ from labkit.setup.progress import say
 from labkit.words import plural
 
 EXECUTED = bootstrap.STATE / "site"  # has the lessons with their outputs
+EXAMPLES = EXECUTED / "examples"
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
 
@@ -31,7 +32,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "lessons",
         nargs="*",
         metavar="LESSON",
-        help="run only these (03); the others stay as the last `labkit site` has run them",
+        help="run only these (03, playground); the others keep their outputs from the last build",
     )
     parser.add_argument(
         "--to", type=Path, default=Path("site"), metavar="DIR", help="folder for the pages (default: site)"
@@ -52,9 +53,7 @@ def run(args: argparse.Namespace) -> int:
             "The manual is not installed with the package.",
             do="Run this command in a clone of the repository.",
         )
-    # "all" leaves out notebooks without a number, such as the playground: they do nothing without a learner.
-    numbered = [name for name in Copies().file_names("all") if name[0].isdigit()]
-    chosen = [name for lesson in args.lessons for name in Copies().file_names(lesson)] or numbered
+    chosen = [name for lesson in args.lessons or ["all"] for name in Copies().file_names(lesson)]
     also = [bootstrap.SITE_REQUIREMENTS]
     bootstrap.ensure_environment(args.argv, also=also, beside=lambda: arguments.install_rabbitmq(args.yes))
 
@@ -65,16 +64,29 @@ def run(args: argparse.Namespace) -> int:
     with _brokers(min(len(chosen), os.cpu_count() or 1), yes=args.yes) as homes:
         minutes = max(1, round(len(chosen) * SECONDS_EACH / len(homes) / 60))
         say(f"Running {plural(len(chosen), 'lesson')} takes about {plural(minutes, 'minute')}.")
-        alone = [NOTEBOOKS / name for name in chosen if name.startswith(MEASURES)]
-        together = [NOTEBOOKS / name for name in chosen if not name.startswith(MEASURES)]
+        alone = [_runnable(name) for name in chosen if name.startswith(MEASURES)]
+        together = [_runnable(name) for name in chosen if not name.startswith(MEASURES)]
         failed = _run_lessons(together, homes) + _run_lessons(alone, homes[:1])
         if failed and len(homes) > 1:  # some lessons measure time, and the others were running, too
-            say("What failed is run again, one lesson after the other.")
+            say("Retrying the lessons that failed, one at a time.")
             failed = _run_lessons(failed, homes[:1])
     say("Writing the pages…")
     site.write_website(EXECUTED, args.to, args.repository.removesuffix("/").removesuffix(".git"))
     say(f"\n{args.to / 'index.html'}")
     return 1 if failed else 0
+
+
+def _runnable(name: str) -> Path:
+    """Return the notebook to run: the lesson itself, or for an interactive notebook, a copy with an example."""
+    import nbformat
+
+    from labkit import site
+
+    if name[0].isdigit():
+        return NOTEBOOKS / name
+    EXAMPLES.mkdir(exist_ok=True)
+    nbformat.write(site.with_example(NOTEBOOKS / name), EXAMPLES / name)
+    return EXAMPLES / name
 
 
 def _run_lessons(paths: Sequence[Path], homes: Sequence[Path | None]) -> list[Path]:
@@ -98,6 +110,7 @@ def _brokers(count: int, yes: bool) -> Iterator[Sequence[Path | None]]:
 
     If the lab's broker is not a private node, start that, and yield None.
     """
+    from labkit.brokers import ports
     from labkit.brokers.private_broker import PrivateBroker
 
     with contextlib.ExitStack() as undo:
@@ -105,6 +118,9 @@ def _brokers(count: int, yes: bool) -> Iterator[Sequence[Path | None]]:
             undo.enter_context(arguments.broker_meanwhile(yes=yes))
             yield [None]
             return
+        # These ports are meant for the user's own broker. The nodes here, and the kernels, must choose free ones.
+        for variable in [name for name in os.environ if name.startswith(tuple(ports.VARIABLES.values()))]:
+            undo.callback(os.environ.__setitem__, variable, os.environ.pop(variable))
         homes = [EXECUTED / f"broker-{number}" for number in range(count)]
         for home in homes:
             for cluster in (True, False):  # lesson 09 leaves one

@@ -21,7 +21,8 @@ from labkit.live.display import PLAYABLE_VARIABLE
 from labkit.words import plural
 
 CELL_TIMEOUT = 300  # seconds; the longest cell takes twenty on an idle machine
-CLAIMS = re.compile(r"✔ (\d+) claims? holds? on RabbitMQ ([\d.]+)")
+# Notebooks saved by earlier releases say "claims hold".
+CLAIMS = re.compile(r"✔ (\d+) (?:checks? passed|claims? holds?) on RabbitMQ ([\d.]+)")
 
 
 @dataclass
@@ -57,7 +58,7 @@ class ExecutedNotebook:
     def summary(self) -> str:
         """Return the result in a line: title, claims, seconds, and what failed."""
         parts = [
-            f"{plural(count, 'claim')} held on RabbitMQ {version}" for version, count in self.claims.items()
+            f"{plural(count, 'check')} passed on RabbitMQ {version}" for version, count in self.claims.items()
         ]
         if self.seconds is not None:
             parts.append(f"{self.seconds:.0f} seconds")

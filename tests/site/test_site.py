@@ -34,6 +34,8 @@ def site(broker, request, tmp_path_factory):
     """A website in a folder of a web server: its own folder, and its address."""
     root = tmp_path_factory.mktemp("www")
     lessons = [] if request.config.getoption("--night") else [QUICK]
+    # The build's brokers must not try to use the port of the one that is running.
+    ports = {"LABKIT_AMQP_PORT": broker.address().rpartition(":")[2]} if broker.kind == "node" else {}
     answer = labkit(
         "site",
         *lessons,
@@ -42,6 +44,7 @@ def site(broker, request, tmp_path_factory):
         "--repository",
         "https://github.com/owner/lab",
         timeout=2300,
+        **ports,
     )
     assert answer.returncode == 0, answer.stdout + answer.stderr
     assert "WARNING" not in answer.stderr, answer.stderr  # Sphinx names links that lead nowhere
@@ -71,35 +74,69 @@ def test_every_link_leads_somewhere_and_nothing_comes_from_other_servers(site):
     assert broken == []
 
 
-def test_a_prediction_is_answered_on_the_page(site, page):
-    asked = []
-    page.add_init_script("delete Crypto.prototype.randomUUID")  # as on a web server without HTTPS
-    page.on("request", lambda request: asked.append(request.url))
+@pytest.fixture
+def lesson(site, page):
+    """The browser on the page of the lesson that always runs."""
     page.goto(f"{site[1]}notebooks/02_lost_messages.html")
-    outcome = page.locator(".cell_output").get_by_text("deletes a message as soon as it has delivered it")
+    return page
+
+
+def show_all(page):
+    page.get_by_label("Show all results").check()
+
+
+def test_a_result_is_hidden_behind_a_notice_until_the_reader_predicts(site, lesson):
+    requests = []
+    lesson.on("request", lambda request: requests.append(request.url))
+    outcome = lesson.locator(".lk-outcome").first
+    notice = lesson.locator(".lk-curtain").first
     assert not outcome.is_visible()
-    page.get_by_label("7: the tasks he hadn't started").check()
-    outcome.wait_for()
-    assert (
-        page.get_by_text("You predicted")
-        .locator("..")
-        .inner_text()
-        .endswith("7: the tasks he hadn't started")
-    )
-    text = page.locator("article").inner_text()
-    assert not re.search(r"checks? passed|Not attempted|made a prediction yet", text)
-    assert all(url.startswith((site[1], "data:", "blob:")) for url in asked)
+    assert not lesson.locator(".lk-chart").first.is_visible()
+    assert re.search(r"including .*\d charts?, is hidden", notice.inner_text())
+    assert lesson.locator(".cell_input", has_text="lab.program(").first.is_visible()
+    option = lesson.locator(".lk-predict label").first
+    option.click()
+    for _ in ("after the click", "after a reload"):
+        assert outcome.is_visible() and not notice.is_visible()
+        assert option.get_by_role("radio").is_checked()
+        assert lesson.locator(".lk-echo").first.inner_text() == f"You predicted: {option.inner_text()}"
+        lesson.reload()
+    lesson.get_by_role("button", name="Clear my answers").click()
+    assert not outcome.is_visible()
+    assert all(url.startswith((site[1], "data:", "blob:")) for url in requests)
 
 
-def test_the_run_of_a_timeline_can_be_played(site, page):
-    page.goto(f"{site[1]}notebooks/02_lost_messages.html")
-    page.evaluate(
-        "document.querySelectorAll('.lk-unseen').forEach((one) => one.classList.remove('lk-unseen'))"
-    )
-    player = page.locator("details", has=page.locator("> summary", has_text="Play")).first
-    player.locator("> summary").click()
-    player.get_by_role("button", name="Again").click()
-    player.locator(".lk-task.work").first.wait_for()
+def test_every_prediction_can_be_skipped(site, page):
+    folder, address = site
+    lessons = [path for path in folder.glob("notebooks/*.html") if "lk-prediction" in path.read_text("utf-8")]
+    assert lessons
+    for path in lessons:
+        page.goto(f"{address}notebooks/{path.name}")
+        assert page.get_by_text("Predict: ").count() == page.locator(".lk-predict").count()
+        for form in page.locator(".lk-predict").all():
+            form.get_by_role("button", name="Just show me").click()
+        assert page.locator(".lk-unseen, .lk-curtain:visible").count() == 0
+        text = page.locator("article").inner_text()
+        assert not re.search(r"checks? passed on|Not attempted|lesson\.predict\(|\.reveal\(|^%%", text, re.M)
+
+
+def test_a_program_has_its_name_colors_and_a_copy_button(lesson):
+    lesson.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    listing = lesson.locator(".literal-block-wrapper", has_text="worker_auto.py").first
+    assert listing.locator(".kn").first.inner_text() == "import"
+    listing.get_by_role("button", name="Copy").click()
+    listing.get_by_role("button", name="Copied").wait_for()
+    program = lesson.evaluate("navigator.clipboard.readText()")
+    assert "basic_consume" in program
+    compile(program, "worker_auto.py", "exec")
+
+
+def test_a_picture_plays_when_it_comes_into_view(lesson):
+    assert "function playFilm" not in lesson.content(), "the pictures share one script"
+    show_all(lesson)
+    picture = lesson.locator(".lk-film").first
+    picture.scroll_into_view_if_needed()
+    picture.get_by_role("button", name="Pause").wait_for()
 
 
 def test_the_home_page_plays_a_run_and_the_search_finds_a_lesson(site, page):
@@ -107,16 +144,28 @@ def test_the_home_page_plays_a_run_and_the_search_finds_a_lesson(site, page):
     page.get_by_role("button", name="Pause").wait_for()
     page.get_by_role("textbox", name="Search").fill("redelivered")
     page.keyboard.press("Enter")
-    page.get_by_role("link", name="Manual acknowledgement").first.click()
-    page.get_by_role("heading", name="03 · Manual acknowledgement").wait_for()
+    page.get_by_role("link", name="03 · ").first.click()
+    page.get_by_role("heading", name="03 · ").wait_for()
 
 
-def test_charts_follow_the_theme_and_keep_their_size_on_a_phone(site, page):
-    page.set_viewport_size({"width": 390, "height": 800})
-    page.emulate_media(color_scheme="dark")
-    page.goto(f"{site[1]}notebooks/02_lost_messages.html")
-    page.get_by_label("7: the tasks he hadn't started").check()
-    shown = page.locator(".lk-chart img:visible").first
-    assert "lk-dark" in shown.get_attribute("class")
-    assert shown.bounding_box()["width"] >= 600
-    assert page.evaluate("document.documentElement.scrollWidth") <= 390
+def test_charts_follow_the_theme_and_fit_a_phone(lesson):
+    lesson.set_viewport_size({"width": 390, "height": 800})
+    lesson.emulate_media(color_scheme="dark")
+    show_all(lesson)
+    images = lesson.locator(".lk-chart img:visible").all()
+    assert images
+    for image in images:
+        box = image.bounding_box()
+        assert "lk-dark" in image.get_attribute("class")
+        assert box["x"] + box["width"] <= 390
+    lesson.get_by_role("button", name="Enlarge chart").first.click()
+    assert images[0].bounding_box()["width"] >= 600
+    assert lesson.evaluate("document.documentElement.scrollWidth") <= 390
+
+
+@pytest.mark.parametrize("name", ["playground", "on_call"])
+def test_an_interactive_notebook_shows_an_example_and_how_to_run_it(site, request, name):
+    text = (site[0] / "notebooks" / f"{name}.html").read_text(encoding="utf-8")
+    assert "This page shows" in text and "installing.html" in text
+    if request.config.getoption("--night"):
+        assert 'class="lk-film' in text

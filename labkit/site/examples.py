@@ -1,0 +1,102 @@
+"""Give the interactive notebooks, Playground and On call, an example that runs without a user.
+
+The website shows the recorded example in place of controls that would need a kernel.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import nbformat
+from nbformat import NotebookNode
+from nbformat.v4 import new_code_cell, new_markdown_cell
+
+PLAYGROUND_NOTE = """\
+```{admonition} This page shows two recorded examples
+The playground's controls need a running broker. To choose your own tasks, workers and faults, run
+`python3 -m labkit playground` in a clone of the repository ([how to install](../docs/installing.md)).
+```"""
+DISPATCH_TEXT = """\
+## Example: round-robin or fair dispatch?
+
+The same tasks run once for each strategy. Watch how the tasks are shared out, and compare how long each run takes."""
+DISPATCH_CODE = """\
+from labkit import charts
+from labkit.compare import Strategy
+from labkit.playground import Playground, ScheduledFault, Settings
+
+results = Playground().run(Settings())
+charts.comparison(results)"""
+CRASH_TEXT = """\
+## Example: a worker crashes
+
+`worker-1` crashes after one second, first with automatic acknowledgements and then with manual ones."""
+CRASH_CODE = """\
+results = Playground().run(Settings(
+    workload="equal", options={"count": 24, "cost": 4},
+    speeds=(1, 1),
+    strategies=(Strategy(ack="automatic"), Strategy(prefetch=2)),
+    happenings=(ScheduledFault("crash", "worker-1", after=1.0),),
+))
+charts.comparison(results)"""
+
+ON_CALL_NOTE = """\
+```{admonition} This page shows one recorded incident
+Study the queue, the logs and the two programs, and find the bug before you open the solution. To take a random call and
+test your fix on a real broker, run `python3 -m labkit` in a clone of the repository
+([how to install](../docs/installing.md)) and open `on_call.ipynb`.
+```"""
+INCIDENT_CODE = """\
+import time
+
+from labkit import live
+
+duty = on_call.start(lab, "no answer")
+with live.watch(lab):
+    time.sleep(5)"""
+PROGRAMS_TEXT = """\
+## Find the bug
+
+One line in these two programs is wrong or missing. Which one?"""
+PROGRAMS_CODE = """\
+from IPython.display import Markdown, display
+
+for file in ("worker.py", "producer.py"):
+    code = (on_call.FOLDER / file).read_text(encoding="utf-8")
+    display(Markdown(f"**{file}**\\n\\n```python\\n{code}```"))"""
+
+
+def _output_only(source: str) -> NotebookNode:
+    """Return a code cell whose code the page leaves out."""
+    metadata = {"jupyter": {"source_hidden": True}, "slideshow": {"slide_type": "skip"}}
+    return new_code_cell(source, metadata=metadata)
+
+
+def _replacements(name: str) -> dict[str, list[NotebookNode]]:
+    """Return the example's cells, by the id of the notebook's cell that they replace."""
+    if name == "playground":
+        return {
+            "show": [
+                new_markdown_cell(PLAYGROUND_NOTE),
+                new_markdown_cell(DISPATCH_TEXT),
+                new_code_cell(DISPATCH_CODE),
+                new_markdown_cell(CRASH_TEXT),
+                new_code_cell(CRASH_CODE),
+            ]
+        }
+    if name == "on_call":
+        return {
+            "call": [new_markdown_cell(ON_CALL_NOTE), new_markdown_cell("## The call")],
+            "start": [_output_only(INCIDENT_CODE)],
+            "repair": [new_markdown_cell(PROGRAMS_TEXT)],
+            "check": [_output_only(PROGRAMS_CODE)],
+        }
+    return {}
+
+
+def with_example(path: Path) -> NotebookNode:
+    """Read a notebook, and replace its interactive cells with an example. Lessons are returned unchanged."""
+    notebook: NotebookNode = nbformat.read(path, as_version=4)
+    replacements = _replacements(path.stem)
+    notebook.cells = [new for cell in notebook.cells for new in replacements.get(cell.id, [cell])]
+    return notebook
