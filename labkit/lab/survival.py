@@ -17,6 +17,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from itertools import product
 from typing import Any
 
 import pika
@@ -103,20 +104,16 @@ KILL = {
 def combinations(
     lab: Lab, *, durable: Iterable[bool], delivery_mode: Iterable[int]
 ) -> dict[str, tuple[bool, int]]:
-    """Return every combination of the two settings, by a queue name that describes it.
+    """Begin a new experiment, and return every combination of the two settings, each under a queue name of its own.
 
     Non-durable queues are left out, with a printed note, if this RabbitMQ refuses them, as 4.3 does by default.
     """
+    lab.begin()
     settings = list(durable)
-    modes = list(delivery_mode)
     if not all(settings) and not _allows_non_durable_queues(lab):
         print("This RabbitMQ doesn't allow non-durable queues, so the experiment leaves them out.")
         settings = [setting for setting in settings if setting]
-    return {
-        f"{_durability(setting)}, {_persistence(mode)}": (setting, mode)
-        for setting in settings
-        for mode in modes
-    }
+    return {f"emails-{number}": pair for number, pair in enumerate(product(settings, delivery_mode), 1)}
 
 
 def _allows_non_durable_queues(lab: Lab) -> bool:

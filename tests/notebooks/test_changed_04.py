@@ -14,6 +14,12 @@ def learner(broker, tmp_path_factory):
         yield learner
 
 
+def test_the_picture_and_the_chart_agree_on_what_survived(learner):
+    picture = learner.outcome("restart-run")
+    assert "15 of 20 tasks were lost" in picture
+    assert "only persistent messages in the durable queue survived" in learner.run("restart-chart")
+
+
 def test_the_result_describes_the_queues_and_messages_as_they_really_were(learner):
     edits = [("delivery_mode=delivery_mode", "delivery_mode=1"), ("range(1, 6)", "range(1, 3)")]
     shown = learner.outcome("restart-outcome", {"restart-run": edits})
