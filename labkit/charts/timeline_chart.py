@@ -37,7 +37,7 @@ def timeline(runs: Any, *, compact: bool = False) -> Chart:
     """
     given = chart_inputs(runs)
     histories = [RunHistory(run) for run in given]
-    if not any(each.rows for each in histories):
+    if not any(each.rows or each.downtimes for each in histories):
         elsewhere = " ".join(text for each in histories for text in timeline_text.unobserved(each))
         if warnings := " ".join(text for each in histories for text in timeline_text.warnings(each)):
             return empty_chart("The record of this run is incomplete", f"{elsewhere} {warnings}".lstrip())

@@ -97,8 +97,8 @@ class TimelineRows:
         self.panel.add_collection(LineCollection(lines, colors=PALE, linewidths=1.5, zorder=0.5))
         for start, stop in history.downtimes:
             self.panel.axvspan(start, stop, zorder=0, **BROKER_DOWN)
-        for gap in history.blind_spots[:MOST_LABELS]:
-            self._draw_blind_spot(gap)
+        for blind_spot in history.blind_spots[:MOST_LABELS]:
+            self._draw_blind_spot(blind_spot)
         for name, row in self.rows.items():
             hidden: list[Span] = []
             for span in self.spans[name]:

@@ -214,9 +214,8 @@ def _idle(history: RunHistory) -> str:
 def sentence(history: RunHistory) -> str:
     """Return everything that the timeline shows."""
     if not history.workers:
-        return " ".join(
-            ["No worker was connected.", *_closures(history), *unobserved(history), *warnings(history)]
-        )
+        parts = ["No worker was connected.", *history.trouble(), *_closures(history), *_outcomes(history)]
+        return " ".join([*parts, *warnings(history)])
     parts = [f"In {seconds(history.end)}, {'; '.join(_work(history))}."]
     parts += [*_parallel_tasks(history), *_trouble(history), *_outcomes(history), *warnings(history)]
     return " ".join(parts)

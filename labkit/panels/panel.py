@@ -144,10 +144,6 @@ def _control(setting: Setting) -> Any:
         description=setting.label,
     )
     control.add_class("lkt-setting")
-    if (
-        max(map(len, setting.options.values())) > 2
-    ):  # the slider must not change its length while it's dragged
-        control.add_class("lkt-long-readout")
     return control
 
 

@@ -555,6 +555,15 @@ def test_a_downtime_is_shaded_with_its_length():
     assert "The broker was down from 1.0 s to 6.0 s." in chart.sentence
 
 
+def test_a_restart_without_workers_is_drawn_with_what_it_lost():
+    builder = (
+        RunBuilder().published(1).at(1.1, Kind.BROKER_DOWN).at(4.1, Kind.BROKER_UP).at(5, Kind.LOST, "r-1")
+    )
+    chart = charts.timeline(builder.build())
+    assert chart.title == "The broker was down for 3.0 s, and the only task was lost"
+    assert "broker down for 3.0 s" in words(chart) and "Lost: task 1." in chart.sentence
+
+
 def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
     builder = (
         RunBuilder().joins("a", "b").published(2).does("a", 1, 0.2, 0.8).does("b", 1, 0.9, 1.2, again=True)
