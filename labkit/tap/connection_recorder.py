@@ -82,6 +82,7 @@ class ConnectionRecorder:
     def _subscribed(self, event: amqp_events.Subscribed) -> None:
         if self.recorder.queues.holds_tasks(event.queue):
             self.consumers[event.channel, event.tag] = event
+            self.recorder.remember_consumer(event.tag, self)
             self._record_subscription(event)
             if not self.recorder.queues.dead_letters(event.queue):  # a policy may say so
                 self.recorder.request_topology()

@@ -143,9 +143,10 @@ class Tap(TcpProxy):
         """Return the name in the ledger of the client with one of these consumer tags; None if there is none."""
         wanted = set(consumer_tags)
         connections = self.connections if wanted else []
-        return next(
-            (one.name for one in connections if wanted & {each.tag for each in one.subscriptions}), None
-        )
+        for connection in connections:
+            if wanted & {subscription.tag for subscription in connection.subscriptions}:
+                return connection.name
+        return self._recorder.recent_consumer(wanted)
 
     @property
     def problems(self) -> list[str]:

@@ -6,7 +6,9 @@ It has no socket and no thread; ``connection_recorder`` does the same for a sing
 from __future__ import annotations
 
 import math
+import re
 import time
+from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import Any, NamedTuple, TypeAlias
@@ -26,6 +28,8 @@ from labkit.words import as_text
 
 Tag = tuple[int, int]  # a channel, and a delivery tag on it
 MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with large messages
+MAX_RECENT_CONSUMERS = 100
+UNIQUE_CONSUMER_TAG = re.compile(r"ctag\d+\..+|amq\.ctag-.+")  # random, so no other client will reuse it
 
 QUEUE_DELETED = "its queue {} was deleted"
 DONE = (Outcome.DONE, Outcome.DONE_ELSEWHERE, Outcome.HANDED_OVER)
@@ -78,6 +82,16 @@ class TrafficRecorder:
         # Tasks that a client has published again, and not answered yet.
         self.republished: dict[str, tuple[Client, Tag]] = {}
         self._connections: dict[str, Client] = {}  # by name
+        self._recent_consumers: deque[tuple[str, Client]] = deque(maxlen=MAX_RECENT_CONSUMERS)
+
+    def remember_consumer(self, tag: str, client: Client) -> None:
+        """Remember whose consumer tag this is, because the broker's statistics outlast a connection."""
+        if UNIQUE_CONSUMER_TAG.fullmatch(tag):
+            self._recent_consumers.append((tag, client))
+
+    def recent_consumer(self, tags: Collection[str]) -> str | None:
+        """Return the name of the client that recently had one of these consumer tags; None if there is none."""
+        return next((client.name for tag, client in self._recent_consumers.copy() if tag in tags), None)
 
     def _record_in(self, ledger: Ledger) -> None:
         # Attributes and no properties or methods, because every message needs them.

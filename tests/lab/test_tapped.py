@@ -283,3 +283,18 @@ def test_clients_that_the_lab_disconnects_are_not_recorded_as_crashed(lab):
     ends = [event.kind for event in run.ledger.events({Kind.CRASHED, Kind.STOPPED, Kind.DISCONNECTED})]
     assert ends == [Kind.STOPPED]
     assert "unexpectedly" not in charts.timeline(run).sentence
+
+
+def test_a_consumer_keeps_its_name_after_it_has_disconnected(lab):
+    """The broker's statistics may still list it, and it would otherwise look like one more worker."""
+    queue = lab.queue("tasks")
+    with lab.tap() as parameters:
+        (tap,) = lab.taps
+        parameters.client_properties = {"connection_name": "Ada"}
+        with pika.BlockingConnection(parameters) as connection:
+            generated = connection.channel().basic_consume(queue, print)
+            chosen = connection.channel().basic_consume(queue, print, consumer_tag="anyone may use this")
+            until(lambda: tap.worker([chosen]) == "Ada", "the tap to see both consumers")
+        until(lambda: not tap.open, "the connection to close")
+        assert tap.worker([generated]) == "Ada"
+        assert tap.worker([chosen]) is None
