@@ -51,3 +51,15 @@ def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected,
     shown = learner.outcome(outcome_id, edits)
     assert f"What happened: {expected}" in shown
     assert YOUR_VERSION in shown
+
+
+@pytest.mark.parametrize(
+    ("mistake", "expected"),
+    [
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (("time.sleep(", "tiem.sleep("), "NameError"),
+    ],
+)
+def test_a_broken_worker_is_diagnosed(mistake, expected, learner):
+    learner.run("worker", mistake)
+    assert expected in learner.run("bad-email-run", ("cost=10", "cost=1"))

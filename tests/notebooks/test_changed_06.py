@@ -23,7 +23,7 @@ NO_DEAD_LETTERING = [('"x-dead-letter-exchange": "",', ""), ('"x-dead-letter-rou
         ("limit-outcome", {"worker": ('limit": 3', 'limit": 1')}, ["What happened: 2\n", "delivery_limit"]),
         ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["What happened: 11\n"]),
         ("limit-outcome", {"worker": NO_DEAD_LETTERING}, ["What happened: 4\n", "'failed' is empty"]),
-        ("limit-outcome", {"limit-run": (" 9 GB", "")}, ["What happened: 0\n", "(rejected)"]),
+        ("limit-outcome", {"limit-run": ("cat 9 GB", "cat")}, ["What happened: 0\n", "(rejected)"]),
         ("limit-outcome", {"limit-run": ("cost=8", "cost=0")}, ["What happened: 4\n"]),
         ("limit-outcome", {"limit-run": ('["Ada"]', '["Ada", "Ben"]')}, ["What happened: 4\n"]),
         (
@@ -42,3 +42,15 @@ def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected,
     shown = learner.outcome(outcome_id, edits)
     for text in [*expected, YOUR_VERSION]:
         assert text in shown
+
+
+@pytest.mark.parametrize(
+    ("mistake", "expected"),
+    [
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (("time.sleep(", "tiem.sleep("), "NameError"),
+    ],
+)
+def test_a_broken_worker_is_diagnosed(mistake, expected, learner):
+    learner.run("worker", mistake)
+    assert expected in learner.run("limit-run")
