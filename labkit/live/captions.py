@@ -80,7 +80,9 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
         parts += [f"{count:,} {_agree(verb, count)} {words}" for count, verb, words in others]
         sentence = listed(parts)
     if where.count(states.DONE) == total:
-        sentence += f" in {seconds(duration)}{'' if cause else _shares(workers)}"
+        sentence += f" in {seconds(duration)}"
+        if total > 1 and not cause:
+            sentence += _shares(workers)
     sentence = f"{cause}{sentence}{_remarks(state, where)}."
     return sentence[0].upper() + sentence[1:]
 

@@ -127,6 +127,9 @@ class Picture:
             for name, settings in self._settings.items()
             if not settings.delays and (name in consumed or name not in self._dead_letter_queues)
         ]
+        if consumed - {""} and len(names) > 1:  # next to workers, a queue that nobody uses only takes up room
+            used = consumed | set(list(self._routing.queue_of.values()))
+            names = [name for name in names if name in used]
         return names or [""]
 
     def _row_of(self, queue: str | None) -> int:
@@ -161,7 +164,8 @@ class Picture:
             for worker in self.state.workers
         )
         gone = self._seen.gone_in_restart.get(name, self.now + 1) <= self.now and not redeclared
-        note = self._durability(name) if self._shows_durability else ""
+        # A name such as "durable, transient" already says it.
+        note = self._durability(name) if self._shows_durability and "durable" not in name else ""
         return QueueRow(name=name, note=note, gone=gone, count=count, tokens=self._tokens(tasks, "ready"))
 
     def _durability(self, queue: str) -> str:

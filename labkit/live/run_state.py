@@ -95,7 +95,8 @@ class RunState(TaskStates):
         self.deliveries.clear()
         for delivery in new:
             self.times_delivered[delivery.task] += 1
-            if self.workers[delivery.worker].name in self.observations.programs:
+            # Any such worker may be a program: one can get tasks before the lab has finished starting it.
+            if self.workers[delivery.worker].work_hidden and not self.logs[delivery.worker].overflowed:
                 task = self.ledger.task(self.ledger.task_id(delivery.task))
                 self.logs[delivery.worker].expect_reports(delivery, task.body if task else b"")
         deliveries = self._open + new

@@ -97,7 +97,8 @@ class Whereabouts:
     def _desk(self, worker: WorkerRecord, log: WorkerLog) -> Desk:
         held = list(worker.held.values())
         just_began = bool(log.expected) and self._now - log.expected[0].delivered < FIRST_REPORT_TIMEOUT
-        if not log.reports_work and not (just_began and worker.state == "connected" and not self._final):
+        may_report = just_began and worker.state == "connected" and not self._final and not log.overflowed
+        if not log.reports_work and not may_report:
             buffer = [delivery for delivery in held if delivery is not worker.current]
             return Desk(worker.current, buffer, list(log.finished), log.finished_count)
         finished = []

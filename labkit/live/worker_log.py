@@ -30,7 +30,7 @@ class WorkerLog:
         self.started: dict[Delivery, float] = {}  # when the program said so
         self.sent: set[Delivery] = set()
         self._by_body: dict[str, list[Delivery]] = {}
-        self._overflowed = False
+        self.overflowed = False  # True if some deliveries or printed lines were left out
 
     def close(self, delivery: Delivery) -> None:
         """Record a delivery that has left the worker."""
@@ -45,7 +45,7 @@ class WorkerLog:
     def expect_reports(self, delivery: Delivery, body: bytes) -> None:
         """Record a delivery that the worker's program may print something about."""
         if len(self.expected) == MAX_EXPECTED:
-            self._overflowed = True
+            self.overflowed = True
             return
         self.expected.append(delivery)
         for printed in {repr(body), body.decode(errors="replace").strip()}:
@@ -54,7 +54,7 @@ class WorkerLog:
     def add_report(self, report: Report) -> None:
         """Match a printed line with the delivery that it is about."""
         if report.verb == "overflow":
-            self._overflowed = True
+            self.overflowed = True
             return
         unsent = [delivery for delivery in self._by_body.get(report.body, ()) if delivery not in self.sent]
         if report.verb == "started":
@@ -68,7 +68,7 @@ class WorkerLog:
     @property
     def reports_work(self) -> bool:
         """True if the program's output shows which tasks it has finished."""
-        if self._overflowed:
+        if self.overflowed:
             return False
         # A program that starts one task after another without "sent" uses some other word for it.
         return bool(self.sent) or len(self.started) == 1

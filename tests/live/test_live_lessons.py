@@ -63,8 +63,8 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
 ):
     with live.Watch(lab, screen=Replay()) as view:
         lab.queue("emails")
-        ada = start_ada(acks)
         publish(lab, "emails", ["email 1 .", "email 2 forever", "email 3 ..."])
+        ada = start_ada(acks)
 
         def ada_is_stuck():
             row = workers(view.scene).get("Ada")

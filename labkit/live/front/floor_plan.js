@@ -70,7 +70,7 @@ function desks(count, area, cardShare) {
     }
     const cardHeight = Math.min(h, 64);
     const card = { x: area.x, y: y + Math.round((h - cardHeight) / 2), w: Math.round(area.w * cardShare), h: cardHeight };
-    const trayHeight = h - (card.y - y);
+    const trayHeight = (count === 1 ? area.y + area.h : y + h) - card.y;
     return { card, tray: { x: card.x + card.w + 12, y: card.y, w: area.w - card.w - 12, h: trayHeight } };
   });
 }

@@ -67,7 +67,7 @@ class Layout {
   }
 
   #addLine(key, tokens, count, room, place) {
-    const line = lineUp(tokens.map(toToken), count, room, this.scene.maxCost);
+    const line = lineUp(tokens.map(toToken), count, room, this.scene);
     this.#addTasks(line.boxes, place);
     if (line.hidden) this.#part(`more ${key}`, "lk-more", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
     return line;
@@ -84,7 +84,8 @@ class Layout {
       this.#part("published", "lk-count", below, `${scene.published} published`);
     }
     if (hint && scene.published) {
-      this.#part("hint", "lk-hint", hint, "Wider tasks take longer.\nClick a task to see its history.");
+      const widths = scene.maxCost > 1 ? "Wider tasks take longer.\n" : "";
+      this.#part("hint", "lk-hint", hint, `${widths}Click a task to see its history.`);
     }
   }
 

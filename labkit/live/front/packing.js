@@ -19,9 +19,10 @@ function rowWidth(widths) {
 
 // Line tasks up with the first one at the right end, where they leave. `count` includes those that have no token.
 // Returns their boxes, the left edge of the line, and how many tasks didn't fit.
-export function lineUp(tokens, count, room, maxCost) {
+export function lineUp(tokens, count, room, { maxCost, final }) {
   let widths = [];
-  for (const squeeze of [1, 0.75, 0.5]) {
+  // In the result, it matters more which tasks are there than what they cost.
+  for (const squeeze of final ? [1, 0.75, 0.5, 0] : [1, 0.75, 0.5]) {
     widths = tokens.map((token) => taskWidth(token, maxCost, squeeze));
     if (rowWidth(widths) <= room.w + TASK_GAP) break;
   }
