@@ -13,7 +13,6 @@ from collections.abc import Collection, Iterator
 
 from nbformat import NotebookNode
 from nbformat.v4 import new_markdown_cell
-from pygments.lexers import find_lexer_class_for_filename
 
 from labkit.handout import CLAIMS, for_readers, plain_text, with_working_links
 from labkit.live.display import VIEW
@@ -26,6 +25,7 @@ NOT_FOR_READERS = re.compile(rf"{CLAIMS.pattern}|○ Not attempted|✘ Not quite
 # A line that begins with how to run a cell, or a sentence about it.
 KEYS = re.compile(r"^[^.\n]*Shift ?\+ ?Enter.*|[^.\n]*Shift ?\+ ?Enter[^.\n]*\.", re.MULTILINE)
 PROGRAM = re.compile(r"%%(?:keep \S+|writefile) +(?P<file>\S+) *\n(?P<code>.*)", re.DOTALL)
+LANGUAGES = {"py": "python", "html": "html", "js": "javascript", "yml": "yaml", "yaml": "yaml"}  # by suffix
 SECTION = re.compile(r"^#{1,3} ", re.MULTILINE)
 MINOR_HEADING = re.compile(r"^(?=#{4,6} )", re.MULTILINE)
 PREDICTION = "Predict: "
@@ -77,8 +77,7 @@ def _markup(output: NotebookNode) -> str:
 
 def _listing(file: str, code: str, *, folded: bool) -> str:
     """Return MyST Markdown that shows a program under its file name, with its new lines highlighted."""
-    lexer = find_lexer_class_for_filename(file)
-    language = lexer.aliases[0] if lexer else "text"
+    language = LANGUAGES.get(file.rpartition(".")[2], "text")
     options = [":class: lk-program", f":caption: '`{file}`'"]
     if new_lines := list(_new_lines(code)):
         options.append(f":emphasize-lines: {','.join(map(str, new_lines))}")

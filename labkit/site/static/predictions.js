@@ -162,7 +162,8 @@ class Prediction {
         return answer && legend ? `${legend.textContent}: ${answer}` : answer;
       })
       .filter(Boolean);
-    this.echo.replaceChildren("You predicted: ", element("b", {}, described.join("; ")));
+    const separator = this.kind === "grid" ? "\n" : " ";
+    this.echo.replaceChildren("You predicted:", separator, element("b", {}, described.join("\n")));
     this.echo.hidden = described.length === 0;
     this.notice.hidden = isOpen;
     this.skipButton.hidden = isOpen;
