@@ -128,7 +128,7 @@ class Picture:
             if not settings.delays and (name in consumed or name not in self._dead_letter_queues)
         ]
         if consumed - {""} and len(names) > 1:  # next to workers, a queue that nobody uses only takes up room
-            used = consumed | set(list(self._routing.queue_of.values()))
+            used = consumed | set(self._routing.queue_of.copy().values())
             names = [name for name in names if name in used]
         return names or [""]
 

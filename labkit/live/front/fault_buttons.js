@@ -21,6 +21,11 @@ export class FaultButtons {
     this.buttons = add(this.menu, "span");
     this.notice = add(overlay, "div", { class: "lk-notice", role: "status" });
     this.toggle.addEventListener("click", () => this.#open(this.menu.hidden));
+    this.menu.addEventListener("keydown", (event) => {
+      if (event.key !== "Escape") return;
+      this.#open(false);
+      this.toggle.focus();
+    });
     this.target.addEventListener("change", () => this.#enable());
   }
 
@@ -55,7 +60,12 @@ export class FaultButtons {
       this.buttons.replaceChildren();
       for (const [fault, label, title] of faults) {
         const button = add(this.buttons, "button", { type: "button", title, "data-fault": fault }, label);
-        button.addEventListener("click", () => this.#inject(fault, this.target.value));
+        button.addEventListener("click", () => {
+          this.#inject(fault, this.target.value);
+          // The menu would hide the effect.
+          this.#open(false);
+          this.toggle.focus();
+        });
       }
     }
     if (JSON.stringify(targets) !== JSON.stringify(this.#state.targets ?? [])) {
