@@ -12,6 +12,7 @@ from labkit.exercises.exercise import Function, expect
 from labkit.exercises.harness import CONSUME_TIMEOUT, Crash, FunctionRun, Trial
 from labkit.tap import amqp_events
 from labkit.trial import WireLog
+from labkit.words import listed
 
 CRASH_AT = 3  # the task, or the acknowledgement, at which the worker crashes
 ALWAYS = 10**9  # attempts
@@ -128,14 +129,14 @@ class WorkerTrial(Trial):
         """Return the messages for a sentence: by their bodies, or by their ids if several have the same body."""
         bodies = [*self.messages.values()]
         named = [(each, self.messages[each]) for each in ids]
-        return ", ".join(each if bodies.count(body) > 1 else body.decode() for each, body in named)
+        return listed([name if bodies.count(body) > 1 else body.decode() for name, body in named])
 
     def never(self, done: str = "done", *, except_for: bytes | None = None) -> str:
         """Return which messages were never ``done``, for a sentence; "" if all were, ``except_for`` this body."""
         missing = [each for each, body in self.messages.items() if body != except_for and not self.done[each]]
-        if len(missing) < 2:
-            return f"{self.names(missing)} was never {done}" if missing else ""
-        return f"{len(missing)} of {len(self.messages)} were never {done} ({self.names(missing)})"
+        if not missing:
+            return ""
+        return f"{self.names(missing)} {'was' if len(missing) == 1 else 'were'} never {done}"
 
     def attempts_at(self, body: bytes) -> int:
         """Return how often the work with this body was begun."""

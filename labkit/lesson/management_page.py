@@ -105,7 +105,7 @@ class PageQuestion:
             return "RabbitMQ isn't reporting this yet. Wait a few seconds, then check again."
         if not all(answer.isdecimal() for answer in accepted):
             return (
-                f"“{typed}” isn't the answer. Take another look at {self.title}, and copy the text exactly."
+                f"“{typed}” isn't the answer. Take another look at {self.title}."
             )
         number = _number_in(typed)
         if not number:

@@ -28,7 +28,7 @@ def test_missing_emails_and_duplicates_do_not_cancel_out(times, said):
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({ACK: "", **AUTOMATIC}, "4 of 6 were never done"),
+        ({ACK: "", **AUTOMATIC}, "task 3, task 4, task 5 and task 6 were never done"),
         (ACK_FIRST, "acknowledged too early"),
         ({ACK: ""}, "never been acknowledged"),
         (AUTOMATIC, "unknown delivery tag"),
@@ -107,7 +107,7 @@ IF_NEW, NOTE = "if properties.message_id not in sent:", "sent.add(properties.mes
         ({IF_NEW: "if True:", NOTE: ""}, "email-3 was sent twice"),
         ({IF_NEW: "if not method.redelivered:"}, "never sent"),
         ({"send(body)": f"{NOTE}; send(body)"}, "email-3 was never sent"),
-        ({"properties.message_id": "body"}, "5 of 6 were never sent"),
+        ({"properties.message_id": "body"}, "email-5 and email-6 were never sent"),
         ({"properties.message_id": "method.delivery_tag"}, "never sent"),
         (
             {"def work": "mine = set()\n\n    def work", "in sent": "in mine", "sent.add": "mine.add"},
