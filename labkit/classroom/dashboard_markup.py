@@ -47,7 +47,7 @@ def _histogram(poll: Poll) -> str:
         label = f"✔ {answer}" if is_outcome else answer
         style = "bar right" if is_outcome else "bar"
         share = count / max(1, len(poll.answers))
-        rows += f'<span>{escape(label)}</span><span class="{style}" style="width:{share:.1%}"></span><b>{count}</b>'
+        rows += f'<span>{escape(label)}</span><b>{count}</b><span class="{style}" style="width:{share:.1%}"></span>'
     html = f'<div class="histogram">{rows}</div>'
     if len(counts) > MAX_BARS:
         html += f'<p class="note">and {plural(len(counts) - MAX_BARS, "other answer")}</p>'

@@ -18,7 +18,7 @@ def sections(lesson):
         if cell["cell_type"] == "code":
             found[[*found][-1]] += text
         else:
-            headings = re.findall(r"^#+ (.+?)(?: \(\d+ minutes?\))?$", text, re.MULTILINE)
+            headings = re.findall(r"^#{1,3} (.+?)(?: \(\d+ minutes?\))?$", text, re.MULTILINE)
             found |= dict.fromkeys(headings, "")
     return found
 

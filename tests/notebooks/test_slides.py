@@ -108,6 +108,7 @@ def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(pa
     page.keyboard.press("Escape")
     status.wait_for(state="hidden", timeout=READY)
     press("Alt+p", "2 / 3")
+    until(lambda: picture.evaluate(FITS), "the slide to fit again")
     press("PageDown", "3 / 3")
 
 

@@ -20,6 +20,7 @@ export function fitSlides(notebook) {
 
   // A slide only ever shrinks while it is shown, so a picture that changes its height doesn't make it pulse.
   function shrink() {
+    if (!notebook.node.matches(".jp-Deck *")) return; // the other slides aren't hidden yet
     const room = scroller.clientHeight / slide.getBoundingClientRect().height;
     if (room < 1 && scale > MIN_SCALE) {
       scale = Math.max(MIN_SCALE, Math.min(scale * room, scale - SCALE_STEP));
