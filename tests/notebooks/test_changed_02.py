@@ -23,7 +23,10 @@ def test_a_longer_backlog_loses_more_tasks(learner):
 
 
 def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
-    learner.outcome("kill-outcome", {"kill-run": [(KILL, ""), ("equal(10, cost=15)", "equal(8, cost=8)")]})
+    picture = learner.outcome(
+        "kill-run", {"kill-run": [(KILL, ""), ("equal(10, cost=15)", "equal(8, cost=8)")]}
+    )
+    assert "twice" not in picture, "the picture reads the worker's log too, and must not count it again"
     assert "Ben processed 8 tasks" in learner.run("kill-chart")
 
 
