@@ -82,7 +82,9 @@ def serve(answer: Function) -> str:
         trial.wait_until(lambda: len(served) >= _INTERRUPTED or worker.ended, WORK_TIMEOUT)
         worker.raise_error()
         expect(not worker.ended, "serve(…) returned while orders were still waiting. It should keep running.")
-        few = f"After {WORK_TIMEOUT:g} s, your worker had started only {len(served)} of {_INTERRUPTED} orders."
+        few = (
+            f"After {WORK_TIMEOUT:g} s, your worker had started only {len(served)} of {_INTERRUPTED} orders."
+        )
         expect(len(served) >= _INTERRUPTED, few)
         _expect_late_acks(trial)
         restart_broker(lab)

@@ -51,7 +51,7 @@ work = partial(variant, lesson_00.work)
         (work({'print("sent", body)': ""}), "was not printed"),
         (
             work({"channel, method, properties, ": "", ACK: ""}),
-            "called as work(channel, method, properties, body)",
+            "calls work(channel, method, properties, body)",
         ),
     ],
 )
