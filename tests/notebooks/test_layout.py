@@ -14,7 +14,7 @@ from kernels import core
 from lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
 from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
-from labkit.lesson.lesson_file import find_lesson
+from labkit.lesson.lesson_file import HEADING, find_lesson
 
 MOST_LINES, WIDEST = 16, 88  # lines of a code cell, and characters of a line: it has to fit on a projector
 MOST_LINES_FOLDED = 40  # of a cell that is not shown
@@ -167,6 +167,8 @@ def test_the_experiments_of_a_core_are_open(path):
     since_outcome = []
     for cell in core(path).cells:
         if cell.cell_type != "code":
+            if HEADING.match(cell.source):
+                since_outcome = []
             continue
         if ".reveal(" not in cell.source:
             since_outcome.append(cell)
