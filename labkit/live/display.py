@@ -18,10 +18,11 @@ from labkit.ledger import Ledger
 from labkit.live import front_end
 from labkit.live.film import Film, Reel
 from labkit.live.histories import history
-from labkit.live.html_player import player_html, reel_html, scenes_of, still
+from labkit.live.html_player import player_html, reel_html, scenes_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
+from labkit.live.scene_text import still
 from labkit.log import ignoring
 from labkit.notebook import heard_at_once, in_notebook, show
 from labkit.words import plain
@@ -88,7 +89,7 @@ class EmbeddedView:
     def draw(self, scene: Scene, text: Text) -> None:
         """Send the next scene to the browser. Works in any thread, and while a cell runs."""
         self._cue = None
-        self.widget.faults = json.dumps(scene.get("faults", {}))
+        self.widget.faults = json.dumps(scene["faults"])
         self.widget.scene = self._reel.add({**scene, "faults": {}})
 
     def end(self, scene: Scene, text: Text) -> None:

@@ -16,7 +16,7 @@ from labkit.live.film import MAX_SCENES, Film, Reel
 from labkit.live.histories import all_histories
 from labkit.live.played_run import PlayedRun
 from labkit.live.scene import Scene
-from labkit.live.scene_text import scene_text
+from labkit.live.scene_text import still
 from labkit.results.run import Run
 
 SCENES_PER_SECOND = 12  # at most; the browser animates what happens in between
@@ -26,11 +26,6 @@ PAGE = """<!DOCTYPE html>
 <style>body {{ margin: 1em auto; padding: 0 8px; max-width: 1180px; font-family: system-ui, sans-serif }}</style>
 </head><body class="lk-large">{player}</body></html>
 """
-
-
-def still(scene: Scene) -> str:
-    """Return a scene as HTML that needs no script."""
-    return f'<pre class="lk-still">{html.escape(scene_text(scene))}</pre>'
 
 
 def reel_html(reel: Reel, last: Scene) -> str:

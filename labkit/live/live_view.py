@@ -175,8 +175,7 @@ class Watch:
             sample=self._sample,
             final=self._ended,
         )
-        scene = picture.scene()
-        scene["faults"] = {} if self._ended else self.buttons.state
+        scene = picture.scene(faults={} if self._ended else self.buttons.state)
         if self._ended:
             scene["histories"] = all_histories(self._state)
         self.scene = self._film.stamp(scene)

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from itertools import islice
+from typing import Any
 
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live import captions
+from labkit.live.released import ReleasedPicture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
 from labkit.live.whereabouts import REJECTED, RETRYING, Desk, Whereabouts
@@ -40,7 +42,7 @@ STATUS_WORDS = {"gone": "connection lost", "closed": "stopped", "holding": "", "
 Pace = Callable[[WorkerRecord], tuple[float, float] | None]
 
 
-class Picture:
+class Picture(ReleasedPicture):
     """The picture of a state at ``now``, in seconds of the ledger.
 
     ``sample`` has the broker's latest metrics. ``final`` makes it the resting picture, which shows the result.
@@ -78,15 +80,20 @@ class Picture:
         # Durability is a distraction until there is a restart, or queues to compare.
         self._shows_durability = bool(state.restarts or state.broker_down or len(self._queue_names) > 1)
 
-    def scene(self) -> Scene:
-        """Return the picture as plain data."""
+    def scene(
+        self, speed: float = 1.0, *, ended: bool = False, faults: dict[str, Any] | None = None
+    ) -> Scene:
+        """Return the picture as plain data, with the state of the fault buttons.
+
+        Its clock stands still if the run has ``ended`` or the ``speed`` is 0.
+        """
         state = self.state
         where = self._where
         workers = self._workers()
         busy = state.broker_down or any(map(where.count, (states.WAITING, states.IN_FLIGHT, RETRYING)))
-        running = bool(busy) and not self._final
+        running = bool(busy and speed) and not (self._final or ended)
         # Like the charts, the clock counts from the first task to the end of the work.
-        clock = state.clock(self.now if running else state.end(self.now))
+        clock = state.clock(self.now if busy and not self._final else state.end(self.now))
         totals = captions.totals(state, where, workers)
         return {
             "title": self.title,
@@ -99,6 +106,7 @@ class Picture:
             "down": state.broker_down,
             "published": len(where.places) - where.count(states.UNPUBLISHED),
             "maxCost": state.highest_cost,
+            "faults": faults or {},
             "metrics": self._metrics(),
             "queues": self._queues(),
             "bins": self._bins(has_workers=bool(workers)),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import textwrap
 from collections.abc import Sequence
 
@@ -30,6 +31,11 @@ def scene_text(scene: Scene) -> str:
         lines.append(_line(group["title"], str(group["count"]), labels))
     lines.append(scene["metrics"])
     return "\n".join(line[:WIDTH] for line in lines if line)
+
+
+def still(scene: Scene) -> str:
+    """Return a scene as HTML that needs no script."""
+    return f'<pre class="lk-still">{html.escape(scene_text(scene))}</pre>'
 
 
 def _line(name: str, status: str, details: str) -> str:

@@ -21,10 +21,10 @@ from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView
 from labkit.live.film import LINGER, MAX_SCENES, Film, Reel
-from labkit.live.html_player import scenes_of, still
+from labkit.live.html_player import scenes_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
-from labkit.live.scene_text import scene_text
+from labkit.live.scene_text import scene_text, still
 from labkit.results.run import Run
 
 TIMEOUT = 60  # seconds, generous for a busy machine
