@@ -66,7 +66,8 @@ def errors(tmp_path_factory):
 def complaints(errors):
     """The names and arguments of labkit that mypy does not find in each of the sources."""
     package = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit").rglob("*.py"))
-    ours = set(re.findall(r"^ *(?:class|def) (\w+)", package, re.MULTILINE))
+    # Without nested functions, some of which wrap pika's methods under the same name.
+    ours = set(re.findall(r"^ {0,4}(?:class|def) (\w+)", package, re.MULTILINE))
     earlier = set(re.findall(r"(\w+)=", "".join(re.findall(r"@earlier_\w+\((.*?)\)\n", package, re.DOTALL))))
     of_a_name, found = r"has no attribute|Unexpected keyword argument|module named \"labkit", {}
     for name, line in re.findall(rf"/code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):

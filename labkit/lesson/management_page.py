@@ -104,9 +104,7 @@ class PageQuestion:
         if not accepted:
             return "RabbitMQ isn't reporting this yet. Wait a few seconds, then check again."
         if not all(answer.isdecimal() for answer in accepted):
-            return (
-                f"“{typed}” isn't the answer. Take another look at {self.title}."
-            )
+            return f"“{typed}” isn't the answer. Take another look at {self.title}."
         number = _number_in(typed)
         if not number:
             return "The answer is a single whole number."
