@@ -120,9 +120,15 @@ class CellHooks:
         needed = [self._history.first_stale(lesson, cell, source)]
         for step in lesson.experiment_of(cell) if cell.is_outcome else ():
             execution = self._history.latest(step)
-            if step.id not in self._ran or execution is None or not execution.succeeded:
+            still_valid = step.id in self._ran or self._is_baseline(lesson, step, cell)
+            if not (execution and execution.succeeded and still_valid):
                 needed.append(step)
         return min(filter(None, needed), key=lesson.cells.index, default=None)
+
+    def _is_baseline(self, lesson: LessonFile, step: Cell, outcome: Cell) -> bool:
+        """Return True if this step is a finished run that a later one is compared with, so it needn't be repeated."""
+        values = [self._shell.user_ns.get(name) for name in names_in(step.source).assigns]
+        return step != lesson.experiment_of(outcome)[-1] and bool(changes.runs_among(values))
 
     def _postpone(self, cell: Cell, needed: Cell) -> None:
         """Show which cell has to run first, instead of running this one."""

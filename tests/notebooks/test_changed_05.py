@@ -19,6 +19,11 @@ def test_prefetch_0_in_the_learners_worker_saves_nothing(learner):
     assert float(re.search(r"What happened: (?:about )?([\d.]+) seconds", shown)[1]) >= 8
     assert "You changed worker.py, so" in shown
 
+    learner.run("try-panel")  # another section
+    learner.run("worker")
+    learner.run("prefetch-run")
+    assert "Your workers took" in learner.run("prefetch-outcome"), "the run without a limit still counts"
+
 
 def test_basic_qos_works_once_it_comes_first(learner):
     consume = 'channel.basic_consume("tasks", work)\n'

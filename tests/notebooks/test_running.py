@@ -96,7 +96,8 @@ def test_a_notebook_runs_in_a_kernel(path, seed, broker, tmp_path, request):
         pytest.skip("It needs three nodes, and runs at night.")
     notebook = nbformat.read(path, as_version=4) if whole else core(path)
     cells = notebook.cells
-    if not broker.can_restart and any(RESTARTS.search(cell.source) for cell in cells):
+    restarts = [cell for cell in cells if RESTARTS.search(cell.source) and "can_restart" not in cell.source]
+    if restarts and not broker.can_restart:
         pytest.skip("It restarts the broker, and this one is not the lab's own.")
     if any(MAKES_USERS.search(cell.source) for cell in cells) and not administrator(broker):
         pytest.skip("It creates users, and the lab is no administrator of this broker.")
