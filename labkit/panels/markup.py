@@ -46,11 +46,11 @@ def chart_names(experiment: Experiment) -> list[str]:
     return [LOAD, TIMELINE] if experiment.shows_load else [TIMELINE]
 
 
-def chart(name: str, run: Run) -> str:
-    """Return the compact chart with this name, or a sentence if it can't be drawn."""
+def chart(name: str, run: Run, *, compact: bool = True) -> str:
+    """Return the chart with this name, or a sentence if it can't be drawn."""
     draw = charts.loads if name == LOAD else charts.timeline
     try:
-        return draw(run, compact=True)._repr_mimebundle_()["text/html"]
+        return draw(run, compact=compact)._repr_mimebundle_()["text/html"]
     except Exception as error:  # the result is still worth showing
         logger.debug("Could not draw a panel's chart", exc_info=True)
         return f"<p>The chart couldn't be drawn: {html.escape(str(error))}</p>"

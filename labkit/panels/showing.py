@@ -6,6 +6,7 @@ import functools
 import html
 import os
 import threading
+from dataclasses import replace
 
 from labkit import notebook
 from labkit.errors import LabError, UsageError
@@ -15,6 +16,10 @@ from labkit.panels import markup
 from labkit.panels.experiment import Experiment
 from labkit.panels.runner import Runner
 
+NEEDS_LAB = (
+    "The controls need a running lab. Start it with python3 -m labkit, open this lesson, and run this cell."
+)
+
 
 def show(lab: Lab, experiment: Experiment) -> None:
     """Show the experiment's panel and return immediately. Raises UsageError if ``lab`` is not a Lab.
@@ -23,10 +28,10 @@ def show(lab: Lab, experiment: Experiment) -> None:
     """
     if not isinstance(lab, Lab):
         raise UsageError(f"Expected a Lab, got {lab!r}.", do="Pass the lab that the setup cell created.")
-    labels = ", ".join(setting.label for setting in experiment.settings)
-    note = f"The controls ({labels}) need a running lab: start it with python3 -m labkit and run this cell."
-    text = "\n".join(["Questions to try:", *(f"- {question}" for question in experiment.questions), note])
-    static = f"{markup.questions(experiment)}<p><em>{html.escape(note)}</em></p>"
+    text = "\n".join(
+        ["Questions to try:", *(f"- {question}" for question in experiment.questions), NEEDS_LAB]
+    )
+    static = f"{markup.questions(experiment)}<p><em>{html.escape(NEEDS_LAB)}</em></p>"
     if not notebook.in_notebook():
         print(text)
     elif os.environ.get(display.PLAYABLE_VARIABLE):
@@ -48,8 +53,8 @@ def recording(lab: Lab, experiment: Experiment) -> str:
     run = runner.result.run
     if run is None:
         return result
-    picture = html_player.player_html(html_player.scenes_of(run))
-    chart = markup.chart(markup.chart_names(experiment)[0], run)
+    picture = html_player.player_html(html_player.scenes_of(replace(run, name="")))  # the name is internal
+    chart = markup.chart(markup.chart_names(experiment)[0], run, compact=False)
     return f"<p>Here is a recording of one run:</p>{picture}{result}{chart}"
 
 
