@@ -7,7 +7,6 @@ rule for what follows from it.
 from __future__ import annotations
 
 import time
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -175,14 +174,28 @@ class MissingTasks:
         clues = self.clues()
         if clues is not None and clues.holding:
             return  # a consumer still has them, and acknowledges or requeues them after this
-        found = Counter(task_id for queue in self._queues for task_id in self._browse(queue))
-        missing = [task_id for task_id in waiting if task_id not in found]
-        nameless = [task_id for task_id in missing if is_generated(task_id)]
-        for task_id in nameless[max(0, len(nameless) - found[None]) :]:  # the oldest left the queue first
-            missing.remove(task_id)
+        contents = {queue: self._browse(queue) for queue in self._queues}
+        present = {task_id for task_ids in contents.values() for task_id in task_ids}
+        nameless = [task_id for task_id in waiting if task_id not in present and is_generated(task_id)]
+        present |= self._nameless_present(nameless, contents)
+        missing = [task_id for task_id in waiting if task_id not in present]
         outcome = self.fate(len(missing), clues)
         for task_id in missing:
             self._ledger.record(outcome, task_id)
+
+    def _nameless_present(self, nameless: list[str], contents: dict[str, list[str | None]]) -> set[str]:
+        """Return which of these tasks without a message id are still in a queue; the oldest ones leave first."""
+        present: set[str] = set()
+        moved = 0  # messages in a queue that they weren't published to, as far as the ledger knows
+        for queue, task_ids in contents.items():
+            count = task_ids.count(None)
+            published = [
+                task_id for task_id in nameless if self._ledger.routing.queue_of.get(task_id) == queue
+            ]
+            present.update(published[::-1][:count])
+            moved += max(0, count - len(published))
+        others = [task_id for task_id in nameless if task_id not in present]
+        return present | set(others[::-1][:moved])
 
     def _browse(self, queue: str) -> list[str | None]:
         """Return the ids of the messages in the queue; RabbitMQ requeues them when the channel closes."""

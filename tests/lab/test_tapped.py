@@ -298,3 +298,19 @@ def test_a_consumer_keeps_its_name_after_it_has_disconnected(lab):
         until(lambda: not tap.open, "the connection to close")
         assert tap.worker([generated]) == "Ada"
         assert tap.worker([chosen]) is None
+
+
+def test_messages_without_ids_are_lost_only_from_the_queue_that_lost_them(lab):
+    queues = [lab.queue("kept"), lab.queue("purged")]
+    with lab.tap() as parameters, pika.BlockingConnection(parameters) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        for queue in queues:
+            for number in range(3):
+                channel.basic_publish("", queue, f"{queue} {number}")
+        until(lambda: lab.ledger.counts().published == 6, "the tap to record all six")
+        with lab.channel() as unobserved:
+            assert unobserved.queue_purge("purged").method.message_count == 3
+        run = lab.finish()
+    waiting = run.ledger.task_ids(Outcome.WAITING)
+    assert [run.ledger.routing.queue_of[task_id] for task_id in waiting] == ["kept"] * 3
