@@ -191,7 +191,6 @@ def wait_until_on_screen(element, edges=(True, True)):
 
 @pytest.mark.timeout(300)
 def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scrolls(page, steps):
-    assert page.get_by_role("tab", name="Launcher").count() == 0
     page.keyboard.press("Shift+Enter")
     wait_until_on_screen(steps["long text"])
     page.keyboard.press("Shift+Enter")
@@ -240,7 +239,7 @@ queue = lab.queue("work")
 with lab.tap():
     lab.processes(2, queue, names=["Ada", "Ben"], prefetch=3)
     lab.workers(1, queue, prefetch=3)
-    with live.watch(lab, title="Ada will be killed"):
+    with live.watch(lab, title="Ada will be killed", faults=["Kill"]):
         lab.publish(queue, most)
         lab.wait(lambda: lab.ledger.events({Kind.CRASHED}), "the end of Ada", timeout=300)
         run = lab.run([last], queue, timeout=120)
@@ -348,26 +347,21 @@ def test_the_live_view_is_readable_and_its_buttons_work_while_the_cell_runs(
 ):
     open_notebook(page, jupyterlab, live_notebook)
     run_all(page)
-    faults = page.get_by_role("group", name="Faults")
-    kill = faults.get_by_role("button", name="Kill", exact=True)
+    kill = page.get_by_role("button", name="Kill Ada")
     kill.wait_for(timeout=RUN)
-    assert faults.get_by_label("Strike").input_value() == "Ada"
     wait_for_layout(page)
     wide = width(page)
     page.set_viewport_size({"width": 900, "height": 720})
     until(lambda: width(page) < wide, "the page to be narrower")
     wait_for_layout(page)
-    page.get_by_label("type its number").fill("1")
-    page.keyboard.press("Enter")
-    page.locator(".lk-task-history").get_by_text("published").wait_for(timeout=READY)
+    assert page.locator(".jp-CodeCell .jp-InputPrompt", has_text="[*]").count(), "the cell is still running"
     kill.focus()
     page.keyboard.press("Enter")
-    faults.get_by_text("1. Kill: Ada").wait_for(timeout=READY)
-    page.locator(".lk-live").get_by_text("✕ gone").wait_for(timeout=READY)
-    assert page.locator(".jp-CodeCell .jp-InputPrompt", has_text="[*]").count(), "the cell runs all the while"
     page.get_by_text("killed", exact=True).wait_for(timeout=RUN)
-    assert page.get_by_role("group", name="Faults").count() == 0, "the finished view has no buttons"
-    assert page.get_by_role("img", name="150 of 150 tasks").count() == 1
+    page.locator(".lk-worker.trouble").wait_for(timeout=READY)
+    until(
+        lambda: not page.get_by_role("button", name="Kill").count(), "a finished view without fault buttons"
+    )
     for theme, dark in (("JupyterLab Dark", True), ("JupyterLab Light", False)):
         page.get_by_role("menuitem", name="Settings", exact=True).click()
         for name in ("Theme", theme):

@@ -107,6 +107,9 @@ def test_the_documented_keys_present_a_notebook_and_change_it_only_on_purpose(pa
 
     page.keyboard.press("Escape")
     status.wait_for(state="hidden", timeout=READY)
+    assert page.evaluate("[...jupyterapp.shell.widgets('main')].length") == 1, (
+        "no Launcher next to the lesson"
+    )
     press("Alt+p", "2 / 3")
     until(lambda: picture.evaluate(FITS), "the slide to fit again")
     press("PageDown", "3 / 3")

@@ -82,7 +82,7 @@ function onKey(app, event) {
   }
   if (action) {
     event.preventDefault();
-    event.stopPropagation();
+    event.stopImmediatePropagation(); // the live picture listens for keys on the window, too
     action();
   }
 }
