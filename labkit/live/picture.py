@@ -22,6 +22,8 @@ MAX_ROWS = 8  # with more workers, only the task in progress is drawn
 MAX_QUEUES = 4
 MAX_TOKENS = 24  # in a queue, a buffer or a bin
 MAX_TRAY_TOKENS = 240  # finished tasks of all workers together
+LARGE_RUN = 500  # tasks; beyond that no tray could hold its share, so each shows only its latest tasks
+LATEST_TOKENS = 4
 MAX_ESTIMATE = 0.95  # of a task's progress: only the worker knows when it is done
 DURABILITY_WORDS = {True: ["durable"], False: ["not durable"], None: []}
 BINS = {
@@ -234,7 +236,9 @@ class Picture(ReleasedPicture):
             setting = "" if prefetch is None else prefetch_limit(prefetch or None)
         has_row = len(self.state.workers) <= MAX_ROWS
         buffer = desk.buffer[:MAX_TOKENS] if has_row else []
-        tray = desk.finished[-(MAX_TRAY_TOKENS // len(self.state.workers)) :] if has_row else []
+        is_large = len(self.state.state) > LARGE_RUN
+        tray_size = LATEST_TOKENS if is_large else MAX_TRAY_TOKENS // len(self.state.workers)
+        tray = desk.finished[-tray_size:] if has_row else []
         progress, pace = self._progress(worker, log, desk.current)
         return WorkerRow(
             name=worker.name,

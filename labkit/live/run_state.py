@@ -93,10 +93,14 @@ class RunState(TaskStates):
         self.times_delivered.extend([0] * (len(self.state) - len(self.times_delivered)))
         new = self.deliveries[:]
         self.deliveries.clear()
+        # Any such worker may be a program: one can get tasks before the lab has finished starting it.
+        may_report = [
+            worker.work_hidden and not log.overflowed
+            for worker, log in zip(self.workers, self.logs, strict=True)
+        ]
         for delivery in new:
             self.times_delivered[delivery.task] += 1
-            # Any such worker may be a program: one can get tasks before the lab has finished starting it.
-            if self.workers[delivery.worker].work_hidden and not self.logs[delivery.worker].overflowed:
+            if may_report[delivery.worker]:
                 task = self.ledger.task(self.ledger.task_id(delivery.task))
                 self.logs[delivery.worker].expect_reports(delivery, task.body if task else b"")
         deliveries = self._open + new

@@ -119,7 +119,8 @@ class Playground:
         with contextlib.ExitStack() as stack:
             if settings.crew != "threads":
                 stack.enter_context(lab.tap())
-            faults = [] if settings.crew == "threads" else None  # the panel has its own buttons for threads
+            # The panel has its own buttons for threads.
+            faults: list[str] | None = [] if settings.crew == "threads" else None
             view = stack.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
             view.buttons.injected = self._note
             for fault in settings.happenings:

@@ -95,6 +95,7 @@ export class Stage {
   }
 
   #drawScene(layout) {
+    this.element.classList.toggle("down", layout.scene.down);
     for (const path of this.wires) {
       const wires = layout.wires.filter((wire) => wire.look === path.getAttribute("class"));
       setAttribute(path, "d", wires.map((wire) => wirePath(wire.points)).join(""));
@@ -126,7 +127,7 @@ export class Stage {
     const y = task.y + (offset?.y ?? 0) - (h - task.h) / 2;
     let css = `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px);width:${Math.round(w)}px;height:${Math.round(h)}px`;
     if (offset) css += `;opacity:${offset.opacity.toFixed(2)};z-index:${offset.travels ? 2 : 1}`;
-    if (task.zone === "work") css += `;--progress:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}%`;
+    if (task.zone === "work") css += `;background-size:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}% 100%, auto`;
     const look = offset?.look && !task.look.includes("sliver") ? offset.look : task.look;
     const size = task.label.length > MAX_LABEL ? " long" : "";
     setAttribute(element, "class", `lk-task ${look}${size}`);
