@@ -53,7 +53,7 @@ def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broke
     page.goto((tmp_path / "index.html").as_uri())
     assert page.get_by_text("it did not run to its end").count() == 1
     page.get_by_role("link", name="A short lesson").click()
-    assert page.get_by_text("Ada <3 · ").count() == 1 and not page.get_by_text("1 claim").count()
+    assert page.get_by_text("Ada <3 · ").count() == 1 and not page.get_by_text("1 check").count()
     assert page.get_by_text("You predicted").count() and page.get_by_text("Ben", exact=True).count()
     assert page.locator(".jp-OutputArea img:visible").count() == 1, "the chart, light or dark"
     plays(page)
@@ -62,14 +62,14 @@ def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broke
 
 def plays(page):
     """Play the run from its beginning to its end, and go back by the slider."""
-    picture, frames = page.locator(".lk-picture"), page.locator(".lk-live[data-frames]")
-    until(lambda: "10 done" in picture.text_content(), "the last picture")
+    picture, frames = page.locator(".lk-caption"), page.locator(".lk-live[data-frames]")
+    last = until(lambda: "10" in picture.text_content() and picture.text_content(), "the last picture")
     before = int(frames.get_attribute("data-frames"))
-    page.get_by_role("button", name="Again").click()
+    page.get_by_role("button", name="Replay").click()
     until(lambda: int(frames.get_attribute("data-frames")) > before + 2, "pictures that follow each other")
-    page.get_by_role("button", name="Again").wait_for()
-    page.get_by_label("where in the run").fill("0")
-    until(lambda: "10 done" not in picture.text_content(), "the beginning")
+    page.get_by_role("button", name="Replay").wait_for()
+    page.get_by_label("Position in the run").fill("0")
+    until(lambda: picture.text_content() != last, "the beginning")
 
 
 def test_saved_outputs_are_used_without_a_run(notebook, tmp_path, monkeypatch):
@@ -133,6 +133,6 @@ def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):
 
     saved = recorded_runs.FOLDER / "01-pager.jsonl"
     page.goto(live.export(saved, tmp_path / "run.html").as_uri())
-    page.get_by_role("button", name="Again").click()
+    page.get_by_role("button", name="Replay").click()
     page.get_by_role("button", name="Pause").click()
-    page.get_by_role("button", name="Play").wait_for()
+    page.get_by_role("button", name="Play", exact=True).wait_for()
