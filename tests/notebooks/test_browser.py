@@ -209,6 +209,8 @@ def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scroll
     page.keyboard.press("Shift+Enter")
     growing = page.locator("#growing")
     wait_until_on_screen(growing)
+    growing.evaluate(RESIZE, 1200)
+    assert growing.evaluate(EDGES) == [True, False]
     growing.evaluate(RESIZE, 500)
     wait_until_on_screen(steps["growing"])
 
