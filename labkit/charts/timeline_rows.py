@@ -171,12 +171,17 @@ class TimelineRows:
 
     def _draw_bars(self, name: str, spans: Sequence[Span]) -> None:
         start = np.array([span.started for span in spans])
-        stop = np.maximum([span.ended for span in spans], start + THINNEST_GAP * self.second)
+        # A task can fail instantly, and its bar must not disappear under the next one.
+        is_failure = name in ("failed", "rejected", "delayed")
+        min_width = 2 * MARK_WIDTH if is_failure else THINNEST_GAP
+        stop = np.maximum([span.ended for span in spans], start + min_width * self.second)
         top, bottom = np.array([self._lane(span) for span in spans]).T
         if len(spans) > MOST_SINGLE_BARS:
             start, stop, first = merge_neighbours(start, stop, top, THINNEST_GAP * self.second)
             top, bottom = top[first], bottom[first]
         style, width = STYLES[name].patch_style(), np.median(stop - start) / self.second
+        if is_failure:
+            style["zorder"] = 2.5
         if name in ("finished", "acknowledged") and width < 0.06:
             style["linewidth"] = 0.0 if width < 0.02 else 0.3
         if not style["hatch"]:

@@ -3,6 +3,8 @@
 import pytest
 from changing import YOUR_VERSION, learner_in
 
+from labkit.lesson.cell_hooks import NOT_READY
+
 
 @pytest.fixture(scope="module")
 def learner(broker, tmp_path_factory):
@@ -34,3 +36,24 @@ def test_a_worker_that_joins_earlier_gets_more(learner):
 def test_more_workers_help_once_tasks_arrive_faster(learner):
     shown = learner.outcome("rare-outcome", {"rare-run": ("every=0.2", "every=0.001")})
     assert "times as fast" in shown or "twice as fast" in shown
+
+
+@pytest.mark.parametrize(
+    ("edit", "diagnosis"),
+    [
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (('print("sent", body)', 'print("sent", bdy)'), "NameError: name 'bdy' is not defined"),
+        (("properties, body):", "properties, body)"), "has a syntax error"),
+        (('basic_consume("tasks"', 'basic_consume("task"'), "the queue 'task', which doesn't exist"),
+        (('("tasks"', '("jobs"'), "consumes from the queue 'jobs', but this experiment uses 'tasks'"),
+    ],
+)
+def test_a_broken_worker_is_diagnosed_and_no_outcome_is_shown(learner, edit, diagnosis):
+    learner.run("worker-file", edit)
+    try:
+        learner.run("who")
+        shown = learner.run("who-run")
+        assert diagnosis in shown and "AMQP_URL" not in shown and "skipped" not in shown
+        assert learner.run("who-outcome").startswith(NOT_READY)
+    finally:
+        learner.run("worker-file")

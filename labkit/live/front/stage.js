@@ -4,6 +4,8 @@ import { add, clamp, setAttribute, setStyle, setText } from "./dom.js";
 const SVG = "http://www.w3.org/2000/svg";
 const MAX_PROGRESS = 0.97;  // only a new scene can say that a task is done
 const MAX_LABEL = 7;        // characters that fit on a task in the normal font
+// The record doesn't tell basic_nack from basic_reject, and RabbitMQ treats them alike.
+const ANSWER_WORDS = { ack: "ack", nack: "reject" };
 const ANSWER_SIGNS = { ack: "✓", nack: "✕" };
 const TASK_STATES = {
   ready: "ready in the queue",
@@ -88,7 +90,7 @@ export class Stage {
       (parent) => add(parent, "span"),
       (element, { kind, roomy, x, y }) => {
         setAttribute(element, "class", `lk-answer ${kind} ${roomy ? "" : "small"}`);
-        setText(element, roomy ? kind : ANSWER_SIGNS[kind]);
+        setText(element, roomy ? ANSWER_WORDS[kind] : ANSWER_SIGNS[kind]);
         setStyle(element, `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px) translate(-50%,-50%)`);
       },
     );
