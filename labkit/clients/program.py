@@ -22,13 +22,14 @@ from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
 from labkit.setup import processes
 from labkit.setup.ca_file import authority, trusting
-from labkit.waiting import wait_until
+from labkit.waiting import becomes_true, wait_until
 
 MAX_OUTPUT = 16_384  # bytes that are kept of what a program printed last
 READ_SIZE = 65_536  # bytes
 SIGNAL_TIMEOUT = 10.0  # seconds until SIGKILL, SIGSTOP or SIGCONT must have taken effect
 # Seconds for the last lines after the end; a daemon that the program left may hold the pipe open
 OUTPUT_TIMEOUT = 1.0
+END_OF_LINE_TIMEOUT = 1.0  # seconds; a prompt's line never ends
 SIGNAL_POLL_INTERVAL = 0.01  # seconds between two looks at the program's state
 CREATION_FLAGS = 0
 if sys.platform == "win32":  # a hidden console, through which the guard sends CTRL_BREAK to the program
@@ -153,7 +154,7 @@ class Program:
         return self._release()
 
     def wait_for(self, text: str, timeout: float = 30) -> None:
-        """Wait until it has printed this text.
+        """Wait until it has printed this text, and the rest of that line.
 
         ProgramError if it ends before that, WaitTimeoutError after ``timeout`` seconds.
         """
@@ -167,9 +168,14 @@ class Program:
                 raise self._ended()
             return False
 
+        def line_is_complete() -> bool:
+            return "\n" in self.output.partition(text.rstrip("\n"))[2] or self.exit_code is not None
+
         checks.seconds("timeout", timeout)
         what = f"{self.name} to print {text!r}"
         wait_until(printed, what, timeout, poll=SIGNAL_POLL_INTERVAL, advice=self._printed_last)
+        # print() writes a line in several pieces, and the caller may be about to kill the program.
+        becomes_true(line_is_complete, END_OF_LINE_TIMEOUT, poll=SIGNAL_POLL_INTERVAL)
 
     def _printed_last(self) -> str:
         return f"It printed last:\n{self.last_lines()}"

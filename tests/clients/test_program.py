@@ -13,7 +13,7 @@ import psutil
 import pytest
 from family import dead
 from terminal import Program as Terminal
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit.clients import program
 from labkit.clients.program import MAX_OUTPUT, Program, command_line
@@ -78,6 +78,13 @@ def test_waiting_for_a_text_ends_when_it_is_printed_or_the_program_ends(start):
         one.wait_for("task 4")
     with pytest.raises(WaitTimeoutError, match="'task 4'.\nIt printed last:\nready"):
         start(WAITS).wait_for("task 4", timeout=0.1)
+
+
+def test_waiting_for_a_text_includes_the_rest_of_its_line(start, monkeypatch):
+    monkeypatch.setattr("labkit.clients.program.END_OF_LINE_TIMEOUT", PATIENCE)
+    program = start(READY + "print('sent', end=' '); time.sleep(0.2); print('email 2'); time.sleep(1000)")
+    program.wait_for("sent")
+    assert program.output.endswith("sent email 2\n")
 
 
 def test_a_running_program_is_a_separate_process_in_its_own_session(start):
