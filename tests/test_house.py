@@ -21,7 +21,14 @@ HEAVY = {"matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate
 # … everything where nothing may be installed yet, where pytest or JupyterLab would wait for it while they start, and
 # where something heavy is needed for a picture or a file only.
 ANYTHING = (
-    *("setup/", "commands/", "classroom/management_proxy.py", "pytest_plugin.py"),
+    *(
+        "setup/",
+        "commands/",
+        "classroom/management_proxy.py",
+        "classroom/teacher_page.py",
+        "pytest_plugin.py",
+    ),
+    "bench/picture.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
     *("tasks/__init__.py", "compare/compare.py", "exercises/recorded_runs.py"),  # pandas and charts

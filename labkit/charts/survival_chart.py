@@ -70,12 +70,8 @@ def survival(
         if (row, column) in predicted:
             right = predicted[row, column] == result.outcome
             look: dict[str, Any] = {} if right else {"color": ALARM, "weight": "bold"}
-            panel.write(
-                left,
-                middle + 0.27,
-                f"{'✔' if right else '✘'} you predicted: {predicted[row, column]}",
-                **look,
-            )
+            verdict = "✔ as you predicted" if right else f"✘ you: {predicted[row, column]}"
+            panel.write(left, middle + 0.27, verdict, **look)
     return chart
 
 

@@ -89,9 +89,8 @@ def test_anything_but_a_matrix_is_refused(other):
 def test_a_prediction_is_shown_beside_the_outcome():
     said = dict.fromkeys(matrix(), "kept") | {("durable classic", "transient"): "messages lost"}
     chart = charts.survival(matrix(), predicted=said)
-    assert words(chart).count("✔ you predicted: kept") == 3
-    assert words(chart).count("✘ you predicted: kept") == 2
-    assert words(chart).count("✔ you predicted: messages lost") == 1
+    assert words(chart).count("✔ as you predicted") == 4
+    assert words(chart).count("✘ you: kept") == 2
     assert chart.sentence.endswith("4 of 6 predictions came true.")
     assert charts.survival(matrix(), predicted=None).sentence == charts.survival(matrix()).sentence
 

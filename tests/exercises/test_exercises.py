@@ -75,7 +75,7 @@ def test_an_answer_of_the_wrong_type_is_refused_without_a_broker(name, exercise,
 
 def test_a_wrong_type_or_signature_is_explained():
     assert "Expected a function, got -5" in lesson_01.share.check(-5).message
-    called = "called as share(channel, queue, tasks, ada, ben)"
+    called = "calls share(channel, queue, tasks, ada, ben)"
     assert called in lesson_01.share.check(lambda channel, queue: 1).message
 
 

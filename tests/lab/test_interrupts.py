@@ -11,6 +11,7 @@ from labkit.notebook import STOPPED
 SETUP = """
 import sys, threading, time
 import pika
+from zmq.utils.garbage import GarbageCollectorThread
 sys.path.append(TESTS)
 from family import dead, started
 from labkit import live, tasks
@@ -21,7 +22,9 @@ lab = Lab("interrupted", seconds_per_dot=0.05, progress=False, say=lambda text: 
 
 def left():
     'Return the threads, processes and connections that exist now.'
-    found = {f"thread {one.name}" for one in threading.enumerate() if one.name not in KERNELS}
+    # pyzmq starts its own thread when the kernel first sends a large message, such as the picture's script.
+    threads = [thread for thread in threading.enumerate() if not isinstance(thread, GarbageCollectorThread)]
+    found = {f"thread {thread.name}" for thread in threads if thread.name not in KERNELS}
     found |= {f"process {one.pid}" for one in programs()}
     names = {one.user_provided_name or one.name for one in lab.management.connections()}
     return found | {f"connection {name}" for name in names - {"test", "lab interrupted lab"}}  # its own

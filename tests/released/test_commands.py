@@ -58,4 +58,7 @@ def test_every_command_and_option_of_its_help_is_still_accepted(commit, today, t
         for option, (choices, values) in taken.items():
             now_choices, now_values = today[command][option]
             assert not now_choices or set(choices) <= set(now_choices), f"labkit {command} {option}"
-            assert values == now_values, f"labkit {command} {option} takes another number of values"
+            became_optional = (values, now_values) == ("0", "?")  # the flag alone still works
+            assert values == now_values or became_optional, (
+                f"labkit {command} {option} takes another number of values"
+            )
