@@ -29,7 +29,7 @@ def test_basic_qos_works_once_it_comes_first(learner):
     consume = 'channel.basic_consume("tasks", work)\n'
     shown = learner.outcome("where-outcome", {"where-code": [(consume, ""), ("input(", consume + "input(")]})
     assert re.search(r"What happened: (3 each|Ada \d, Ben \d)", shown)
-    assert "You changed misplaced.py, so" in shown
+    assert "You changed qos_last.py, so" in shown
 
 
 def test_a_crash_returns_as_many_tasks_as_the_prefetch_allows(learner):
