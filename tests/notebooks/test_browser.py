@@ -152,7 +152,7 @@ def block(name, height):
     "panel": "# a line of code\n" * 8 + 'block("panel", 560)',
     "text below": "\n\n".join(["Another paragraph."] * 8),
     "growing": 'block("growing", 100)',
-    "tall": 'block("tall", 1500)',
+    "tall": 'block("tall", 1500)  # a step of an experiment, like lab.run()',
     "folded outcome": 'guess.reveal("Ben", "Because.")',
     "last text": "The end.",
 }
@@ -227,6 +227,12 @@ def test_shift_enter_shows_each_result_and_leaves_scrolling_to_a_user_who_scroll
     wait_until_on_screen(page.get_by_text("Because.", exact=True))
     for name in ("folded question", "folded outcome"):
         assert steps[name].locator(".jp-InputPlaceholder").is_visible()
+
+    # Running the experiment again removes the outcome of its previous run.
+    steps["tall"].locator(".jp-InputPrompt").first.click()
+    page.keyboard.press("Control+Enter")
+    page.get_by_text("Because.", exact=True).wait_for(state="detached", timeout=READY)
+    assert page.locator(".labkit-choice").count() == 1
 
 
 # ---------------------------------------------------------------- the live view

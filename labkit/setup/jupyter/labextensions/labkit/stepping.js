@@ -1,4 +1,5 @@
 // Work through a lesson with Shift+Enter: show what each cell produces, and move on after an answer.
+import { clearOutdatedOutcome } from "./outcomes.js";
 import { follow, inputOf, isOnScreen, outputOf, stopFollowing } from "./scrolling.js";
 
 const RUN_AND_ADVANCE = "notebook:run-cell-and-select-next";
@@ -62,6 +63,7 @@ export function addStepping(app) {
       return execute(command, args);
     }
     if (command === RUN_AND_ADVANCE) skipAnsweredCell(notebook);
+    clearOutdatedOutcome(notebook);
     const onFinished = followRun(notebook, command === RUN_AND_ADVANCE);
     return execute(command, args).finally(onFinished);
   };
