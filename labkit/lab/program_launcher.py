@@ -259,6 +259,9 @@ class Programs:
             nonlocal before, consumers
             if (consumers := self._consumers(queue)) >= before + len(started):
                 return True
+            # The count stays the same if another worker crashes just as this one subscribes.
+            if all(self._seen_subscribing(copy, queue) for copy in started):
+                return True
             before = min(before, consumers)  # one that was killed just now was still counted
             self._session.raise_if_cancelled()
             for one in started:
@@ -280,6 +283,10 @@ class Programs:
                 do=f"{hint}{output}",
                 limit=timeout,
             )
+
+    def _seen_subscribing(self, started: Program, queue: str) -> bool:
+        clients = (client for tap in self._taps for client in tap.open)
+        return any(client.pid == started.pid and queue in client.consumers for client in clients)
 
     def _may_be_misdirected(self, started: Program) -> bool:
         """Return True if a program failed to connect, or may have connected to a different broker."""

@@ -7,6 +7,7 @@ from waiting import FOREVER, until
 
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
+from labkit.lab.program_launcher import Programs
 
 WORKER = """\
 import os
@@ -197,3 +198,12 @@ def test_too_few_names_are_reported_as_such(lab):
     with pytest.raises(UsageError, match="You asked for 10 workers but gave 2 names") as raised:
         lab.workers(10, lab.queue("tasks"), names=["Ada", "Ben"])
     assert "speed" not in str(raised.value)
+
+
+def test_a_worker_that_subscribes_just_as_another_one_crashes_is_not_missed(lab, write_worker, monkeypatch):
+    write_worker({})
+    counts = []
+    monkeypatch.setattr(Programs, "_consumers", lambda self, queue: counts.append(queue) or 1)
+    lab.program("worker.py", names=["Ben"], consumers="tasks")
+    assert len(counts) > 1, "the lab saw a consumer count that never changed"
+    assert lab.depth("tasks")[1] == 1
