@@ -48,9 +48,12 @@ def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:
     if not lesson.cells[0].checksum:
         return []
     changes = [] if cell is not None and digest(source) == cell.checksum else [EDITED]
+    if cell is None or cell.is_outcome:
+        return changes
     for name, writer in lesson.program_cells(cell).items():
-        in_same_section = cell is not None and writer.section == cell.section
-        if (name in source or in_same_section) and _program_differs(name, writer):
+        # A helper function may start the section's program without the cell naming it.
+        may_run = name in source or (cell.uses_lab and writer.section == cell.section)
+        if may_run and _program_differs(name, writer):
             changes.append(f"changed {name}")
     return changes
 

@@ -91,6 +91,7 @@ def test_an_error_after_the_outcome_was_shown_adds_nothing(execute):
 def test_a_changed_program_is_named(execute):
     execute("program", edit=("'hello'", "'goodbye'"))
     assert "You changed hello.py, so" in execute("predict", "experiment", "derived", "outcome")
+    assert "You changed" not in execute("program", "experiment", "derived", "outcome"), "it was restored"
 
 
 def test_a_pressed_fault_button_is_named(execute):
