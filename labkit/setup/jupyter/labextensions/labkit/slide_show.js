@@ -39,6 +39,8 @@ export class SlideShow {
     this.onChange = onChange;
     this.fit = fitSlides(notebook);
     this.isEditing = false;
+    this.session = notebook.parent.sessionContext;
+    this.session.ready.then(onChange);
     notebook.stateChanged.connect(this.onStateChanged, this);
     this.move(0);
   }
@@ -78,6 +80,8 @@ export class SlideShow {
     let hint = "Space: next slide";
     if (this.isEditing) {
       hint = "Editing. Shift+Enter: run the cell · Esc: stop editing";
+    } else if (!this.session.isReady) {
+      hint = "Starting Python…";
     } else if (this.cells.some(isRunning)) {
       hint = "Running…";
     } else if (this.cells.some(needsRun)) {
@@ -121,6 +125,8 @@ export class SlideShow {
   }
 
   run(cell) {
+    // Before the kernel has started, JupyterLab would ask the presenter to choose one.
+    if (!this.session.isReady) return;
     this.select(cell);
     cell.removeClass(SAVED_OUTPUT);
     this.commands.execute("notebook:run-cell").finally(() => {
