@@ -69,7 +69,8 @@ for file in ("worker.py", "producer.py"):
 def _output_only(source: str) -> NotebookNode:
     """Return a code cell whose code the page leaves out."""
     metadata = {"jupyter": {"source_hidden": True}, "slideshow": {"slide_type": "skip"}}
-    return new_code_cell(source, metadata=metadata)
+    cell: NotebookNode = new_code_cell(source, metadata=metadata)
+    return cell
 
 
 def _replacements(name: str) -> dict[str, list[NotebookNode]]:
