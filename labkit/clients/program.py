@@ -63,7 +63,9 @@ class Program:
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
         # Called while ``wait_for`` waits. It raises an error if the text is never going to come.
         self.on_wait: Callable[[], object] = lambda: None
-        self.signaled = False  # True once it has been killed, stopped or frozen through this object
+        self.signaled = (
+            False  # True once it has been killed, stopped, interrupted or frozen through this object
+        )
         self.pid = 0
         self._output, self._lock = b"", threading.Lock()
         self._exit_code: int | None = None
@@ -200,12 +202,23 @@ class Program:
         Harmless if it has ended before. WaitTimeoutError if it still runs after ``timeout`` seconds; UsageError
         if it is frozen, because it cannot react then.
         """
+        self._end_with("SIGTERM", timeout)
+
+    def interrupt(self, timeout: float = 10) -> None:
+        """Press Ctrl-C for it (SIGINT), and wait until it has exited. The same errors as ``stop``.
+
+        Use this for a producer: SIGTERM kills a Python program on the spot, which can lose the message that it has
+        just published, whereas Ctrl-C lets a ``with`` block close the connection. On Windows it's the same as ``stop``.
+        """
+        self._end_with("SIGINT", timeout)
+
+    def _end_with(self, signal_name: str, timeout: float) -> None:
         checks.seconds("timeout", timeout)
         if self.state == "frozen":
             raise UsageError(
-                f"{self.name} is frozen: it cannot react to SIGTERM.", do="Thaw it first, or kill it."
+                f"{self.name} is frozen: it cannot react to {signal_name}.", do="Thaw it first, or kill it."
             )
-        self._send("SIGTERM")
+        self._send(signal_name)
         self.wait(timeout)
 
     def freeze(self) -> None:

@@ -4,7 +4,7 @@
 standard input open: when that closes, also because the parent was killed with ``kill -9``, the whole group is killed.
 What goes over the pipes, a line each:
 
-- in: SIGTERM, for the program alone; SIGKILL, SIGSTOP and SIGCONT, for it and everything that it started
+- in: SIGTERM, for the program alone; SIGINT, SIGKILL, SIGSTOP and SIGCONT, for it and everything that it started
 - out: "started PID", or "failed ERRNO"; later "ended STATUS", where a negative status is the signal that ended it
 
 The program's output goes to the guard's standard error unchanged. When the program ends, so do the guard and the
@@ -31,6 +31,8 @@ if sys.platform == "win32":  # so that CTRL_BREAK reaches it alone; nothing here
 def main(command: list[str]) -> None:
     """Start the command, send it the signals that are read, and kill it when the input closes."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # Jupyter sends it to all that a kernel has started
+    # A lab that runs in the background of a script ignores SIGINT, and the program would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         program = subprocess.Popen(
             command,
@@ -75,7 +77,7 @@ def send(program: subprocess.Popen[bytes], name: str) -> None:
             if name == "SIGKILL":  # the tree: a venv's python.exe only starts the real one
                 tree = ["taskkill", "/F", "/T", "/PID", str(program.pid)]
                 subprocess.run(tree, stdin=subprocess.DEVNULL, capture_output=True, check=False)
-            elif name == "SIGTERM":
+            elif name in ("SIGTERM", "SIGINT"):  # Windows can't send Ctrl-C to a single process group
                 program.send_signal(signal.CTRL_BREAK_EVENT)
         elif name == "SIGTERM":
             program.terminate()

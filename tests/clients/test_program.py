@@ -135,6 +135,22 @@ def test_a_program_that_handles_sigterm_ends_when_it_is_stopped(start):
 
 
 @posix
+@pytest.mark.parametrize(
+    "inherited", [signal.default_int_handler, signal.SIG_IGN], ids=["foreground", "background"]
+)
+def test_an_interrupted_program_cleans_up_before_it_exits(start, inherited):
+    code = "import time\ntry:\n print('ready'); time.sleep(1000)\nfinally:\n print('cleaned up')"
+    original = signal.signal(signal.SIGINT, inherited)
+    try:
+        program = start(code)
+    finally:
+        signal.signal(signal.SIGINT, original)
+    program.interrupt(PATIENCE)
+    assert program.state == "ended"
+    assert "cleaned up\n" in program.output
+
+
+@posix
 def test_stopping_a_program_that_ignores_sigterm_times_out(start):
     one = start(IGNORES_SIGTERM)
     with pytest.raises(WaitTimeoutError, match=r"one is still running after 0\.2 s") as error:

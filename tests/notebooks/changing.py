@@ -9,6 +9,11 @@ from lessons import LESSONS, number_of
 from labkit.lesson.lesson_file import HEADING
 
 YOUR_VERSION = "so this is the result of your own version"
+# An edit to producer.py: pika's I/O thread falls behind, as on a busy machine, so "published" is printed too early.
+SLOW_IO_THREAD = (
+    "        channel.basic_publish(",
+    "        connection.add_callback_threadsafe(lambda: time.sleep(0.4))\n        channel.basic_publish(",
+)
 
 
 class Learner:

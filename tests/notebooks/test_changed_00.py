@@ -1,7 +1,7 @@
 """Lesson 00 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from changing import YOUR_VERSION, learner_in
+from changing import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 
@@ -29,3 +29,12 @@ def test_a_changed_experiment_gets_its_own_outcome(learner, outcome, experiment,
     shown = learner.outcome(outcome, {experiment: edit})
     assert f"What happened: {answer}\n" in shown
     assert YOUR_VERSION in shown
+
+
+@pytest.mark.parametrize(("experiment", "emails"), [("together-run", 10), ("run-two", 6)])
+def test_the_last_email_arrives_even_if_the_producer_is_slow_to_send_it(learner, experiment, emails):
+    learner.run("producer", SLOW_IO_THREAD)
+    try:
+        assert f"{emails} tasks were done" in learner.outcome(experiment)
+    finally:
+        learner.run("producer")

@@ -1,7 +1,7 @@
 """Lesson 04 gives a true answer when the learner changes an experiment, or when the broker is different."""
 
 import pytest
-from changing import YOUR_VERSION, learner_in
+from changing import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 
@@ -40,6 +40,10 @@ def test_the_learners_own_producer_loses_transient_emails(learner):
     shown = learner.outcome("own-outcome", {"producer": ("delivery_mode=2", "delivery_mode=1")})
     assert "What happened: none of them" in shown
     assert YOUR_VERSION in shown
+
+
+def test_the_last_email_survives_the_restart_even_if_the_producer_is_slow_to_send_it(learner):
+    assert "all 4 tasks were done" in learner.outcome("own-run", {"producer": SLOW_IO_THREAD})
 
 
 def test_a_prefetch_of_one_leaves_at_most_one_duplicate(learner):

@@ -1,11 +1,12 @@
 """The programs that a learner keeps: each lesson's producer.py and worker.py run on a real broker, and lose no task."""
 
+import os
 import re
 
 import nbformat
 import pytest
 from lessons import LESSONS, number_of
-from waiting import until
+from waiting import PATIENCE, until
 
 from labkit.lab import Lab
 from labkit.lesson.kept_programs import digest
@@ -55,10 +56,13 @@ class Kept:
         return self.lab.program(self.folder / "worker.py", names=[name], consumers=self.queue)[0]
 
     def publish(self, count):
-        """Run the producer until it has published at least ``count`` emails; return the numbers of all."""
+        """Run the producer until it has published at least ``count`` emails; return the numbers that it printed.
+
+        There can be one more email than that: Ctrl-C may arrive between publishing and printing.
+        """
         (producer,) = self.lab.program(self.folder / "producer.py")
         until(lambda: len(numbers(producer, "published|confirmed")) >= count, lambda: producer.output)
-        producer.stop()
+        producer.interrupt()
         return numbers(producer, "published|confirmed")
 
 
@@ -115,10 +119,45 @@ def test_a_program_is_recognised_as_the_lessons_own(stage):
 def test_two_workers_send_each_of_the_producers_emails_once(kept):
     ada, ben = kept.worker("Ada"), kept.worker("Ben")
     published = kept.publish(6)
-    until(lambda: {*numbers(ada, "sent|rejected"), *numbers(ben, "sent|rejected")} == {*published}, "all")
+    until(
+        lambda: {*numbers(ada, "sent|rejected"), *numbers(ben, "sent|rejected")} >= {*published},
+        lambda: f"emails {published}. Ada printed:\n{ada.output}Ben printed:\n{ben.output}",
+    )
     sent = numbers(ada, "sent") + numbers(ben, "sent")
     assert len(sent) == len(set(sent)), "one that is rejected comes again, but none that was sent"
     assert numbers(ada, "sent") and numbers(ben, "sent"), "both had their share"
+
+
+# Holds up pika's I/O thread until the program starts to clean up, so the email is still in its buffer at the signal.
+PRODUCER_WITH_A_BUFFERED_EMAIL = """
+import os, threading, time
+import pika
+
+leaving = threading.Event()
+with pika.Connection(pika.URLParameters(os.environ["AMQP_URL"])) as connection:
+    channel = connection.channel()
+    connection.add_callback_threadsafe(leaving.wait)
+    try:
+        channel.basic_publish("", "tasks", "email 1")
+        print("published email 1")
+        time.sleep(1000)
+    finally:
+        leaving.set()
+"""
+
+
+@pytest.mark.skipif(os.name != "posix", reason="Windows can't send Ctrl-C to a single program.")
+@pytest.mark.parametrize("stage", ["00"])
+@pytest.mark.parametrize(("ending", "arrived"), [("stop", 0), ("interrupt", 1)])
+def test_ctrl_c_sends_the_buffered_email_that_sigterm_loses(kept, ending, arrived):
+    script = kept.folder / "buffering.py"
+    script.write_text(PRODUCER_WITH_A_BUFFERED_EMAIL, encoding="utf-8")
+    queue = kept.lab.queue("tasks")
+    (producer,) = kept.lab.program(script)
+    producer.wait_for("published email 1", PATIENCE)
+    getattr(producer, ending)(PATIENCE)
+    until(lambda: kept.lab.depth(queue)[0] == arrived, "the email to be in the queue")
+    assert kept.lab.ledger.counts().published == arrived
 
 
 @stages_from("01")
@@ -128,6 +167,6 @@ def test_kill_9_in_the_middle_of_a_task_loses_nothing(kept):
     ben.kill()
     held = set(numbers(ben, "started")) - set(numbers(ben, "sent"))
     ada = kept.worker("Ada")
-    until(lambda: set(numbers(ben, "sent") + numbers(ada, "sent")) == set(published), lambda: ada.output)
+    until(lambda: set(numbers(ben, "sent") + numbers(ada, "sent")) >= set(published), lambda: ada.output)
     assert held <= set(numbers(ada, "sent"))
     assert kept.lab.ledger.lost() == []
