@@ -63,6 +63,8 @@ class Experiment:
                 self.delay_queues.append(queue)
             else:
                 self.missing.begin(queue, fresh=fresh)
+        if not fresh:
+            self.missing.client_queues.add(queue)
         if self.sampler is not None:
             self.sampler.watch(queue)
 

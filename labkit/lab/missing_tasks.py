@@ -37,6 +37,8 @@ class MissingTasks:
         self.taken = (
             0  # tasks that such consumers have received, as far as it is counted; None are asked for at first
         )
+        self.client_queues: set[str] = set()  # those that the lab's own clients publish to or consume from
+        self._dead_letter_queues: set[str] = set()  # as far as they have been looked up
         self._session, self._ledger, self._queues, self._workers = session, ledger, queues, workers
         self._counted: dict[
             str, Queue
@@ -66,10 +68,29 @@ class MissingTasks:
             # The broker may be down; ``record`` asks again.
             with ignoring(BrokerError, ManagementError):
                 ready, consumers = self._session.depth(queue)
-                total += ready
+                if ready and not self._only_collects_dead_letters(queue):
+                    total += ready
                 if consumers > sum(worker.queue == queue for worker in self._workers):
                     self._notice(queue)
         return total
+
+    def _only_collects_dead_letters(self, queue: str) -> bool:
+        """Return True for a dead-letter queue that no client uses: its tasks are finished, not waiting."""
+        if queue in self.client_queues or queue not in self._counted or self._ledger.routing.uses(queue):
+            return False
+        if queue not in self._dead_letter_queues:
+            with ignoring(BrokerError, ManagementError):
+                self._dead_letter_queues = self._read_dead_letter_queues()
+        return queue in self._dead_letter_queues
+
+    def _read_dead_letter_queues(self) -> set[str]:
+        """Return the queues into which the experiment's queues dead-letter their messages."""
+        topology = Topology.read(self._session.management)
+        return {
+            target
+            for queue in self._counted
+            for target in topology.dead_letter_queues(queue, [queue]) - {queue}
+        }
 
     def _notice(self, queue: str) -> None:
         """Check the queue's consumers. After a reconnect the broker may list a worker twice, by the same name."""
@@ -131,10 +152,8 @@ class MissingTasks:
         """Count the messages that the broker itself moved from these queues to their dead-letter queues."""
         if all(one.dead_letter_exchange is None for one in queues):
             return 0
-        topology, arrived = Topology.read(self._session.management), 0
-        for name in {
-            to for one in queues for to in topology.dead_letter_queues(one.name, [one.name]) - {one.name}
-        }:
+        arrived = 0
+        for name in self._read_dead_letter_queues():
             with ignoring(QueueMissingError):
                 before = (self._before or {}).get(name, Queue(name))
                 arrived += _arrived(self._session.management.queue(name)) - _arrived(before)
@@ -174,7 +193,8 @@ class MissingTasks:
         clues = self.clues()
         if clues is not None and clues.holding:
             return  # a consumer still has them, and acknowledges or requeues them after this
-        contents = {queue: self._browse(queue) for queue in self._queues}
+        queues = [queue for queue in self._queues if not self._only_collects_dead_letters(queue)]
+        contents = {queue: self._browse(queue) for queue in queues}
         present = {task_id for task_ids in contents.values() for task_id in task_ids}
         nameless = [task_id for task_id in waiting if task_id not in present and is_generated(task_id)]
         present |= self._nameless_present(nameless, contents)

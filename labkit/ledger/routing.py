@@ -29,3 +29,10 @@ class Routing:
             self.queue_of[task_id] = queue
             if not persistent:
                 self.transient.add(task_id)
+
+    def uses(self, queue: str) -> bool:
+        """Return True if a task was published to this queue, or a worker has subscribed to it."""
+        # Copies, because a tap adds to both from its own thread.
+        subscriptions = self.subscriptions.copy().values()
+        consumed = any(subscription.queue == queue for subscription in subscriptions)
+        return consumed or queue in self.queue_of.copy().values()

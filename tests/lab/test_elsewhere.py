@@ -202,15 +202,32 @@ def test_tasks_dropped_by_a_full_queue_are_lost(lab, by_policy):
     assert (run.counts.lost, run.counts.waiting, run.counts.handed_over) == (3, 2, 0)
 
 
-@pytest.mark.parametrize("by_policy", [False, True])
-def test_tasks_dead_lettered_by_a_full_queue_are_counted_as_dead_lettered(lab, by_policy):
+@pytest.mark.parametrize(("by_policy", "declared_earlier"), [(False, False), (True, False), (False, True)])
+def test_tasks_dead_lettered_by_a_full_queue_are_counted_as_dead_lettered(lab, by_policy, declared_earlier):
     letters = lab.queue("letters")
     settings = {"max-length": 2, "dead-letter-exchange": "", "dead-letter-routing-key": letters}
     queue = queue_with(lab, settings, by_policy=by_policy)
-    lab.begin()
+    if declared_earlier:
+        lab.begin()
     lab.publish(queue, tasks.equal(5))
     run = lab.finish(timeout=TIMEOUT)
     assert (run.counts.dead_lettered, run.counts.waiting, run.counts.lost) == (3, 2, 0)
+    assert run.counts.adds_up
+
+
+@pytest.mark.parametrize("through_a_tap", [False, True])
+def test_tasks_published_straight_to_a_dead_letter_queue_are_waiting(lab, through_a_tap):
+    letters = lab.queue("letters")
+    lab.queue("work", arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": letters})
+    if through_a_tap:
+        with pika.Connection(lab.tap().parameters) as connection:
+            channel = connection.channel()
+            for number in range(3):
+                channel.basic_publish("", letters, f"email {number}")
+    else:
+        lab.publish(letters, tasks.equal(3))
+    run = lab.finish(timeout=TIMEOUT)
+    assert (run.counts.dead_lettered, run.counts.waiting) == (0, 3)
 
 
 def test_tasks_lost_in_a_crash_are_not_counted_as_dead_lettered(lab):
