@@ -13,13 +13,22 @@ from waiting import until
 ATTEMPTS = 3
 NOTEBOOK = "lesson.ipynb"
 CELL_TIMEOUT = 120  # seconds; a busy machine is allowed to be slow
-WATCHING = """
-def _watch():
-    import pathlib, time
+# ipykernel never replies if an interrupt reaches it just before or after a cell's code. So the watcher ends with its
+# cell, instead of giving the sign for the next one, and a late interrupt is ignored until the kernel has replied.
+WATCHED_CELL = """
+import pathlib as _pathlib, signal as _signal, threading as _threading
+def _watch(cell_ended):
     while not ({moment}):
-        time.sleep(0.005)
-    pathlib.Path({sign!r}).touch()
-__import__("threading").Thread(target=_watch, name="moment", daemon=True).start()
+        if cell_ended.wait(0.005):
+            return
+    _pathlib.Path({sign!r}).touch()
+_cell_ended = _threading.Event()
+_watcher = _threading.Thread(target=_watch, args=[_cell_ended], name="moment", daemon=True)
+_watcher.start()
+{source}
+_signal.signal(_signal.SIGINT, lambda *_: None)
+_cell_ended.set()
+_watcher.join()
 """
 
 
@@ -79,7 +88,9 @@ def interrupt(client, cell, moment, sign):
     Python only prints a KeyboardInterrupt that it raises while it deletes an object, and the cell goes on. Like a
     person, this presses the button again then.
     """
-    watched = nbformat.v4.new_code_cell(WATCHING.format(moment=moment, sign=str(sign)) + cell.source)
+    watched = nbformat.v4.new_code_cell(
+        WATCHED_CELL.format(moment=moment, sign=str(sign), source=cell.source)
+    )
     watched.metadata["tags"] = ["raises-exception"]
     over, pressed = threading.Event(), threading.Event()
 
