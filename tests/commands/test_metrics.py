@@ -1,32 +1,39 @@
 """``labkit metrics``: the state of a broker, and an exit status of 1 for an alert."""
 
 import os
+from types import SimpleNamespace
 
 import pytest
 from terminal import labkit
 from waiting import until
 
 from labkit import tasks
-from labkit.commands import arguments, cli
+from labkit.commands import arguments, cli, metrics_command
 from labkit.lab import Lab
 
 
-def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker):
+def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, monkeypatch, capsys):
+    def process(count):
+        """Publish tasks, and wait until RabbitMQ has counted Ada's acknowledgements."""
+        expected = lab.ledger.counts().published + count
+        lab.publish(queue, tasks.equal(count, cost=0))
+        until(lambda: lab.management.queue(queue).acknowledged == expected, "the broker to count the acks")
+
+    # The work replaces the pause between the two readings, so the test doesn't depend on the machine's speed.
+    monkeypatch.setattr(metrics_command, "time", SimpleNamespace(sleep=lambda seconds: process(3)))
     with Lab("metrics", progress=False, say=lambda *_: None) as lab:
         queue = lab.queue("jobs")
         lab.workers(1, queue, names=["Ada"], prefetch=5)
-        lab.publish(queue, tasks.steady(300, 0.1, cost=0), wait=False)
-        until(
-            lambda: lab.management.queue(queue).acknowledged > 3,
-            "Ada's acknowledgements in the broker's metrics",
-        )
-        answer = labkit("metrics", "--seconds", "1")
-    assert answer.returncode == 0, answer.stderr + answer.stdout
-    assert "0 alerts would be raised" in answer.stdout
-    (of_ada,) = [line.split() for line in answer.stdout.splitlines() if line.startswith("Ada")]
+        process(4)
+        status = cli.main(["metrics"])
+    printed = capsys.readouterr()
+    assert status == 0, printed
+    assert "0 alerts would be raised" in printed.out
+    (of_ada,) = [line.split() for line in printed.out.splitlines() if line.startswith("Ada")]
     assert of_ada[1] == queue and of_ada[-1] == "5"
-    (acknowledged,) = [line.split() for line in answer.stdout.splitlines() if line.startswith("acknowledged")]
-    assert int(acknowledged[2]) > 0
+    (acknowledged,) = [line.split() for line in printed.out.splitlines() if line.startswith("acknowledged")]
+    assert int(acknowledged[1].replace(",", "")) >= 7
+    assert acknowledged[2] == "3"
 
 
 def test_ready_messages_without_a_consumer_are_an_alert(broker):
