@@ -422,6 +422,8 @@ def test_no_program_outlives_the_kernel(broker, script, then):
 
 CALLBACK = """import os, sys, pika, time
 def work(channel, method, properties, body):
+    while not os.path.exists(sys.argv[2]):
+        time.sleep(0.01)
     time.sleep(0.1)
     channel.basic_ack(method.delivery_tag)
 connection = pika.Connection(pika.URLParameters(os.environ["AMQP_URL"]))
@@ -432,11 +434,15 @@ input()
 
 @pytest.mark.parametrize(("code", "lanes"), [(CALLBACK, {0}), (CALLBACK + "import threading", {0, 1, 2})])
 def test_a_program_has_its_given_name_in_the_ledger_and_does_one_task_at_a_time_without_threads(
-    lab, script, code, lanes
+    lab, script, tmp_path, code, lanes
 ):
     queue = lab.queue("named")
+    go_ahead = tmp_path / "go-ahead"
     with lab.tap():
-        lab.program(script(code), arguments=[queue], names=["Ada"], consumers=queue)
-        run = lab.run(tasks.equal(3), queue)
+        lab.program(script(code), arguments=[queue, str(go_ahead)], names=["Ada"], consumers=queue)
+        lab.publish(queue, tasks.equal(3))
+        until(lambda: lab.ledger.counts().in_flight == 3, "Ada to hold all three tasks")
+        go_ahead.touch()
+        run = lab.finish()
     assert run.workers == ["Ada"]
     assert {span.lane for span in run.ledger.spans()} == lanes
