@@ -52,6 +52,11 @@ class Republisher:
         channel.add_on_return_callback(self._returned)
         channel.confirm_delivery(self._confirmed)
 
+    @property
+    def unconfirmed(self) -> int:
+        """The number of messages that the broker has yet to confirm."""
+        return len(self._unconfirmed)
+
     def publish(self, delivery: ReceivedMessage, error: BaseException, step: Step) -> None:
         self._number += 1
         self._unconfirmed[self._number] = Republished(delivery, error, step)

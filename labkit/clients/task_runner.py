@@ -71,6 +71,11 @@ class TaskRunner(ConsumingClient):
         return len(self._buffer)
 
     @property
+    def republishing(self) -> bool:
+        """True while it waits for the broker to confirm a failed task that it has published to another queue."""
+        return self._republisher is not None and self._republisher.unconfirmed > 0
+
+    @property
     def leaving(self) -> bool:
         return self._stopping or self._crashed
 

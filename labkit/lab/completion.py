@@ -120,6 +120,8 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
         return True  # a client behind a tap holds a task
     if any(_has_messages(session, queue) for queue in experiment.delay_queues):
         return True
+    if any(worker.is_alive() and worker.republishing for worker in experiment.workers):
+        return True
     return any(producer.is_alive() for producer in experiment.producers) or any(
         worker.is_alive()
         and (

@@ -3,10 +3,12 @@
 from collections import Counter
 
 import pytest
+from waiting import until
 
 from labkit import tables, tasks
+from labkit.clients.republisher import Republisher
 from labkit.clients.retries import Retries, attempts
-from labkit.errors import QueueMissingError, TaskError, UsageError
+from labkit.errors import QueueMissingError, TaskError, UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Outcome
 
 SECONDS_PER_DOT = 0.1
@@ -144,3 +146,16 @@ def test_an_invalid_attempt_header_counts_as_no_attempt():
         assert attempts(pika.BasicProperties(headers={"x-attempt": value})) == 0
     assert attempts(pika.BasicProperties(headers={"x-attempt": 3})) == 3
     assert attempts(pika.BasicProperties()) == 0
+
+
+def test_an_experiment_is_not_finished_while_a_worker_waits_for_the_confirm_of_a_parked_task(
+    lab, monkeypatch
+):
+    withheld = []
+    monkeypatch.setattr(Republisher, "_confirmed", lambda _, frame: withheld.append(frame))
+    queue = lab.queue("work")
+    lab.workers(1, queue, handlers={"dots": Flaky(task_1="never")}, retries=lab.retries(queue), loads=False)
+    lab.publish(queue, tasks.equal(1))
+    until(lambda: withheld, "the broker's confirm to be withheld")
+    with pytest.raises(WaitTimeoutError, match="1 is in flight"):
+        lab.finish(timeout=2)
