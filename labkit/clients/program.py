@@ -63,9 +63,7 @@ class Program:
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
         # Called while ``wait_for`` waits. It raises an error if the text is never going to come.
         self.on_wait: Callable[[], object] = lambda: None
-        self.signaled = (
-            False  # True once it has been killed, stopped, interrupted or frozen through this object
-        )
+        self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
         self._output, self._lock = b"", threading.Lock()
         self._exit_code: int | None = None
@@ -205,7 +203,7 @@ class Program:
         self._end_with("SIGTERM", timeout)
 
     def interrupt(self, timeout: float = 10) -> None:
-        """Press Ctrl-C for it (SIGINT), and wait until it has exited. The same errors as ``stop``.
+        """Send the program SIGINT, as Ctrl-C does, and wait until it exits. Raises the same errors as ``stop``.
 
         Use this for a producer: SIGTERM kills a Python program on the spot, which can lose the message that it has
         just published, whereas Ctrl-C lets a ``with`` block close the connection. On Windows it's the same as ``stop``.
