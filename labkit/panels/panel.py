@@ -118,16 +118,17 @@ class Panel:
     def _update(self) -> None:
         """Show the current state. Safe to call from any thread."""
         with self._lock:
-            running = self.runner is not None
-            for control in (*self.controls.values(), self.run):
-                control.disabled = running
-            self.stop.disabled = not running
             self.status.value = self._status()
             self.chart_choice.layout.visibility = None if self.results else "hidden"
             if self.chart_choice.value == COMPARISON:
                 self.chart.value = markup.comparison(self._experiment, self.results)
             else:
                 self.chart.value = self._charts.get(self.chart_choice.value, "")
+            # Last, because an enabled Run button says that the result is there.
+            running = self.runner is not None
+            self.stop.disabled = not running
+            for control in (*self.controls.values(), self.run):
+                control.disabled = running
 
     def _status(self) -> str:
         if self._shown is not None:

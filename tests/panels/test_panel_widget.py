@@ -64,6 +64,17 @@ def test_a_result_keeps_the_settings_that_it_belongs_to(lab):
     assert "workers: 2 → <b>2 done</b></li><li>workers: 1 → <b>1 done" in panel.chart.value
 
 
+def test_the_result_is_shown_before_run_is_enabled_again(lab):
+    panel = Panel(lab, QUICK)
+    status_when_disabled = {}
+    panel.run.observe(
+        lambda change: status_when_disabled.update({change.new: panel.status.value}), "disabled"
+    )
+    panel.run.click()
+    until(lambda: False in status_when_disabled, "Run to be enabled again")
+    assert "done." in status_when_disabled[False]
+
+
 def test_a_run_leaves_the_lessons_queues_workers_and_tap_alone(lab):
     tap = lab.tap()
     lab.publish(lab.queue(QUEUE), emails([1, 1, 1]))
