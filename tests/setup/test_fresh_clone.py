@@ -7,7 +7,6 @@ import re
 import shutil
 import signal
 import subprocess
-import urllib.error
 import urllib.request
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -143,13 +142,13 @@ def test_no_configuration_is_written_to_the_home_directory(running, clone_and_va
 
 def test_ctrl_c_ends_jupyterlab_its_kernels_and_the_broker(running, clone_and_variables):
     fetch(f"{running.base}/api/kernels", b"{}", running.token)
+    # Check who owns the ports beforehand: once they're free, a test that runs in parallel may take them.
+    owned_ports = {port for _, port in listening(processes_of(clone_and_variables[0]))}
+    assert {urlsplit(url).port for url in (running.jupyter, running.management)} <= owned_ports
     running.interrupt()
     assert running.end(120) == 0
     assert "Traceback" not in running.output
     until(lambda: not processes_of(clone_and_variables[0]), "the end of every process of the clone")
-    for url in running.jupyter, running.management:
-        with pytest.raises(urllib.error.URLError):
-            fetch(url)
 
 
 def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_variables):
