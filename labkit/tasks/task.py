@@ -34,6 +34,9 @@ class Task:
     kind: str = "dots"  # or "sum", "multiply", "resize-image", …: the name of its handler
     content_type: str = TEXT
     delay: float = 0.0  # seconds between the publishing of the previous task and this one
+    key: str = ""  # the customer or account that it belongs to
+    task_class: str = ""  # for example "short" or "long"
+    priority: int = 0  # 0 to 255; a priority queue delivers higher ones first
 
     @property
     def label(self) -> str:
