@@ -17,7 +17,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit.tasks.task import JOB_COST, JSON, MAX_COST, MAX_COUNT, TEXT, Task, arithmetic, dots, fresh_id, job
+from labkit.tasks.task import (
+    JOB_COST,
+    JSON,
+    MAX_COST,
+    MAX_COUNT,
+    TEXT,
+    Task,
+    arithmetic,
+    dots,
+    fresh_id,
+    job,
+    timed,
+)
 from labkit.tasks.workloads import (
     WORKLOADS,
     Recipe,
@@ -46,5 +58,5 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
 __all__ = [
     "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "Recipe", "Task", "alternating", "arithmetic",
     "bursts", "dots", "equal", "fresh_id", "from_text", "growing", "job", "random", "read", "recipe", "steady",
-    "workload",
+    "timed", "workload",
 ]  # fmt: skip

@@ -22,6 +22,8 @@ _LAB_ID = re.compile(r"(?:[0-9a-f]{6}|[a-z])-(\d{1,6})")  # see fresh_id
 _NUMBERED = re.compile(r".+(#\d+)", re.DOTALL)  # "message#3": a message without an id
 _RANDOM_ID = re.compile(r"[0-9a-fA-F-]{20,}")  # a UUID, for example
 MAX_COUNT = 10_000_000  # tasks in a workload: about 3 GB
+MAX_PRIORITY = 255  # the highest that AMQP can express
+MAX_KEY_BYTES = 200  # of a key or a class, which must fit into a routing key or a queue name with a prefix
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +76,41 @@ def dots(cost: int, text: str = "task") -> Task:
             "text", text, "Use words without a dot; say how many dots with cost=…: each is work."
         )
     return Task(fresh_id(), f"{text} {'.' * cost}".strip().encode(), float(cost))
+
+
+def timed(cost: float, *, key: str = "", task_class: str = "", priority: int = 0, delay: float = 0.0) -> Task:
+    """Make a task that takes ``cost`` dots of work, which may be a fraction.
+
+    ``key`` is its customer or account, and ``delay`` the seconds between publishing the previous task and this one.
+    """
+    cost = float(checks.number("cost", cost, most=MAX_COST, unit="dots"))
+    return Task(
+        fresh_id(),
+        _encode({"task": "dots", "cost": cost}),
+        cost,
+        "dots",
+        JSON,
+        float(checks.seconds("delay", delay)),
+        checked_group("key", key),
+        checked_group("task_class", task_class),
+        checked_priority(priority),
+    )
+
+
+def checked_group(what: str, name: object) -> str:
+    """Return a task's key or class, which may be empty. Raise UsageError if it can't be part of a queue name."""
+    if not isinstance(name, str):
+        raise checks.refused(what, name, "Use a string.")
+    if checks.encodable(name) != name:
+        raise checks.refused(what, name, "Use a string that can be encoded as UTF-8.")
+    if len(name.encode()) > MAX_KEY_BYTES:
+        raise checks.refused(what, name, f"Use a string of at most {MAX_KEY_BYTES} bytes.")
+    return str(name)
+
+
+def checked_priority(priority: object) -> int:
+    """Return a task's priority. Raise UsageError unless it is a whole number from 0 to 255."""
+    return checks.whole("priority", priority, 0, MAX_PRIORITY)
 
 
 def arithmetic(kind: str, start: int, end: int) -> Task:

@@ -9,13 +9,13 @@ from secrets import token_hex
 from statistics import median_low
 
 from labkit import checks
-from labkit.tasks.task import MAX_COUNT, Task, dots
+from labkit.tasks.task import MAX_COST, MAX_COUNT, Task, checked_group, checked_priority, dots, timed
 
 BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates bursts
 
 
-def workload(items: Iterable[Task | int]) -> list[Task]:
-    """Return tasks (or costs in dots) as one workload, with new ids that count from 1.
+def workload(items: Iterable[Task | float]) -> list[Task]:
+    """Return tasks (or costs in dots, which may be fractions) as one workload, with new ids that count from 1.
 
     >>> [task.label for task in workload([5, 1, 5, 1])]
     ['1', '2', '3', '4']
@@ -27,9 +27,29 @@ def workload(items: Iterable[Task | int]) -> list[Task]:
     run = token_hex(3)  # new for each workload, so that no id ever repeats
     tasks = []
     for number, item in enumerate(items, start=1):
-        task = item if isinstance(item, Task) else dots(item, f"task {number}")
+        task = _checked(item) if isinstance(item, Task) else _task_costing(item, number)
         tasks.append(replace(task, id=f"{run}-{number}"))
     return tasks
+
+
+def _checked(task: Task) -> Task:
+    """Return the task if its key, class and priority are valid; it may have been built by hand."""
+    if task.key == "" and task.task_class == "" and type(task.priority) is int and task.priority == 0:
+        return task
+    return replace(
+        task,
+        key=checked_group("key", task.key),
+        task_class=checked_group("task_class", task.task_class),
+        priority=checked_priority(task.priority),
+    )
+
+
+def _task_costing(cost: float, number: int) -> Task:
+    """Make a text task if the cost can be written as dots, and a JSON task if it is a fraction."""
+    cost = checks.number("cost", cost, most=MAX_COST, unit="dots")
+    if cost == int(cost):
+        return dots(int(cost), f"task {number}")
+    return timed(cost)
 
 
 def equal(count: int, cost: int = 1) -> list[Task]:
