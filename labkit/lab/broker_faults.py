@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import Any
 
 import pika
 from pika.exceptions import AMQPError
@@ -13,6 +14,7 @@ from labkit import brokers, checks
 from labkit.brokers.connection import connect
 from labkit.errors import BrokerError, PortTakenError
 from labkit.lab.lab_session import LabSession
+from labkit.lab.lanes import Lanes
 from labkit.ledger import Kind, Ledger
 
 REMOTE_RESTART_TIMEOUT = 600.0  # seconds that a person has for restarting a remote broker
@@ -21,36 +23,35 @@ CONNECT_INTERVAL = 0.05  # seconds between two attempts to connect
 START_STOP_TIMEOUT = 15.0  # seconds for this thread to start, and to end
 
 
-def restart(session: LabSession, ledger: Ledger, timeout: float | None) -> float:
+def restart(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float:
     """Restart the broker gracefully and return the seconds in which no connection was possible."""
-    return _measure_outage(session, ledger, session.broker.restart, timeout, "restart it now")
+    return _measure_outage(session, lanes.ledgers(), session.broker.restart, timeout, "restart it now")
 
 
-def kill(session: LabSession, ledger: Ledger, timeout: float | None) -> float:
+def kill(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float:
     """Kill the broker (SIGKILL), start it again, and return the seconds in which no connection was possible."""
 
     def kill_and_start(*, timeout: float, say: Callable[[str], object]) -> None:
-        _wait_until_queues_persist(session)
+        _wait_until_queues_persist(lanes)
         session.broker.kill(say=say)
         session.broker.start(timeout=timeout, say=say)
 
     instruction = "kill it now (SIGKILL) and start it again"
-    return _measure_outage(session, ledger, kill_and_start, timeout, instruction)
+    return _measure_outage(session, lanes.ledgers(), kill_and_start, timeout, instruction)
 
 
-def kill_node(session: LabSession, node: str) -> None:
-    _wait_until_queues_persist(session)
+def kill_node(session: LabSession, lanes: Lanes[Any], node: str) -> None:
+    _wait_until_queues_persist(lanes)
     session.broker.kill(node, say=session.say)
 
 
-def _wait_until_queues_persist(session: LabSession) -> None:
-    newest = max(session.declared.values(), default=0.0)
-    time.sleep(max(0.0, newest + QUEUE_PERSISTED_AFTER - time.monotonic()))
+def _wait_until_queues_persist(lanes: Lanes[Any]) -> None:
+    time.sleep(max(0.0, lanes.last_declared() + QUEUE_PERSISTED_AFTER - time.monotonic()))
 
 
 def _measure_outage(
     session: LabSession,
-    ledger: Ledger,
+    ledgers: Sequence[Ledger],
     take_down: Callable[..., object],
     timeout: float | None,
     instruction: str,
@@ -59,7 +60,7 @@ def _measure_outage(
     if timeout is not None:
         checks.seconds("timeout", timeout)
     broker, addresses = session.broker, session.broker.addresses
-    outage = Outage(session.parameters(f"lab {session.lesson} watch"), ledger)
+    outage = Outage(session.parameters(f"lab {session.lesson} watch"), *ledgers)
     outage.start()
     session.management.close()  # RabbitMQ would wait a second for the end of an idle HTTP connection
     try:
@@ -81,12 +82,13 @@ def _measure_outage(
 
 
 class Outage(threading.Thread):
-    """Records in the ledger when the broker goes down and when it accepts connections again."""
+    """Records in the ledgers when the broker goes down and when it accepts connections again."""
 
-    def __init__(self, parameters: pika.ConnectionParameters, ledger: Ledger) -> None:
+    def __init__(self, parameters: pika.ConnectionParameters, *ledgers: Ledger) -> None:
         super().__init__(name="outage", daemon=True)
         self.away = 0.0  # seconds in which the broker was down
-        self._parameters, self._ledger = parameters, ledger
+        self._parameters = parameters
+        self._ledgers = ledgers
         self._watching, self._over = threading.Event(), threading.Event()
         self._since: float | None = None  # when the broker went down (monotonic); None while it is up
 
@@ -123,12 +125,16 @@ class Outage(threading.Thread):
     def _down(self) -> None:
         if self._since is None:
             self._since = time.monotonic()
-            self._ledger.record(Kind.BROKER_DOWN)
+            self._record(Kind.BROKER_DOWN)
         self._watching.set()
 
     def _up(self) -> None:
         if self._since is not None:
             self.away += time.monotonic() - self._since
             self._since = None
-            self._ledger.record(Kind.BROKER_UP)
+            self._record(Kind.BROKER_UP)
         self._watching.set()
+
+    def _record(self, kind: Kind) -> None:
+        for ledger in self._ledgers:
+            ledger.record(kind)

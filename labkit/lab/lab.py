@@ -4,13 +4,14 @@ Every public method of ``Lab`` is here and delegates to the part that does the w
 
 - ``lab_session`` connects to the broker, names queues and deletes them at the end,
 - ``experiment`` starts workers, producers and programs, ``completion`` decides when they are done,
-- ``lab_tap`` is a proxy for any other AMQP client,
+- ``lanes`` are experiments that run at the same time, ``lab_tap`` is a proxy for any other AMQP client,
 - ``broker_faults`` restart and kill the broker, ``accounts`` creates users and virtual hosts.
 """
 
 from __future__ import annotations
 
 import contextlib
+import copy
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
@@ -33,6 +34,7 @@ from labkit.lab import accounts, broker_faults, completion, open_labs, retry_que
 from labkit.lab.experiment import Experiment, roles
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import LabTap, OpenTaps
+from labkit.lab.lanes import SEPARATOR, Lanes
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
 from labkit.lab.program_launcher import CONSUMERS_TIMEOUT
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
@@ -92,14 +94,46 @@ class Lab:
         self.lesson = lesson
         self.seconds_per_dot, self.progress = seconds_per_dot, progress
         with waiting("RabbitMQ is starting", shown=progress):
-            self._session = LabSession(lesson, broker, say)
+            self._use_session(LabSession(lesson, broker, say))
+        self._lanes = Lanes(self, self._session)
+        open_labs.add(self)
+
+    def _use_session(self, session: LabSession) -> None:
+        """Set up what a lab doesn't share with its lanes."""
+        self._session = session
         self.broker = self._session.broker  # leads to the lab's own virtual host
         self._taps = OpenTaps()
         self._begin_lock = threading.RLock()  # held while one experiment replaces another
         self.management = self._session.management
         self.management.alias = self._taps.client_name
         self._experiment = Experiment(self._session, self._taps)
-        open_labs.add(self)
+
+    # --- lanes ------------------------------------------------------------------------------
+
+    def lane(self, name: str) -> Lab:
+        """Open a lab with an experiment of its own in this lab's virtual host, for use in another thread.
+
+        The names of its queues, exchanges and connections begin with ``name`` and a slash. Use it as a context manager:
+        closing it stops its experiment and deletes only its own queues. This lab's ``cancel``, ``begin`` and ``close``
+        end its lanes too, and so does an interrupt. UsageError if a lane with this name is open.
+        """
+        if self.lane_name:
+            raise UsageError(
+                f"Lane {self.lane_name!r} can't have lanes.", do="Open the lane on the lab itself."
+            )
+
+        def create(session: LabSession) -> Lab:
+            lane = copy.copy(self)
+            lane.progress = False  # several lanes would overwrite each other's line
+            lane._use_session(session)
+            return lane
+
+        return self._lanes.open(name, create)
+
+    @property
+    def lane_name(self) -> str:
+        """The name of this lane; empty for a lab that isn't a lane."""
+        return self._session.prefix.removesuffix(SEPARATOR)
 
     # --- the broker -------------------------------------------------------------------------
 
@@ -136,7 +170,7 @@ class Lab:
         at other ports, because another program took one of its own in the meantime.
         """
         with waiting("RabbitMQ is restarting", shown=self.progress):
-            return broker_faults.restart(self._session, self.ledger, timeout)
+            return broker_faults.restart(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
     def kill_broker(self, timeout: float | None = None) -> float:
@@ -146,7 +180,7 @@ class Lab:
         For a remote broker and ``timeout`` see ``restart_broker``.
         """
         with waiting("RabbitMQ is killed, and starts again", shown=self.progress):
-            return broker_faults.kill(self._session, self.ledger, timeout)
+            return broker_faults.kill(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
     def kill_node(self, node: str) -> None:
@@ -154,7 +188,7 @@ class Lab:
 
         ``lab.broker.start()`` starts it again. UsageError if no node has this name.
         """
-        broker_faults.kill_node(self._session, node)
+        broker_faults.kill_node(self._session, self._lanes, node)
 
     # --- queues -----------------------------------------------------------------------------
 
@@ -168,7 +202,7 @@ class Lab:
         type: str = "classic",
         arguments: dict[str, Any] | None = None,
     ) -> str:
-        """Declare an empty queue and return its name.
+        """Declare an empty queue and return its name, which in a lane begins with the lane's.
 
         One that the lab has declared by this name is deleted first; if this experiment already uses it, a new
         experiment begins. ForeignQueueError if another program has declared it.
@@ -178,17 +212,20 @@ class Lab:
         checks.one_of("The queue's type", type, ("classic", "quorum"))
         if arguments is not None:
             checks.mapping("arguments", arguments)
+        arguments = {"x-queue-type": type, **(arguments or {})}  # a virtual host may have another default
+        return self._declare(self._session.full_name(name), arguments, durable=durable)
+
+    def _declare(self, name: str, arguments: dict[str, Any], *, durable: bool = True) -> str:
         self._session.raise_if_cancelled()
         if name in self._experiment.queues:
             self.begin()
-        arguments = {"x-queue-type": type, **(arguments or {})}  # a virtual host may have another default
         self._session.declare(name, arguments, durable=durable)
         self._experiment.use(name, fresh=True, delays=Queue(name, arguments=arguments).delays)
         return name
 
     def name(self, short: str) -> str:
         """Return the name, for a queue or an exchange that a program declares; ``close`` deletes it."""
-        return self._session.reserve(short)
+        return self._session.reserve(self._session.full_name(short))
 
     def depth(self, queue: str) -> tuple[int, int]:
         """Return (ready messages, consumers) of a queue, asked over AMQP. QueueMissingError if it does not exist."""
@@ -213,7 +250,7 @@ class Lab:
         self._session.declare(retries.parked, {"x-queue-type": "classic"})
         # Equal delays share a queue, and declaring one again would begin a new experiment.
         for name, delay in {retries.waiting_room(delay): delay for delay in retries.delays}.items():
-            self.queue(name, arguments=retry_queues.delay_queue(queue, delay))
+            self._declare(name, {"x-queue-type": "classic", **retry_queues.delay_queue(queue, delay)})
         return retries
 
     @abandon_if_interrupted
@@ -502,11 +539,14 @@ class Lab:
             self._session.wait_until(condition, what, timeout, experiment.state, probes.raise_if_broken)
 
     def begin(self) -> None:
-        """Start a new experiment: an empty ledger, no workers, no queues in use. Queues keep their messages."""
+        """Start a new experiment: an empty ledger, no workers or lanes, no queues in use. Queues keep their messages."""
         with self._begin_lock:  # the thread that gets CancelledError closes the lab meanwhile
             self._experiment.abandoned = True  # a thread that waits in ``finish`` gets CancelledError
             try:
-                self._experiment.stop()
+                with contextlib.ExitStack() as cleanup:
+                    cleanup.callback(self._experiment.stop)
+                    if not self.lane_name:
+                        self._lanes.close()
             finally:
                 self._experiment = Experiment(self._session, self._taps)
 
@@ -566,6 +606,8 @@ class Lab:
         """
         self._session.cancel()
         self._experiment.cancel()
+        if not self.lane_name:
+            self._lanes.cancel()
 
     def delete_queues(self) -> None:
         """Delete all queues, exchanges and policies of this lab."""
@@ -589,7 +631,9 @@ class Lab:
         # Before the nodes start, which takes longer than Jupyter waits for a kernel to exit.
         with self._begin_lock:
             self._session.close()
-        if start_found_nodes(self.broker):
+        if self.lane_name:
+            self._lanes.discard(self)
+        elif start_found_nodes(self.broker):
             self._session.close()  # in case all of them were down
 
     def __enter__(self) -> Lab:

@@ -39,42 +39,51 @@ PERMANENT_ERRORS = (AccessRefusedError, BrokerDownError, VirtualHostError)  # tr
 class LabSession:
     """Starts the broker and connects a lab to it. ``say`` is called with a sentence when something takes long."""
 
+    prefix = ""  # in a lane, what the names of its queues, exchanges and connections begin with
+
     def __init__(self, lesson: str, broker: brokers.Broker, say: Callable[[str], object]) -> None:
         self.lesson, self.say = lesson, say
         broker.start(say=say)
         with management.of(broker) as api:
             self.overview = api.overview()  # ManagementError if it is not RabbitMQ's
-        self._vhost = virtual_host.open_vhost(broker, lesson)
-        self.broker = self._vhost.broker
+        self._use_vhost(virtual_host.open_vhost(broker, lesson))
+        if self.vhost.is_own:
+            self.delete_all()  # what a killed process has left in one that is used again
+
+    def _use_vhost(self, vhost: virtual_host.SharedVirtualHost) -> None:
+        """Start out in this virtual host, with nothing declared."""
+        self.vhost = vhost
+        self.broker = vhost.broker
         self.management = management.of(self.broker)
         self.message_ids = MessageIds()
         self.declared: dict[str, float] = {}  # the lab's queues, and when each was declared (monotonic)
+        self._exchanges: set[str] = set()
+        self._reserved: set[str] = set()  # names by which a program may have declared an exchange
         self._policies: set[str] = set()
         self._cancelled = threading.Event()
         self._thread = threading.local()  # ``connections``: those that this thread reuses
-        if self._vhost.is_own:
-            self.delete_all()  # what a killed process has left in one that is used again
 
     # --- connections ------------------------------------------------------------------------
 
     @property
     def amqp_url(self) -> str:
         """The broker's URL with the password, without heartbeats."""
-        self._vhost.reopen()  # notebooks go on after their last cell
+        self.vhost.reopen()  # notebooks go on after their last cell
         url = self.broker.amqp_url
         return url if "heartbeat=" in url else f"{url}{'&' if '?' in url else '?'}heartbeat=0"
 
     def parameters(self, name: str, **more: Any) -> pika.ConnectionParameters:
         """Return connection parameters for pika; the management page shows ``name``."""
-        self._vhost.reopen()  # notebooks go on after their last cell
+        self.vhost.reopen()  # notebooks go on after their last cell
         return self.broker.parameters(name, **more)
 
     @contextlib.contextmanager
     def channel(self, name: str = "lab") -> Iterator[BlockingChannel]:
         """Open a channel on a connection of its own, and close both at the end. pika's errors become the lab's."""
         parameters = None  # those of a cluster cost a request to each node
-        reusable: dict[str, pika.BlockingConnection] | None = getattr(self._thread, "connections", None)
+        reusable = self._reusable_connections()
         connection = reusable.pop(name, None) if reusable else None
+        channel = None
         try:
             if (channel := _channel_of(connection)) is None:
                 parameters = self.parameters(f"lab {self.lesson} {name}")
@@ -89,11 +98,22 @@ class LabSession:
                 connection = None
             raise
         finally:
-            if reusable is None or connection is None or name in reusable:
-                _close(connection)
-            else:
-                _close(channel)
-                reusable[name] = connection
+            if connection is not None:
+                self._release(name, connection, channel)
+
+    def _reusable_connections(self) -> dict[str, pika.BlockingConnection] | None:
+        """Return the idle connections by name; None if connections aren't kept at the moment."""
+        return getattr(self._thread, "connections", None)
+
+    def _release(
+        self, name: str, connection: pika.BlockingConnection, channel: BlockingChannel | None
+    ) -> None:
+        """Close the channel, and either keep the connection for the next one or close it too."""
+        if self._reusable_connections() is not None:
+            close_quietly(channel)
+        reusable = self._reusable_connections()
+        if reusable is None or reusable.setdefault(name, connection) is not connection:
+            close_quietly(connection)
 
     @contextlib.contextmanager
     def reuse_connections(self) -> Iterator[None]:
@@ -107,7 +127,7 @@ class LabSession:
         finally:
             del self._thread.connections
             for connection in connections.values():
-                _close(connection)
+                close_quietly(connection)
 
     def vhosts_for(self, vhost: str) -> dict[str, str]:
         """Return the virtual hosts that programs ask for if they know nothing of the lab's, with what they get."""
@@ -153,7 +173,12 @@ class LabSession:
         """Return the name, and count what a program declares by it as the lab's own."""
         self.check_ours(name)
         self.declared.setdefault(valid_queue_name(name), time.monotonic())
+        self._reserved.add(name)
         return name
+
+    def full_name(self, short: str) -> str:
+        """Return the name that a queue or an exchange has at the broker."""
+        return valid_queue_name(self.prefix + valid_queue_name(short))
 
     def declare(self, queue: str, arguments: Mapping[str, Any], *, durable: bool = True) -> None:
         """Declare an empty queue; one of this name that the lab has declared is deleted first."""
@@ -163,9 +188,22 @@ class LabSession:
                 channel.queue_declare(queue, durable=durable, arguments=dict(arguments))
         self.declared[queue] = time.monotonic()
 
+    def declare_exchange(self, exchange: str, exchange_type: str) -> None:
+        """Declare a durable exchange without bindings; one of this name that the lab has declared is deleted first."""
+        is_ours = self.vhost.is_own or exchange in self._exchanges or exchange in self._reserved
+        if not is_ours and exchange in self.management.exchanges(exchange):
+            raise UsageError(
+                f"There is already an exchange {exchange!r}, which this lab did not declare.",
+                do="Delete it in the management UI if it isn't needed, or choose another name.",
+            )
+        with self.channel() as channel:
+            channel.exchange_delete(exchange)
+            self._exchanges.add(exchange)
+            channel.exchange_declare(exchange, exchange_type, durable=True)
+
     def check_ours(self, *queues: str) -> None:
         """Raise ForeignQueueError if another program may need one of these queues, or its messages."""
-        if not self._vhost.is_own:
+        if not self.vhost.is_own:
             for queue in queues:
                 self._refuse_foreign(queue)
 
@@ -230,12 +268,22 @@ class LabSession:
 
     def delete_all(self) -> None:
         """Delete the lab's queues, exchanges and policies, whichever program has declared them."""
-        exchanges, policies = self.management.exchanges().keys() & self.declared, self._policies
-        if self._vhost.is_own:
+        exchanges, policies = self._declared_exchanges(), self._policies
+        if self.vhost.is_own:
             self.declared |= {queue.name: 0.0 for queue in self.management.queues()}
             exchanges = {name for name in self.management.exchanges() if name and not name.startswith("amq.")}
             with ignoring(AccessRefusedError):  # this user can have made none
                 policies = {*self.management.policies()}
+        self._delete(exchanges, policies)
+
+    def _declared_exchanges(self) -> set[str]:
+        """Return the exchanges that the lab has declared, or a program by a name that the lab has reserved."""
+        if not self._reserved:
+            return set(self._exchanges)
+        return self._exchanges | (self.management.exchanges().keys() & self._reserved)
+
+    def _delete(self, exchanges: set[str], policies: set[str]) -> None:
+        """Delete the lab's queues, and these exchanges and policies."""
         with self.reuse_connections():
             for queue in list(self.declared):
                 self.delete(queue)
@@ -244,7 +292,21 @@ class LabSession:
             self.management.delete_exchange(exchange)
         for policy in policies:
             self.management.delete_policy(policy)
+        self._forget_declarations()
+
+    def _forget_declarations(self) -> None:
+        self.declared.clear()
+        self._exchanges.clear()
+        self._reserved.clear()
         self._policies.clear()
+
+    def adopt(self, lane: LabSession) -> None:
+        """Take over what a lane couldn't delete."""
+        self.declared |= lane.declared
+        self._exchanges |= lane._exchanges
+        self._reserved |= lane._reserved
+        self._policies |= lane._policies
+        lane._forget_declarations()
 
     def close(self) -> None:
         """Delete the lab's virtual host, or what the lab has declared in another one.
@@ -253,8 +315,8 @@ class LabSession:
         """
         self._cancelled.clear()
         with ignoring(BrokerError, ManagementError):
-            self._vhost.close(self.delete_all)
-            self.declared.clear()
+            self.vhost.close(self.delete_all)
+            self._forget_declarations()
         self.management.close()
 
 
@@ -265,7 +327,8 @@ def _channel_of(connection: pika.BlockingConnection | None) -> BlockingChannel |
     return None
 
 
-def _close(closable: pika.BlockingConnection | BlockingChannel | None) -> None:
+def close_quietly(closable: pika.BlockingConnection | BlockingChannel | None) -> None:
+    """Close a connection or a channel, which the broker may have closed already."""
     with ignoring(AMQPError):
         if closable is not None:
             closable.close()

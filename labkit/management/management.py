@@ -76,6 +76,7 @@ class Management(ApiClient):
         self.vhost = vhost
         # Returns the worker's name for its consumer tags, if another part of the lab knows a better one.
         self.alias: Callable[[Sequence[str]], str | None] = lambda _: None
+        self.connection_prefix = ""  # what a connection's name has in front of the worker's name
 
     def __repr__(self) -> str:
         return f"<Management {self.url} as {self.username}>"
@@ -90,6 +91,7 @@ class Management(ApiClient):
         """Return a client for the same API with connections of its own, for another thread."""
         other = Management(self._urls, self.username, self._password, self.vhost, self.timeout)
         other.alias = self.alias
+        other.connection_prefix = self.connection_prefix
         return other
 
     def overview(self) -> Overview:
@@ -173,11 +175,10 @@ class Management(ApiClient):
         ]
         # The broker may list a channel before its connection, without details; the worker's name is unknown then.
         found = [channel for channel in found if channel.connection]
-        aliases = [self.alias(channel.tags) for channel in found]
-        return [
-            replace(channel, worker=alias) if alias else channel
-            for channel, alias in zip(found, aliases, strict=True)
-        ]
+        return [replace(channel, worker=self._worker_name(channel)) for channel in found]
+
+    def _worker_name(self, channel: Channel) -> str:
+        return self.alias(channel.tags) or channel.worker.removeprefix(self.connection_prefix)
 
     # ---- nodes --------------------------------------------------------------------------------
 

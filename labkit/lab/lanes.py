@@ -1,0 +1,143 @@
+"""Lanes: experiments that run at the same time in one lab, each on queues of its own."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Generic, Protocol, TypeVar
+
+import pika
+
+from labkit import checks
+from labkit.errors import BrokerError, ManagementError, UsageError
+from labkit.lab.lab_session import LabSession, close_quietly, valid_queue_name
+from labkit.ledger import Ledger
+from labkit.log import ignoring
+
+SEPARATOR = "/"  # between a lane's name and the name of a queue, an exchange or a connection
+
+
+class LaneSession(LabSession):
+    """A lane's part of a lab's session: the same virtual host, but its own queues and connection names."""
+
+    def __init__(self, parent: LabSession, name: str) -> None:
+        self.lesson = parent.lesson
+        self.say = parent.say
+        self.overview = parent.overview
+        self._use_vhost(parent.vhost)
+        self.prefix = name + SEPARATOR
+        self.management.connection_prefix = self.prefix
+        self._parent = parent
+        self._lock = threading.RLock()  # the lab's thread may close the lane while the lane's thread declares
+        self._idle_connections: dict[str, pika.BlockingConnection] | None = {}  # None once it's closed
+
+    def parameters(self, name: str, **more: Any) -> pika.ConnectionParameters:
+        """Return connection parameters for pika; the management UI shows the lane's name and ``name``."""
+        # Unlike a lab, a lane that outlives its virtual host must not re-create it.
+        return self.broker.parameters(f"{self.prefix}{name}", **more)
+
+    def _reusable_connections(self) -> dict[str, pika.BlockingConnection] | None:
+        """Keep connections until the lane closes: a race would otherwise open hundreds of them."""
+        return self._idle_connections
+
+    def declare(self, queue: str, arguments: Mapping[str, Any], *, durable: bool = True) -> None:
+        with self._lock:
+            self.raise_if_cancelled()
+            super().declare(queue, arguments, durable=durable)
+
+    def declare_exchange(self, exchange: str, exchange_type: str) -> None:
+        with self._lock:
+            self.raise_if_cancelled()
+            super().declare_exchange(exchange, exchange_type)
+
+    def delete_all(self) -> None:
+        """Delete the lane's queues, exchanges and policies, and nothing else."""
+        with self._lock:
+            self._delete(self._declared_exchanges(), self._policies)
+
+    def close(self) -> None:
+        """Delete what the lane has declared. If the broker is down, the lab does that when it closes."""
+        with self._lock:
+            self.cancel()
+            with ignoring(BrokerError, ManagementError):
+                self.delete_all()
+            self._parent.adopt(self)
+            connections = self._idle_connections or {}
+            self._idle_connections = None
+        for connection in list(connections.values()):
+            close_quietly(connection)
+        self.management.close()
+
+
+class HasExperiment(Protocol):
+    """The methods of ``Lab`` that are used here."""
+
+    @property
+    def ledger(self) -> Ledger: ...
+
+    def cancel(self) -> None: ...
+
+    def close(self) -> None: ...
+
+
+LabType = TypeVar("LabType", bound=HasExperiment)
+
+
+class Lanes(Generic[LabType]):
+    """The open lanes of a lab. The lab and its lanes share this object, and any thread may use it."""
+
+    def __init__(self, lab: LabType, session: LabSession) -> None:
+        self._lab = lab
+        self._session = session
+        self._open: dict[str, tuple[LabType, LaneSession]] = {}  # by name
+        self._lock = threading.Lock()
+
+    def __iter__(self) -> Iterator[LabType]:
+        with self._lock:
+            return iter([lane for lane, _ in self._open.values()])
+
+    def open(self, name: str, create: Callable[[LaneSession], LabType]) -> LabType:
+        """Return the lane that ``create`` makes from a new session. UsageError if the name can't be used."""
+        if SEPARATOR in checks.text("The name of the lane", name):
+            raise UsageError(
+                f"The name of the lane is {name!r}.",
+                do=f"Leave out the {SEPARATOR!r}, which separates a lane's name from the names of its queues.",
+            )
+        valid_queue_name(name)
+        with self._lock:
+            self._session.raise_if_cancelled()
+            if name in self._open:
+                raise UsageError(f"Lane {name!r} is already open.", do="Close it, or choose another name.")
+            self._session.vhost.reopen()  # notebooks go on after their last cell
+            session = LaneSession(self._session, name)
+            lane = create(session)
+            self._open[name] = lane, session
+        return lane
+
+    def discard(self, lane: LabType) -> None:
+        """Forget a lane that has been closed."""
+        with self._lock:
+            self._open = {name: entry for name, entry in self._open.items() if entry[0] is not lane}
+
+    def cancel(self) -> None:
+        """Raise CancelledError in the threads that use the lanes."""
+        for lane in self:
+            lane.cancel()
+
+    def close(self) -> None:
+        """Cancel and close all lanes; an error in one doesn't keep the others open."""
+        self.cancel()
+        with contextlib.ExitStack() as cleanup:
+            for lane in self:
+                cleanup.callback(lane.close)
+
+    def ledgers(self) -> list[Ledger]:
+        """Return the ledgers of the lab and all lanes: a broker outage affects every one of them."""
+        return [lab.ledger for lab in (self._lab, *self)]
+
+    def last_declared(self) -> float:
+        """Return when the newest queue of the lab or a lane was declared (monotonic), or 0 if there is none."""
+        with self._lock:
+            sessions = [self._session, *(session for _, session in self._open.values())]
+        return max(max(session.declared.copy().values(), default=0.0) for session in sessions)
