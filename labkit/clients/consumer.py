@@ -1,20 +1,24 @@
-"""A consumer: a client that subscribes to a queue, records its connections, and names messages without an id."""
+"""A consumer: a client that receives from its queues, records its connections, and names messages without an id."""
 
 from __future__ import annotations
 
 import threading
-from typing import Any
+from collections.abc import Sequence
 
 import pika
 from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
 from labkit import checks
+from labkit.clients.intake import Poller, Subscriber, consumer_tags
 from labkit.clients.messages import fingerprint_of, id_of
 from labkit.clients.reconnecting_client import ReconnectingClient
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.errors import LabError, UsageError
 from labkit.ledger import Kind, Ledger
+from labkit.ledger.routing import Subscription
+
+Arrival = Basic.Deliver | Basic.GetOk  # the method frame that comes with a message
 
 
 class SubscriptionCancelledError(LabError):
@@ -22,15 +26,17 @@ class SubscriptionCancelledError(LabError):
 
 
 class ConsumingClient(ReconnectingClient):
-    """Subscribes to ``queue``; of the ``settings`` it uses ``ack``, ``prefetch``, ``priority`` and ``reconnect``.
+    """Consumes from one queue or several, on one channel.
 
+    Of the ``settings`` it uses ``ack``, ``prefetch``, ``priority``, ``poll_interval`` and ``reconnect``. If the broker
+    ends one of its subscriptions, it reconnects, and continues once all of its queues exist.
     https://www.rabbitmq.com/docs/consumers
     """
 
     def __init__(
         self,
         parameters: pika.connection.Parameters,
-        queue: str,
+        queue: str | Sequence[str],
         *,
         name: str,
         ledger: Ledger | None,
@@ -38,54 +44,87 @@ class ConsumingClient(ReconnectingClient):
     ) -> None:
         checks.text("name", name)
         super().__init__(parameters, name=name, reconnect=settings.reconnect)
-        self.queue = checks.text("queue", queue)
+        self.queues = queue_names(queue)
+        self.queue = self.queues[0]
+        self.polls = settings.poll_interval is not None
+        self.consumer_tags = () if self.polls else consumer_tags(name, len(self.queues))
         self.settings = settings
         self.ack, self.prefetch, self.priority = settings.ack, settings.prefetch, settings.priority
         if ledger is not None and not isinstance(ledger, Ledger):
             raise UsageError(f"ledger is {ledger!r}.", do="Use a labkit.ledger.Ledger, or leave it out.")
         self.ledger = ledger if ledger is not None else Ledger()
         self._session = self.ledger.session(name)
-        self.subscribed = threading.Event()  # set once the broker has confirmed its first subscription
+        self.subscribed = threading.Event()  # set once it has subscribed to all queues, or is polling
         self._label = name  # Thread's own ``name`` is slow, and this is read four times a task
         self._connection_recorded = self._consuming = False  # recorded in the ledger; subscribed
-        self._unsubscribing = False  # it has asked the broker to end the subscription
-        # Unanswered messages without an id: fingerprint and task id by delivery tag. None: RabbitMQ requeues them.
-        self._nameless: dict[int, tuple[bytes, str]] | None = None
+        self._intake: Subscriber | Poller | None = None  # of the current channel
+        # Unanswered messages without an id: queue, fingerprint and task id by delivery tag.
+        # None: RabbitMQ requeues them.
+        self._nameless: dict[int, tuple[str, bytes, str]] | None = None
 
     @property
     def consuming(self) -> bool:
-        """True while it is subscribed. A worker in a task notices a lost connection only after the task."""
+        """True while it is subscribed or polling. A worker in a task notices a lost connection only after the task."""
         return self._consuming
 
-    def _delivered(self, _: Channel, method: Basic.Deliver, properties: BasicProperties, body: bytes) -> None:
+    def _delivered(self, _: Channel, method: Arrival, properties: BasicProperties, body: bytes) -> None:
         """Called in the loop when a message has arrived."""
         raise NotImplementedError
 
+    def _start_next(self) -> None:
+        """Called in the loop when a polling client can fetch again; it calls ``_fetch()`` when it is free."""
+        raise NotImplementedError
+
+    def _fetch(self) -> None:
+        if isinstance(self._intake, Poller):
+            self._intake.fetch()
+
     def _use_channel(self, channel: Channel) -> None:
-        self._nameless, self._unsubscribing = {}, False
-        channel.add_on_cancel_callback(self._subscription_cancelled)
-        if self.prefetch is not None:
-            channel.basic_qos(prefetch_count=self.prefetch)
+        self._nameless = {}
+        self.ledger.routing.subscriptions[self._label] = Subscription(
+            queue=self.queue,
+            prefetch=0 if self.polls else self.prefetch or 0,
+            queues=self.queues,
+            priority=self.priority,
+            polls=self.polls,
+        )
         self._session.connected(self.ack)
         self._connection_recorded = True
-        channel.basic_consume(
-            self.queue,
-            self._delivered,
+        self._intake = self._make_intake(channel)
+        self._intake.start()
+
+    def _make_intake(self, channel: Channel) -> Subscriber | Poller:
+        if self.settings.poll_interval is not None:
+            return Poller(
+                channel,
+                self.queues,
+                auto_ack=self.ack == "automatic",
+                interval=self.settings.poll_interval,
+                call_later=self._call_later,
+                on_message=self._delivered,
+                on_ready=self._intake_ready,
+                on_idle=self._start_next,
+            )
+        return Subscriber(
+            channel,
+            dict(zip(self.consumer_tags, self.queues, strict=True)),
             auto_ack=self.ack == "automatic",
-            consumer_tag=self._label,
-            arguments=None if self.priority is None else {"x-priority": self.priority},
-            callback=self._subscription_confirmed,
+            prefetch=self.prefetch,
+            priority=self.priority,
+            on_message=self._delivered,
+            on_ready=self._intake_ready,
+            on_cancel=self._subscription_cancelled,
         )
 
-    def _subscription_confirmed(self, _: Any) -> None:
+    def _intake_ready(self) -> None:
         self._consuming = True
         self._mark_connected()
         self.subscribed.set()
 
-    def _subscription_cancelled(self, _: Any) -> None:
-        """Called when the broker has ended the subscription."""
+    def _subscription_cancelled(self, queue: str) -> None:
+        """Called when the broker has ended a subscription."""
         self._close_because(
-            SubscriptionCancelledError(f"The broker cancelled {self._label}'s subscription to {self.queue}.")
+            SubscriptionCancelledError(f"The broker cancelled {self._label}'s subscription to {queue}.")
         )
 
     def _handle_disconnect(self, error: LabError) -> bool:
@@ -97,52 +136,72 @@ class ConsumingClient(ReconnectingClient):
     def _forget_deliveries(self) -> None:
         """Forget the deliveries of a closed connection: RabbitMQ requeues them."""
         self._connection_recorded = self._consuming = False
+        self._intake = None
         self._return_nameless()
 
     def _close_connection(self) -> None:
-        """Cancel the subscription first, and close the connection when the broker has confirmed that.
+        """Stop the intake first, and close the connection when no more messages can arrive.
 
         Everything that the broker sent until then counts as delivered, and pika drops it on a closing channel.
         """
         self._return_nameless()
         channel = self._channel
-        if channel is None or not channel.is_open or not self._consuming:
+        if channel is None or not channel.is_open or self._intake is None:
             super()._close_connection()
-        elif not self._unsubscribing:
-            self._unsubscribing = True
-            close = super()._close_connection
-            channel.basic_cancel(self._label, callback=lambda _: close())
+        elif not self._intake.stopping:
+            self._intake.stop(super()._close_connection)
             self._cut_when_silent(self._bytes_received())
+
+    def _channel_closed(self, channel: Channel, reason: Exception) -> None:
+        super()._channel_closed(channel, reason)
+        if self._intake is not None and self._intake.stopping:
+            # The reply that the intake is waiting for won't come.
+            super()._close_connection()
 
     # --- messages without an id of their own --------------------------------------------------
 
-    def _name_message(self, tag: int, properties: BasicProperties, body: bytes, redelivered: bool) -> str:
+    def _name_message(self, method: Arrival, properties: BasicProperties, body: bytes) -> str:
         """Return an id for a message whose own id is missing or not unique, the same at each delivery."""
         message_ids, own_id = self.ledger.message_ids, id_of(properties, body)
         if own_id and not message_ids.tapped and own_id not in message_ids.shared:
             return own_id
         fingerprint = fingerprint_of(own_id, properties, body)
+        assert self._intake is not None and method.delivery_tag is not None  # a message has just arrived
+        queue = self._intake.queue_of(method)
         with message_ids.lock:
-            task_id = message_ids.delivered(self.queue, fingerprint, redelivered)
+            task_id = message_ids.delivered(queue, fingerprint, method.redelivered)
             if self.ack != "automatic":
                 if self._nameless is None:
-                    message_ids.requeued(self.queue, fingerprint, task_id)
+                    message_ids.requeued(queue, fingerprint, task_id)
                 else:
-                    self._nameless[tag] = fingerprint, task_id
+                    self._nameless[method.delivery_tag] = queue, fingerprint, task_id
             return task_id
 
     def _return_nameless(self) -> None:
         """Note that those that are unanswered return to the queue, before another consumer gets them."""
         message_ids = self.ledger.message_ids
         with message_ids.lock:
-            for fingerprint, task_id in (self._nameless or {}).values():
-                message_ids.requeued(self.queue, fingerprint, task_id)
+            for queue, fingerprint, task_id in (self._nameless or {}).values():
+                message_ids.requeued(queue, fingerprint, task_id)
             self._nameless = None
 
     def _nameless_answered(self, tag: int, recorded_as: int) -> None:
         """Note where a message goes that is answered with this Kind of event."""
         if self._nameless and (known := self._nameless.pop(tag, None)):
+            queue, fingerprint, task_id = known
             if recorded_as == Kind.REQUEUED:
-                self.ledger.message_ids.requeued(self.queue, *known)
+                self.ledger.message_ids.requeued(queue, fingerprint, task_id)
             elif recorded_as in (Kind.DEAD_LETTERED, Kind.DELAYED):
-                self.ledger.message_ids.moved(*known)
+                self.ledger.message_ids.moved(fingerprint, task_id)
+
+
+def queue_names(queue: str | Sequence[str]) -> tuple[str, ...]:
+    """Return one queue name, or a list of them, as a tuple; UsageError if it is empty or repeats a name."""
+    if isinstance(queue, str | bytes) or not isinstance(queue, Sequence):
+        return (checks.text("queue", queue),)
+    names = tuple(checks.text("queue", name) for name in queue)
+    if not names:
+        raise checks.refused("queue", queue, "Use a queue name, or a list with at least one name.")
+    if len(set(names)) < len(names):
+        raise checks.refused("queue", queue, "List each queue only once.")
+    return names

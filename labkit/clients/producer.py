@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Iterable
-from typing import Any
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
 
 import pika
 from pika.channel import Channel
@@ -26,12 +26,27 @@ from labkit.errors import (
 )
 from labkit.ledger import Kind, Ledger
 from labkit.tasks import Task
+from labkit.words import brief
 
 PUBLISHED, CONFIRMED = int(Kind.PUBLISHED), int(Kind.CONFIRMED)  # an Enum's attributes are slow
 MAX_UNCONFIRMED = 65_535  # messages that may wait for their confirms
 BATCH_SIZE = 100  # messages published before the connection is served again
 MAX_UNSENT_BYTES = 262_144  # bytes that wait to be sent, before more is published
 ELECTION_TIMEOUT = 10.0  # seconds in which a queue of a cluster that has lost a node may be without a leader
+MAX_PRIORITY = 255  # a message's priority is one byte
+
+
+class Route(NamedTuple):
+    """Where and how a producer publishes one task.
+
+    ``queue``        the queue in which the message ends up
+    ``priority``     the message's priority, 0 to 255
+    ``routing_key``  for an exchange that doesn't route by queue name; without one, it is the queue's name
+    """
+
+    queue: str
+    priority: int | None = None
+    routing_key: str | None = None
 
 
 class NoLeaderError(BrokerError):
@@ -50,6 +65,7 @@ class Producer(ReconnectingClient):
     ``persistent``  delivery mode 2 instead of 1
     ``rate``        tasks a second, at most; None: as the tasks' own delays say
     ``exchange``    the default exchange routes by the queue's name
+    ``routes``      a ``Route`` by task id, for tasks that go to another queue or have a message priority
     ``mandatory``   have messages returned that reach no queue (only with confirms)
     ``reconnect``   True: continue after a lost connection
 
@@ -71,6 +87,7 @@ class Producer(ReconnectingClient):
         exchange: str = "",
         mandatory: bool = False,
         reconnect: bool = True,
+        routes: Mapping[str, Route] | None = None,
     ) -> None:
         if rate is not None:
             checks.number("rate", rate, above=0, unit="tasks a second, or None")
@@ -88,6 +105,10 @@ class Producer(ReconnectingClient):
             confirms if isinstance(confirms, bool) else checks.whole("confirms", confirms, 0, MAX_UNCONFIRMED)
         )
         self.persistent, self.rate, self.exchange, self.mandatory = persistent, rate, exchange, mandatory
+        self.routes = {} if routes is None else _valid_routes(routes, self.workload, exchange)
+        self._default_route = Route(self.queue)
+        queue_of = {task.id: self.routes.get(task.id, self._default_route).queue for task in self.workload}
+        self.queues = tuple(dict.fromkeys(queue_of.values())) or (self.queue,)  # all that get a task
         self.ledger = ledger if ledger is not None else Ledger()
         self.published = 0  # tasks that are published, and confirmed or returned if that is asked for
         self._next = 0  # the index in the workload of the first task that was not published yet
@@ -102,6 +123,7 @@ class Producer(ReconnectingClient):
         self._bytes_sent = 0  # on this connection, when nothing was left to send
         self._failed = False  # True after an error that a new attempt cannot fix
         self.ledger.add(self.workload)
+        self.ledger.routing.add_tasks(queue_of, persistent)
 
     # --- for any thread ----------------------------------------------------------------
 
@@ -222,15 +244,19 @@ class Producer(ReconnectingClient):
         else:
             self._next += 1
         self._publish_number += 1
+        queue, priority, routing_key = self.routes.get(task.id, self._default_route)
         properties = BasicProperties(
-            message_id=task.id, content_type=task.content_type, delivery_mode=2 if self.persistent else 1
+            message_id=task.id,
+            content_type=task.content_type,
+            delivery_mode=2 if self.persistent else 1,
+            priority=priority,
         )
         self.ledger.record(PUBLISHED, task.id)  # first: a worker may get it before basic_publish returns
         if self.confirms:
             self._unconfirmed[self._publish_number] = index
         else:
             self.published += 1
-        channel.basic_publish(self.exchange, self.queue, task.body, properties, self.mandatory)
+        channel.basic_publish(self.exchange, routing_key or queue, task.body, properties, self.mandatory)
 
     def _may_lack_leader(self) -> bool:
         """Return True if a refusal may be temporary: a cluster's queue is choosing its leader."""
@@ -292,3 +318,37 @@ def _valid_workload(workload: Iterable[Task]) -> list[Task]:
             "Two tasks of the workload have the same id.", do="Let tasks.workload(…) give the ids."
         )
     return workload
+
+
+def _valid_routes(routes: Mapping[str, Route], workload: list[Task], exchange: str) -> dict[str, Route]:
+    """Return a copy of the routes; UsageError if one is invalid or belongs to no task of the workload."""
+    task_ids = {task.id for task in workload}
+    valid = {}
+    for task_id, route in checks.mapping("routes", routes).items():
+        if task_id not in task_ids:
+            raise UsageError(
+                f"There is a route for {brief(task_id)}, but no task in the workload has that id.",
+                do="Use the tasks' ids as keys: {task.id: Route(queue)}.",
+                field="routes",
+            )
+        valid[task_id] = _valid_route(route, f"route for task {task_id}", exchange)
+    return valid
+
+
+def _valid_route(route: Route, what: str, exchange: str) -> Route:
+    if not isinstance(route, Route):
+        raise checks.refused(f"The {what}", route, "Use a Route, for example Route('emails', priority=5).")
+    queue, priority, routing_key = route
+    checks.text(f"The queue in the {what}", queue)
+    if priority is not None:
+        priority = checks.whole(f"The priority in the {what}", priority, 0, MAX_PRIORITY)
+    if routing_key not in (None, "", queue):
+        checks.text(f"The routing key in the {what}", routing_key)
+        if not exchange:
+            raise UsageError(
+                f"The {what} has the routing key {brief(routing_key)}, so the default exchange won't route it to"
+                f" {brief(queue)}.",
+                do="Pass exchange=…, or leave out the routing key.",
+                field="routes",
+            )
+    return Route(queue, priority, routing_key)

@@ -1,4 +1,4 @@
-"""Run the tasks of a queue one after the other, from the delivery to the acknowledgement."""
+"""Run the tasks of a consumer one after the other, from the delivery to the acknowledgement."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from typing import Any
 
 from pika.channel import Channel
 from pika.exceptions import ChannelClosedByBroker
-from pika.spec import Basic, BasicProperties
+from pika.spec import BasicProperties
 
 from labkit import checks
-from labkit.clients.consumer import ConsumingClient, SubscriptionCancelledError
+from labkit.clients.consumer import Arrival, ConsumingClient, SubscriptionCancelledError
 from labkit.clients.event_loop import PausableTimer
 from labkit.clients.messages import ReceivedMessage, death_history
 from labkit.clients.republisher import Republisher, Step
@@ -49,6 +49,13 @@ class TaskRunner(ConsumingClient):
             checks.text("dead_letter_queue", settings.dead_letter_queue)
         if self._retries is not None and not isinstance(self._retries, Retries):
             raise UsageError(f"retries is {self._retries!r}.", do="Use what lab.retries(queue, …) returned.")
+        if self._retries is not None and len(self.queues) > 1:
+            raise UsageError(
+                f"{self._label} has retries and {len(self.queues)} queues, but every retried task would return"
+                f" to {self._retries.queue}.",
+                do="Use separate workers for each queue, or leave out retries.",
+                field="retries",
+            )
         self.current: str | None = None  # the id of the task that it works on
         self._speed = settings.speed
         self._listener = listener
@@ -91,7 +98,7 @@ class TaskRunner(ConsumingClient):
                 return
             if self._retries is not None or self.on_error == "dead-letter":
                 self._republisher = Republisher(channel, self._republished)
-            if self.prefetch == 1:
+            if self.prefetch == 1 or self.polls:
                 self._send_unbuffered()
             super()._use_channel(channel)
 
@@ -113,7 +120,7 @@ class TaskRunner(ConsumingClient):
 
     # --- from one task to the next -----------------------------------------------------------
 
-    def _delivered(self, _: Channel, method: Basic.Deliver, properties: BasicProperties, body: bytes) -> None:
+    def _delivered(self, _: Channel, method: Arrival, properties: BasicProperties, body: bytes) -> None:
         """Record a delivery, and start it when those before it are done."""
         if self._cut_socket is self._socket:
             return
@@ -121,7 +128,7 @@ class TaskRunner(ConsumingClient):
         task_id: Any = properties.message_id  # pika returns bytes if it is not UTF-8
         redelivered, ids = method.redelivered, self.ledger.message_ids
         if not task_id or ids.tapped or task_id in ids.shared or not isinstance(task_id, str):
-            task_id = self._name_message(tag, properties, body, redelivered)
+            task_id = self._name_message(method, properties, body)
         if not self._run_immediately(tag, task_id, properties, body, redelivered):
             note = death_history(properties.headers) if properties.headers else None
             self._session.delivered(task_id, tag, redelivered=redelivered, note=note)
@@ -154,20 +161,23 @@ class TaskRunner(ConsumingClient):
         return self._only_dots and properties.content_type == TEXT and body.isascii()
 
     def _start_next(self) -> None:
-        """Start the next task, if there is one and the worker is free."""
+        """Start the next task, if the worker is free; a polling worker fetches it first."""
         if self._task is not None:
             return
         if self._is_closed:
             self._stop_loop()
         elif self.leaving:
             self._close_connection()
-        elif not self._paused and self._buffer and self._close_reason is None:
-            self._start_task(self._buffer.popleft())
+        elif not self._paused and self._close_reason is None:
+            if self._buffer:
+                self._start_task(self._buffer.popleft())
+            else:
+                self._fetch()
 
     def _end_task(self) -> None:
         """Start the next task after the connection has been served, if there is anything to do."""
         self._task = self.current = None
-        if self._buffer or self.leaving or self._is_closed:
+        if self._buffer or self.polls or self.leaving or self._is_closed:
             self._call_later(self._start_next)
 
     # --- a task ------------------------------------------------------------------------------

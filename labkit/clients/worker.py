@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from enum import Enum
 from typing import Any
 
@@ -43,6 +43,7 @@ class Worker(TaskRunner):
     """Consumes from ``queue``, does the tasks one after the other, and records that in the ``ledger``.
 
     ``parameters``      where to connect (its connection name becomes the worker's name)
+    ``queue``           a name, or several: then it has a consumer for each, and the prefetch applies to each
     ``listener``        notified of what it does, in this thread; ``on_event`` is the earlier form of it
     ``settings``        see ``WorkerSettings``; UsageError for one that makes no sense
     """
@@ -51,7 +52,7 @@ class Worker(TaskRunner):
     def __init__(
         self,
         parameters: pika.connection.Parameters,
-        queue: str,
+        queue: str | Sequence[str],
         *,
         name: str,
         ledger: Ledger | None = None,
@@ -107,7 +108,7 @@ class Worker(TaskRunner):
     def pause(self) -> None:
         """Pause its work. It stays connected, answers heartbeats and receives tasks as before.
 
-        No task starts or ends until ``resume()``, except one whose handler is running.
+        No task starts or ends until ``resume()``, except one whose handler is running. A polling worker stops polling.
         """
         self._set_paused(True)
 

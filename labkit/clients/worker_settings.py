@@ -13,6 +13,7 @@ from dataclasses import Field, dataclass, field, fields
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit import checks
+from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
 
 if TYPE_CHECKING:
@@ -126,6 +127,8 @@ class WorkerSettings(TeamSettings):
     ``dead_letter_queue`` where failed tasks are published with ``on_error="dead-letter"``
     ``retries``           instead of ``on_error``: failed tasks wait and are tried again, see ``Retries``
     ``priority``          consumer priority (``x-priority``)
+    ``poll_interval``     poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever all
+                          queues are empty; the prefetch doesn't apply
     ``crash_in``          crash by itself in its n-th task: in the "middle" of the work, or "after" the work and
     ``crash_when``        before the acknowledgement
     """
@@ -150,10 +153,22 @@ class WorkerSettings(TeamSettings):
         None,
         check=lambda name, value: None if value is None else checks.whole(name, value, -(2**31), 2**31 - 1),
     )
+    poll_interval: float | None = setting(
+        None, check=lambda name, value: None if value is None else checks.seconds(name, value)
+    )
     crash_in: int | None = setting(
         None, check=lambda name, value: None if value is None else checks.whole(name, value, 1, 2**31 - 1)
     )
     crash_when: str = setting("middle", choices=("middle", "after"))
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        if self.poll_interval is not None and self.priority is not None:
+            raise UsageError(
+                "A polling worker can't have a consumer priority, because it doesn't subscribe.",
+                do="Leave out priority or poll_interval.",
+                field="priority",
+            )
 
 
 def options() -> list[Field[Any]]:

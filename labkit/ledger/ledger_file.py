@@ -9,18 +9,21 @@ from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 from itertools import islice
 from pathlib import Path
-from typing import Any, TextIO
+from typing import Any, TextIO, TypeVar
 
 from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
 from labkit.ledger.ledger import Ledger
 from labkit.ledger.queue_depths import QueueDepths
+from labkit.ledger.routing import Routing, Subscription
 from labkit.tasks import Task
 
-# 1 had no delivery numbers, 2 had fewer kinds of events, and 3 had no unpublished tasks, gaps or queue depths.
+# 1 had no delivery numbers, 2 had fewer kinds of events, and 3 had no unpublished tasks, gaps, queue depths or
+# routing.
 FORMAT = 4
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
+T = TypeVar("T")
 
 
 def to_lines(ledger: Ledger) -> Iterator[str]:
@@ -30,18 +33,42 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
     """
     count = len(ledger)  # before the tasks are listed, so that every task of these events is among them
     depths = None if ledger.depths is None else asdict(ledger.depths)
-    yield json.dumps(
-        {"ledger": FORMAT, "started_at": ledger.started_at, "gaps": ledger.gaps, "depths": depths}
-    )
+    subscriptions = ledger.routing.subscriptions.copy()
+    header = {
+        "ledger": FORMAT,
+        "started_at": ledger.started_at,
+        "gaps": ledger.gaps,
+        "depths": depths,
+        "subscriptions": {worker: _subscription_fields(how) for worker, how in subscriptions.items()},
+    }
+    yield json.dumps(header)
     unrecorded = [task.id for task in ledger.unrecorded_tasks()]
     for task_id in dict.fromkeys([*ledger.task_ids(), *unrecorded]):
-        task = ledger.task(task_id)
-        known = {"cost": task.cost, "kind": task.kind, "delay": task.delay} if task else {}
-        yield json.dumps({"task": task_id, **known})
+        yield json.dumps(_task_fields(ledger, task_id))
     for event in islice(ledger.events(), count):
         row = [round(event.time, 6), event.kind.name, event.task_id, event.worker, event.note, event.delivery]
         yield json.dumps(row)
     yield json.dumps({"events": count})
+
+
+def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
+    fields: dict[str, Any] = {"task": task_id}
+    optional: dict[str, Any] = {}
+    if task := ledger.task(task_id):
+        fields |= {"cost": task.cost, "kind": task.kind, "delay": task.delay}
+        optional |= {"key": task.key, "class": task.task_class, "priority": task.priority}
+    optional["queue"] = ledger.routing.queue_of.get(task_id)
+    optional["transient"] = task_id in ledger.routing.transient
+    return fields | {name: value for name, value in optional.items() if value}
+
+
+def _subscription_fields(subscription: Subscription) -> dict[str, Any]:
+    return {
+        "queues": subscription.queues,
+        "prefetch": subscription.prefetch,
+        "priority": subscription.priority,
+        "polls": subscription.polls,
+    }
 
 
 def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
@@ -50,6 +77,7 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
     tasks: dict[str, Task | None] = {}
     gaps: list[str] = []
     depths: QueueDepths | None = None
+    routing = Routing()
 
     def events() -> Iterator[tuple[Any, ...]]:
         nonlocal number, started_at, complete, file_format, gaps, depths
@@ -73,10 +101,15 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
                 started_at = _finite(entry["started_at"])
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
+                for worker, saved in _field(entry, "subscriptions", {}).items():
+                    routing.subscriptions[worker] = _subscription(saved)
             elif "events" in entry:
                 complete = entry["events"] == count
             elif "task" in entry:
                 tasks[entry["task"]] = _task(entry)
+                persistent = not _field(entry, "transient", False)
+                if queue := _field(entry, "queue", ""):
+                    routing.add_task(entry["task"], queue, persistent)
 
     try:
         found = Ledger.from_events(events())
@@ -91,6 +124,7 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
     found.started_at = started_at
     found.gaps = tuple(gaps)
     found.depths = depths
+    found.routing = routing
     found.add(task for task in tasks.values() if task is not None)
     return found
 
@@ -100,7 +134,7 @@ def _without_surrogates(entry: Any) -> Any:
     if isinstance(entry, list):
         return [_without_surrogates(value) for value in entry]
     if isinstance(entry, dict):
-        return {key: _without_surrogates(value) for key, value in entry.items()}
+        return {checks.encodable(key): _without_surrogates(value) for key, value in entry.items()}
     return checks.encodable(entry) if isinstance(entry, str) else entry
 
 
@@ -111,7 +145,41 @@ def _task(entry: dict[str, Any]) -> Task | None:
         return None
     _require(isinstance(entry["kind"], str), "a task without a kind")
     cost, delay = _finite(entry["cost"]), _finite(entry.get("delay", 0.0))
-    return Task(entry["task"], b"", cost=cost, kind=entry["kind"], delay=delay)
+    priority = _field(entry, "priority", 0)
+    _require(0 <= priority <= 255, "a task's priority is not from 0 to 255")
+    return Task(
+        entry["task"],
+        b"",
+        cost=cost,
+        kind=entry["kind"],
+        delay=delay,
+        key=_field(entry, "key", ""),
+        task_class=_field(entry, "class", ""),
+        priority=priority,
+    )
+
+
+def _subscription(saved: Any) -> Subscription:
+    """Return a worker's subscription from its entry in the header."""
+    _require(isinstance(saved, dict), "a subscription is not an object")
+    queues: list[Any] = _field(saved, "queues", [])
+    _require(all(isinstance(queue, str) for queue in queues), "a queue name is not a string")
+    prefetch = _field(saved, "prefetch", 0)
+    _require(prefetch >= 0, "a prefetch count is negative")
+    return Subscription(
+        queue=queues[0] if queues else "",
+        prefetch=prefetch,
+        queues=tuple(queues),
+        priority=None if saved.get("priority") is None else _field(saved, "priority", 0),
+        polls=_field(saved, "polls", False),
+    )
+
+
+def _field(entry: dict[str, Any], name: str, default: T) -> T:
+    """Return an optional field, which must have the same type as its ``default``."""
+    value: T = entry.get(name, default)
+    _require(type(value) is type(default), f"the field {name!r} has the wrong type")
+    return value
 
 
 def _depths(saved: Any) -> QueueDepths | None:

@@ -1,25 +1,48 @@
-"""Remember which queue each task was published to and what each worker subscribed to; events don't name queues."""
+"""Remember which queue each task was published to and what each worker consumes from; events don't name queues."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from itertools import islice
+from typing import Any
 
 MAX_TASKS = 20_000  # a tap may run for days
 
 
-class Subscription(NamedTuple):
-    """A worker's queue and prefetch count; 0 means no limit."""
+@dataclass(frozen=True)
+class Subscription:
+    """How a worker receives its tasks.
+
+    ``queue``     its first queue; "" if that isn't known
+    ``prefetch``  the prefetch count of each of its consumers; 0 means no limit, and doesn't apply if it polls
+    ``queues``    all of its queues
+    ``priority``  its consumer priority
+    ``polls``     True if it calls ``basic_get`` instead of subscribing
+    """
 
     queue: str
     prefetch: int
+    queues: tuple[str, ...] = ()
+    priority: int | None = None
+    polls: bool = False
+
+    def __post_init__(self) -> None:
+        if self.queue and not self.queues:
+            object.__setattr__(self, "queues", (self.queue,))
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter((self.queue, self.prefetch))
 
 
 @dataclass
 class Routing:
-    """The queues of one experiment's tasks and workers, as far as they are known. It isn't saved with a run."""
+    """The queues of one experiment's tasks and workers, as far as they are known.
 
-    queue_of: dict[str, str] = field(default_factory=dict)  # by task id
+    Producers, workers and taps fill it in from their own threads, so iterate over copies.
+    """
+
+    queue_of: dict[str, str] = field(default_factory=dict)  # by task id; of the first MAX_TASKS tasks
     transient: set[str] = field(default_factory=set)  # ids of tasks whose messages aren't persistent
     subscriptions: dict[str, Subscription] = field(default_factory=dict)  # by worker
 
@@ -30,9 +53,16 @@ class Routing:
             if not persistent:
                 self.transient.add(task_id)
 
+    def add_tasks(self, queue_of: Mapping[str, str], persistent: bool) -> None:
+        """Record the queues of a whole workload, by task id."""
+        room = max(0, MAX_TASKS - len(self.queue_of))
+        added = dict(islice(queue_of.items(), room))
+        if not persistent:
+            self.transient.update(added)
+        self.queue_of.update(added)
+
     def uses(self, queue: str) -> bool:
-        """Return True if a task was published to this queue, or a worker has subscribed to it."""
-        # Copies, because a tap adds to both from its own thread.
+        """Return True if a task was published to this queue, or a worker consumes from it."""
         subscriptions = self.subscriptions.copy().values()
-        consumed = any(subscription.queue == queue for subscription in subscriptions)
+        consumed = any(queue in subscription.queues for subscription in subscriptions)
         return consumed or queue in self.queue_of.copy().values()

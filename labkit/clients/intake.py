@@ -1,0 +1,214 @@
+"""The two ways in which a consumer receives messages: it subscribes to its queues, or it polls them.
+
+An intake belongs to one channel, and all of its methods are called in that connection's event loop.
+https://www.rabbitmq.com/docs/consumers#subscribing, https://www.rabbitmq.com/docs/consumers#polling
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from itertools import cycle
+from typing import Any
+
+from pika.channel import Channel
+from pika.spec import Basic, BasicProperties
+
+from labkit import checks
+
+OnMessage = Callable[[Channel, Any, BasicProperties, bytes], None]
+Callback = Callable[[], None]
+
+
+def consumer_tags(name: str, count: int) -> tuple[str, ...]:
+    """Return a consumer tag for each of a client's ``count`` queues: "ada", "ada#2", "ada#3"."""
+    tags = [name]
+    for number in range(2, count + 1):
+        suffix = f"#{number}"
+        room = checks.LONGEST_NAME - len(suffix)
+        tag = name.encode()[:room].decode(errors="ignore") + suffix
+        # A name of the maximum length may end with this very suffix.
+        tags.append(tag if tag != name else suffix)
+    return tuple(tags)
+
+
+def check_queues(channel: Channel, queues: Sequence[str], then: Callback) -> None:
+    """Call ``then`` once all queues are known to exist; RabbitMQ closes the channel if one doesn't."""
+    for queue in queues[:-1]:
+        channel.queue_declare(queue, passive=True, callback=lambda _: None)
+    channel.queue_declare(queues[-1], passive=True, callback=lambda _: then())
+
+
+class Subscriber:
+    """Runs a consumer for each queue, to which RabbitMQ pushes messages.
+
+    ``queues``     by consumer tag
+    ``priority``   the consumer priority (``x-priority``)
+    ``on_ready``   called when the broker has confirmed all subscriptions
+    ``on_cancel``  called with a queue whose subscription the broker has ended
+    """
+
+    def __init__(
+        self,
+        channel: Channel,
+        queues: Mapping[str, str],
+        *,
+        auto_ack: bool,
+        prefetch: int | None,
+        priority: int | None,
+        on_message: OnMessage,
+        on_ready: Callback,
+        on_cancel: Callable[[str], None],
+    ) -> None:
+        self.stopping = False
+        self._channel = channel
+        self._queues = queues
+        self._auto_ack = auto_ack
+        self._prefetch = prefetch
+        self._priority = priority
+        self._on_message = on_message
+        self._on_ready = on_ready
+        self._on_cancel = on_cancel
+        self._requested = False  # basic.consume has been called for all queues
+        self._confirmed = 0  # subscriptions
+
+    def start(self) -> None:
+        """Subscribe to all queues, or to none if one of them is missing."""
+        self._channel.add_on_cancel_callback(self._cancelled_by_broker)
+        if self._prefetch is not None:
+            self._channel.basic_qos(prefetch_count=self._prefetch)
+        if len(self._queues) == 1:
+            self._subscribe()
+        else:
+            # Otherwise every failed attempt would take messages from the queues before the missing one.
+            check_queues(self._channel, list(self._queues.values()), self._subscribe)
+
+    def queue_of(self, method: Any) -> str:
+        """Return the queue from which a message was delivered."""
+        return self._queues[method.consumer_tag]
+
+    def stop(self, then: Callback) -> None:
+        """Cancel the subscriptions, and call ``then`` when no more messages can arrive."""
+        self.stopping = True
+        if not self._requested:
+            then()
+            return
+        *tags, last_tag = self._queues
+        for tag in tags:
+            self._channel.basic_cancel(tag, callback=lambda _: None)
+        # pika sends each request after the reply to the previous one.
+        self._channel.basic_cancel(last_tag, callback=lambda _: then())
+
+    def _subscribe(self) -> None:
+        if self.stopping or not self._channel.is_open:
+            return
+        self._requested = True
+        for tag, queue in self._queues.items():
+            self._channel.basic_consume(
+                queue,
+                self._on_message,
+                auto_ack=self._auto_ack,
+                consumer_tag=tag,
+                arguments=None if self._priority is None else {"x-priority": self._priority},
+                callback=self._subscribed,
+            )
+
+    def _subscribed(self, _: Any) -> None:
+        self._confirmed += 1
+        if self._confirmed == len(self._queues) and not self.stopping:
+            self._on_ready()
+
+    def _cancelled_by_broker(self, frame: Any) -> None:
+        self._on_cancel(self.queue_of(frame.method))
+
+
+class Poller:
+    """Fetches one message at a time with ``basic_get``, from each queue in turn.
+
+    ``interval``  seconds to sleep after all queues were empty
+    ``on_ready``  called at the broker's first reply
+    ``on_idle``   called whenever it can fetch again; the client then calls ``fetch`` as soon as it is free
+    """
+
+    def __init__(
+        self,
+        channel: Channel,
+        queues: Sequence[str],
+        *,
+        auto_ack: bool,
+        interval: float,
+        call_later: Callable[[Callback, float], None],
+        on_message: OnMessage,
+        on_ready: Callback,
+        on_idle: Callback,
+    ) -> None:
+        self.stopping = False
+        self._channel = channel
+        self._queues = queues
+        self._auto_ack = auto_ack
+        self._interval = interval
+        self._call_later = call_later
+        self._on_message = on_message
+        self._on_ready = on_ready
+        self._on_idle = on_idle
+        self._rotation = cycle(queues)
+        self._queue = ""  # of the latest request
+        self._empty_replies = 0  # since the last message or sleep
+        self._awake = False
+        self._ready = False
+        self._reply_pending = False
+        self._after_reply: Callback | None = None
+
+    def start(self) -> None:
+        """Begin polling, unless a queue is missing."""
+        self._channel.add_callback(self._got_nothing, [Basic.GetEmpty], one_shot=False)
+        check_queues(self._channel, self._queues, self._wake_up)
+
+    def fetch(self) -> None:
+        """Ask the next queue for a message; do nothing while it sleeps or waits for a reply."""
+        if self._awake and not self._reply_pending and not self.stopping and self._channel.is_open:
+            self._reply_pending = True
+            self._queue = next(self._rotation)
+            self._channel.basic_get(self._queue, self._got_message, auto_ack=self._auto_ack)
+
+    def queue_of(self, method: Any) -> str:
+        """Return the queue from which the latest message came; basic.get-ok doesn't name it."""
+        return self._queue
+
+    def stop(self, then: Callback) -> None:
+        """Stop polling, and call ``then`` when no more messages can arrive."""
+        self.stopping = True
+        if self._reply_pending:
+            self._after_reply = then
+        else:
+            then()
+
+    def _wake_up(self) -> None:
+        self._awake = True
+        self._empty_replies = 0
+        self._on_idle()
+
+    def _got_message(self, channel: Channel, method: Any, properties: BasicProperties, body: bytes) -> None:
+        self._report_ready()
+        self._empty_replies = 0
+        self._on_message(channel, method, properties, body)
+        self._reply_handled()
+
+    def _got_nothing(self, _: Any) -> None:
+        self._report_ready()
+        self._empty_replies += 1
+        if self._empty_replies == len(self._queues):
+            self._awake = False
+            self._call_later(self._wake_up, self._interval)
+        self._reply_handled()
+
+    def _report_ready(self) -> None:
+        if not self._ready and not self.stopping:
+            self._ready = True
+            self._on_ready()
+
+    def _reply_handled(self) -> None:
+        self._reply_pending = False
+        if self._after_reply is not None:
+            self._after_reply()
+        else:
+            self._on_idle()
