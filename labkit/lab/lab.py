@@ -539,7 +539,7 @@ class Lab:
             self._session.wait_until(condition, what, timeout, experiment.state, probes.raise_if_broken)
 
     def begin(self) -> None:
-        """Start a new experiment: an empty ledger, no workers or lanes, no queues in use. Queues keep their messages."""
+        """Start a new experiment: an empty ledger, no workers, lanes or queues in use. Queues keep their messages."""
         with self._begin_lock:  # the thread that gets CancelledError closes the lab meanwhile
             self._experiment.abandoned = True  # a thread that waits in ``finish`` gets CancelledError
             try:
