@@ -10,7 +10,8 @@ A task is a message with a meaning. There are three kinds of bodies:
 JSON may contain a ``cost`` in dots as well. A workload is a plain list of tasks; ``WORKLOADS`` has all ready-made
 ones, with their options and an example. ``labkit.tasks.handlers`` parses messages and does the tasks.
 
-``read(FILE)`` returns a recorded workload: when each task arrived, and how long it took.
+``from_costs("5, 1, 5, 1")`` makes a workload from typed costs, and ``timed(0.5, key="acme")`` one task with a key, a
+class or a priority. ``read(FILE)`` returns a recorded workload: when each task arrived, and how long it took.
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ from labkit.tasks.workloads import (
     alternating,
     bursts,
     equal,
+    from_costs,
     from_text,
     growing,
     random,
@@ -57,6 +59,6 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
 
 __all__ = [
     "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "Recipe", "Task", "alternating", "arithmetic",
-    "bursts", "dots", "equal", "fresh_id", "from_text", "growing", "job", "random", "read", "recipe", "steady",
-    "timed", "workload",
+    "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing", "job", "random", "read", "recipe",
+    "steady", "timed", "workload",
 ]  # fmt: skip

@@ -10,6 +10,7 @@ from statistics import median_low
 
 from labkit import checks
 from labkit.tasks.task import MAX_COST, MAX_COUNT, Task, checked_group, checked_priority, dots, timed
+from labkit.tasks.typed_costs import looks_like_costs, parse_costs
 
 BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates bursts
 
@@ -167,11 +168,25 @@ def recipe(name: str) -> Recipe:
     return WORKLOADS[checks.one_of("workload", name, WORKLOADS)]
 
 
+def from_costs(text: str) -> list[Task]:
+    """Make a workload from typed costs in dots, for at most 100,000 tasks that all arrive at once.
+
+    Commas, spaces, semicolons or line breaks separate the costs, and "12x10" stands for twelve tasks of 10 dots.
+    Decimal commas work if no comma separates costs. Raise UsageError for a cost that is invalid or ambiguous.
+
+    >>> [task.cost for task in from_costs("5, 1, 2x0.5")]
+    [5.0, 1.0, 0.5, 0.5]
+    """
+    return workload(parse_costs(text))
+
+
 def from_text(text: str) -> list[Task]:
-    """Make a workload from a string such as "alternating" or "alternating:count=20,heavy=8".
+    """Make a workload from a string such as "alternating", "alternating:count=20,heavy=8" or "5,1,5,1".
 
     UsageError for an unknown workload, an unknown option or an invalid value.
     """
+    if looks_like_costs(text):
+        return from_costs(text)
     name, _, rest = text.partition(":")
     chosen = recipe(name.strip())
     options: dict[str, float] = {}

@@ -19,7 +19,6 @@ from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
 from labkit.tap.tcp_proxy import TcpProxy
 
-LIMIT = 120  # seconds for a command on a busy machine
 untimed = settings(deadline=None)  # the machine may be busy
 SECONDS_PER_DOT = 0.02  # in the shared lab
 
