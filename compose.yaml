@@ -48,6 +48,8 @@ x-node: &node
       target: /etc/rabbitmq/conf.d/91-cluster.conf
     - source: advanced.config
       target: /etc/rabbitmq/advanced.config
+    - source: enabled_plugins
+      target: /etc/rabbitmq/enabled_plugins
 
 x-unbound: &unbound
   # By default each node binds its threads to cores, and most work of all nodes is then done by the first core.
@@ -74,6 +76,8 @@ services:
         target: /etc/rabbitmq/conf.d/90-lab.conf
       - source: advanced.config
         target: /etc/rabbitmq/advanced.config
+      - source: enabled_plugins
+        target: /etc/rabbitmq/enabled_plugins
   rabbitmq-a:
     <<: *node
     hostname: rabbitmq-a
@@ -135,6 +139,10 @@ configs:
       cluster_formation.classic_config.nodes.1 = a@rabbitmq-a
       cluster_formation.classic_config.nodes.2 = b@rabbitmq-b
       cluster_formation.classic_config.nodes.3 = c@rabbitmq-c
+  enabled_plugins:
+    # The two that the image enables, and the consistent-hash exchange, which every image ships.
+    content: |
+      [rabbitmq_management,rabbitmq_prometheus,rabbitmq_consistent_hash_exchange].
   advanced.config:
     # Not in rabbitmq.conf, because a RabbitMQ that does not know these settings refuses to boot with them there.
     content: |

@@ -16,7 +16,7 @@ from labkit.brokers.ports import SINGLE_NODE, prefix
 from labkit.brokers.ports import free_port as free_port
 from labkit.log import ignoring
 from labkit.setup.ascii_path import plain_path
-from labkit.setup.find_programs import search_path
+from labkit.setup.find_programs import RabbitMQ, search_path
 from labkit.setup.ports import LOOPBACK
 
 DISK_FREE_LIMIT = 50_000_000  # bytes; with less than this free RabbitMQ blocks every publisher
@@ -35,7 +35,8 @@ management.sample_retention_policies.detailed.10 = 1
 DISCONNECTED_TIMEOUT = 1000
 QUORUM_TICK = 500  # milliseconds between the statistics of a quorum queue, instead of 5 s
 
-PLUGINS = "[rabbitmq_management,rabbitmq_prometheus,rabbitmq_auth_mechanism_ssl].\n"
+PLUGINS = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_auth_mechanism_ssl")
+HASH_EXCHANGE_PLUGIN = "rabbitmq_consistent_hash_exchange"  # the lab also works without it
 # As it starts, RabbitMQ looks into every module of its dependencies, and Erlang copies its tables for each module that
 # it loads. Loading all of them before halves the time. Erlang runs this file of its home directory first.
 # https://www.erlang.org/doc/apps/kernel/code#ensure_modules_loaded/1
@@ -115,8 +116,21 @@ def advanced_config(*, permit_transient: bool = True) -> str:
     )
 
 
-def write_files(directory: Path, ports: dict[str, int], nodes: Sequence[str] = (SINGLE_NODE,)) -> None:
-    """Write the configuration of the broker's nodes, which share this directory."""
+def enabled_plugins(program: RabbitMQ | None) -> str:
+    """Return the ``enabled_plugins`` file, which has the consistent-hash exchange if this RabbitMQ ships it."""
+    plugins = list(PLUGINS)
+    if program is not None and any(program.sbin.parent.glob(f"plugins/{HASH_EXCHANGE_PLUGIN}*")):
+        plugins.append(HASH_EXCHANGE_PLUGIN)
+    return f"[{','.join(plugins)}].\n"
+
+
+def write_files(
+    directory: Path,
+    ports: dict[str, int],
+    nodes: Sequence[str] = (SINGLE_NODE,),
+    program: RabbitMQ | None = None,
+) -> None:
+    """Write the configuration of the broker's nodes, which share this directory and run this ``program``."""
     for part in ("home", "db", "log"):
         (directory / part).mkdir(parents=True, exist_ok=True)
     permit = os.environ.get("LABKIT_PERMIT_TRANSIENT", "true").strip().lower() != "false"
@@ -127,7 +141,7 @@ def write_files(directory: Path, ports: dict[str, int], nodes: Sequence[str] = (
         conf = rabbitmq_conf(**own, cluster=nodes if len(nodes) > 1 else ())
         (directory / f"{prefix(node)}rabbitmq.conf").write_text(conf + password, encoding="utf-8")
     (directory / "advanced.config").write_text(advanced_config(permit_transient=permit), encoding="utf-8")
-    (directory / "enabled_plugins").write_text(PLUGINS, encoding="utf-8")
+    (directory / "enabled_plugins").write_text(enabled_plugins(program), encoding="utf-8")
     (directory / "home" / ".erlang").write_text(DOT_ERLANG, encoding="utf-8")
     cookie = directory / "home" / ".erlang.cookie"
     with ignoring(FileExistsError):  # nodes that boot at the same time would each make another one

@@ -201,7 +201,7 @@ class PrivateBroker(LocalBroker):
 
     def _launch(self, nodes: Sequence[str], timeout: float) -> None:
         program, ports = self.require_program(), self._ports()
-        node_config.write_files(self.directory, ports, self._names)
+        node_config.write_files(self.directory, ports, self._names, program)
         for node in nodes:
             with self._printed(node).open("wb") as output:
                 child = processes.spawn(

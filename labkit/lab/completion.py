@@ -59,8 +59,14 @@ def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot:
         "seconds_per_dot": seconds_per_dot,
         "queues": list(experiment.queues),
         "workers": [
-            {"name": one.name, "ack": one.ack, "prefetch": one.prefetch, "speed": one.speed}
-            for one in experiment.workers
+            {
+                "name": worker.name,
+                "ack": worker.ack,
+                "prefetch": worker.prefetch,
+                "speed": worker.speed,
+                "queues": list(worker.queues),
+            }
+            for worker in experiment.workers
         ],
     }
 
@@ -134,8 +140,13 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
 
 
 def _consumer_expected(session: LabSession, experiment: Experiment) -> bool:
-    """Return True if the quiet is temporary: a queue has no leader, or its worker processes are reconnecting."""
+    """Return True if the quiet is temporary: a queue has no leader, or its workers are asleep or reconnecting."""
     if experiment.missing.without_leader():
+        return True
+    pollers = [worker for worker in experiment.workers if worker.polls and worker.is_alive()]
+    if any(
+        _has_messages(session, queue) for queue in {queue for worker in pollers for queue in worker.queues}
+    ):
         return True
     for queue in {
         queue for process, queue in experiment.process_queues.items() if process.state == "running"

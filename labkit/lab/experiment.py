@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 import pika
 
 from labkit import checks
+from labkit.brokers.connection import every_node
+from labkit.clients.consumer import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.program import Program
 from labkit.clients.worker import Worker
@@ -23,8 +25,10 @@ from labkit.lab.program_launcher import Programs
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
 from labkit.log import ignoring
+from labkit.management.api_objects import POLLED_QUEUE
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
+from labkit.waiting import POLL_INTERVAL
 from labkit.words import plural
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
@@ -75,7 +79,12 @@ class Experiment:
         if self.sampler is None:
             session = self._session
             self.sampler = LoadSampler(
-                session.management, self.queues, self.ledger, depth=session.depth, raft=session.broker.raft
+                session.management,
+                self.queues,
+                self.ledger,
+                depth=session.depth,
+                raft=session.broker.raft,
+                reuse_connections=session.reuse_connections,
             )
             self.sampler.take_baseline()
             self.sampler.sample()
@@ -96,7 +105,7 @@ class Experiment:
 
     def add_workers(
         self,
-        queue: str,
+        queue: str | Sequence[str],
         roles: Sequence[Mapping[str, Any]],
         settings: Mapping[str, Any],
         *,
@@ -105,25 +114,40 @@ class Experiment:
         timeout: float,
     ) -> list[Worker]:
         """Start a worker for each of the ``roles`` and return them when the broker shows them as consumers."""
-        valid_queue_name(queue)
+        queues = queue_names(queue) if isinstance(queue, list | tuple) else (valid_queue_name(queue),)
         checks.seconds("timeout", timeout)
         checks.seconds("latency", latency)
-        self._session.raise_if_cancelled()
-        self.use(queue)
-        if loads:
-            self._prepare_sampler()
+        polled_queue = "" if settings.get("poll_interval") is None else queues[0]
         started = []
-        for number, role in enumerate(roles, len(self.workers) + 1):
-            own = {"ledger": self.ledger, **settings, **role}
-            name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
-            started.append(Worker(self._parameters(name, latency), queue, **own))
-        with self._session.reuse_connections():
-            self._start_workers(started, queue, timeout)
+        with self._adding_clients(), self._session.reuse_connections():
+            for name in queues:
+                self.use(name)
+            if loads:
+                self._prepare_sampler()
+            for number, role in enumerate(roles, len(self.workers) + 1):
+                own = {"ledger": self.ledger, **settings, **role}
+                name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
+                started.append(Worker(self._parameters(name, latency, polled_queue), queues, **own))
+            self._start_workers(started, queues[0], timeout)
         return started
 
-    def _parameters(self, name: str, latency: float) -> pika.ConnectionParameters:
+    @contextlib.contextmanager
+    def _adding_clients(self) -> Iterator[None]:
+        """Stop the clients that start within this block if another thread ends the experiment meanwhile."""
+        self._session.raise_if_cancelled()
+        try:
+            yield
+        finally:
+            if self.abandoned:
+                self.stop()
+                self.raise_if_ended()
+
+    def _parameters(self, name: str, latency: float, polled_queue: str) -> pika.ConnectionParameters:
         """Return connection parameters that lead through a proxy if there is to be a latency (seconds each way)."""
         parameters = self._session.parameters(name)
+        if polled_queue:
+            for node in every_node(parameters):
+                node.client_properties = {**(node.client_properties or {}), POLLED_QUEUE: polled_queue}
         if not latency:
             return parameters
         if latency not in self._latency_proxies:
@@ -131,7 +155,7 @@ class Experiment:
         return self._latency_proxies[latency].parameters_to(parameters)
 
     def _start_workers(self, workers: list[Worker], queue: str, timeout: float) -> None:
-        """Start one after the other, so that RabbitMQ serves them in this order."""
+        """Start one after the other, so that RabbitMQ serves them in this order; ``queue`` is their first queue."""
         session, deadline = self._session, time.monotonic() + timeout
         wanted = session.depth(queue)[1] + len(workers)
 
@@ -140,7 +164,15 @@ class Experiment:
 
         def consuming() -> int:
             """Count the workers that consume from the queue; an earlier one may have crashed in the meantime."""
-            return sum(one.queue == queue and one.is_alive() and one.consuming for one in self.workers)
+            subscribers = (worker for worker in self.workers if queue in worker.queues and not worker.polls)
+            return sum(worker.is_alive() and worker.consuming for worker in subscribers)
+
+        def shows_consumers() -> bool:
+            shown = session.depth(queue)[1]
+            if shown >= min(wanted, consuming()):
+                return True
+            # A quorum queue with a single active consumer doesn't count the waiting ones.
+            return shown > 0 and bool(session.management.queue(queue).setting("single-active-consumer"))
 
         self.workers.extend(workers)
         for worker in workers:
@@ -149,10 +181,7 @@ class Experiment:
             if worker.error:
                 worker.stop()
                 raise worker.error
-        wait_until(
-            lambda: session.depth(queue)[1] >= min(wanted, consuming()),
-            f"the broker to show {wanted} consumers on {queue}",
-        )
+        wait_until(shows_consumers, f"the broker to show {wanted} consumers on {queue}")
         self._start_sampler()
 
     def add_processes(
@@ -205,14 +234,15 @@ class Experiment:
         settings: Mapping[str, Any],
     ) -> Producer:
         valid_queue_name(queue)
-        self._session.raise_if_cancelled()
-        self.use(queue)
         number = len(self.producers) + 1
         name = "producer" if number == 1 else f"producer-{number}"
-        parameters = parameters or self._session.parameters(name)
-        producer = Producer(parameters, queue, workload, ledger=self.ledger, name=name, **settings)
-        self.producers.append(producer)
-        producer.start()
+        with self._adding_clients():
+            parameters = parameters or self._session.parameters(name)
+            producer = Producer(parameters, queue, workload, ledger=self.ledger, name=name, **settings)
+            for target in producer.queues:
+                self.use(target)
+            self.producers.append(producer)
+            producer.start()
         return producer
 
     def state(self) -> str:
@@ -278,7 +308,7 @@ class Experiment:
 
 
 def _subscribed_or_failed(worker: Worker) -> bool:
-    return worker.subscribed.is_set() or worker.error is not None
+    return worker.error is not None or worker.subscribed.wait(POLL_INTERVAL)
 
 
 def roles(

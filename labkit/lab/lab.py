@@ -30,7 +30,7 @@ from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import Comparison, Strategy, compare
 from labkit.earlier_names import earlier_names
 from labkit.errors import LabError, UsageError
-from labkit.lab import accounts, broker_faults, completion, open_labs, retry_queues
+from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
 from labkit.lab.experiment import Experiment, roles
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import LabTap, OpenTaps
@@ -227,6 +227,22 @@ class Lab:
         """Return the name, for a queue or an exchange that a program declares; ``close`` deletes it."""
         return self._session.reserve(self._session.full_name(short))
 
+    @property
+    def has_hash_exchange(self) -> bool:
+        """True if the broker has the consistent-hash exchange plugin enabled."""
+        return hash_exchange.is_available(self._session)
+
+    @abandon_if_interrupted
+    def hash_exchange(
+        self, name: str, queues: Sequence[str], keys: Iterable[str]
+    ) -> tuple[str, dict[str, str]]:
+        """Declare a consistent-hash exchange that spreads routing keys evenly over these queues.
+
+        Returns its full name, and the queue to which it routes each of the ``keys``. UsageError if the broker doesn't
+        have the plugin; QueueMissingError if a queue doesn't exist.
+        """
+        return hash_exchange.declare(self._session, name, queues, keys)
+
     def depth(self, queue: str) -> tuple[int, int]:
         """Return (ready messages, consumers) of a queue, asked over AMQP. QueueMissingError if it does not exist."""
         return self._session.depth(queue)
@@ -317,7 +333,7 @@ class Lab:
     def workers(
         self,
         count: int,
-        queue: str,
+        queue: str | Sequence[str],
         *,
         names: Sequence[str] | None = None,
         speed: float | Sequence[float] = 1.0,
@@ -328,14 +344,15 @@ class Lab:
         timeout: float = WORKERS_TIMEOUT,
         **settings: Any,
     ) -> list[Worker]:
-        """Start workers on a queue and return them when RabbitMQ shows ``count`` more consumers.
+        """Start workers on one queue or several, and return them when RabbitMQ shows ``count`` more consumers.
 
         They subscribe one after the other, so the first one gets the first task. ``speed`` and ``priority`` are one
         value for all or one each. With a ``latency`` in seconds (``distance`` is its earlier name), everything between
         them and the broker takes that long each way. ``loads=False`` does without the broker's metrics for this run,
         which saves about a second at its end and leaves the machine to the workers. ``settings`` are those of
-        ``WorkerSettings``. WaitTimeoutError after ``timeout`` seconds; a worker's own error (QueueMissingError,
-        AccessRefusedError, …) if it cannot consume.
+        ``WorkerSettings``; with ``poll_interval`` the workers call ``basic_get`` instead of subscribing.
+        WaitTimeoutError after ``timeout`` seconds; a worker's own error (QueueMissingError, AccessRefusedError, …) if
+        it cannot consume.
         """
         if distance is not None:
             latency = checks.seconds("distance", distance)
@@ -430,7 +447,8 @@ class Lab:
     ) -> Producer:
         """Publish the workload to the queue; returns when everything is published, or immediately with ``wait=False``.
 
-        ``parameters`` say where the producer connects, if that matters; ``settings`` are those of ``Producer``.
+        ``parameters`` say where the producer connects, if that matters; ``settings`` are those of ``Producer``,
+        such as ``routes`` for tasks that go to other queues.
         WaitTimeoutError after ``timeout`` seconds.
         """
         checks.seconds("timeout", timeout)

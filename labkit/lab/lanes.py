@@ -11,9 +11,11 @@ import pika
 
 from labkit import checks
 from labkit.errors import BrokerError, ManagementError, UsageError
-from labkit.lab.lab_session import LabSession, close_quietly, valid_queue_name
+from labkit.lab.lab_session import LabSession, close_quietly
 from labkit.ledger import Ledger
 from labkit.log import ignoring
+from labkit.management.api_objects import Channel
+from labkit.management.shared_listing import SharedListing
 
 SEPARATOR = "/"  # between a lane's name and the name of a queue, an exchange or a connection
 
@@ -21,13 +23,14 @@ SEPARATOR = "/"  # between a lane's name and the name of a queue, an exchange or
 class LaneSession(LabSession):
     """A lane's part of a lab's session: the same virtual host, but its own queues and connection names."""
 
-    def __init__(self, parent: LabSession, name: str) -> None:
+    def __init__(self, parent: LabSession, name: str, channels: SharedListing[Channel]) -> None:
         self.lesson = parent.lesson
         self.say = parent.say
         self.overview = parent.overview
         self._use_vhost(parent.vhost)
         self.prefix = name + SEPARATOR
         self.management.connection_prefix = self.prefix
+        self.management.shared_channels = channels
         self._parent = parent
         self._lock = threading.RLock()  # the lab's thread may close the lane while the lane's thread declares
         self._idle_connections: dict[str, pika.BlockingConnection] | None = {}  # None once it's closed
@@ -91,6 +94,7 @@ class Lanes(Generic[LabType]):
         self._lab = lab
         self._session = session
         self._open: dict[str, tuple[LabType, LaneSession]] = {}  # by name
+        self._channels = SharedListing[Channel]()  # every lane's sampler needs the same listing
         self._lock = threading.Lock()
 
     def __iter__(self) -> Iterator[LabType]:
@@ -104,13 +108,12 @@ class Lanes(Generic[LabType]):
                 f"The name of the lane is {name!r}.",
                 do=f"Leave out the {SEPARATOR!r}, which separates a lane's name from the names of its queues.",
             )
-        valid_queue_name(name)
         with self._lock:
             self._session.raise_if_cancelled()
             if name in self._open:
                 raise UsageError(f"Lane {name!r} is already open.", do="Close it, or choose another name.")
             self._session.vhost.reopen()  # notebooks go on after their last cell
-            session = LaneSession(self._session, name)
+            session = LaneSession(self._session, name, self._channels)
             lane = create(session)
             self._open[name] = lane, session
         return lane

@@ -70,7 +70,7 @@ class MissingTasks:
                 ready, consumers = self._session.depth(queue)
                 if ready and not self._only_collects_dead_letters(queue):
                     total += ready
-                if consumers > sum(worker.queue == queue for worker in self._workers):
+                if consumers > sum(queue in worker.queues and not worker.polls for worker in self._workers):
                     self._notice(queue)
         return total
 
@@ -94,8 +94,9 @@ class MissingTasks:
 
     def _notice(self, queue: str) -> None:
         """Check the queue's consumers. After a reconnect the broker may list a worker twice, by the same name."""
-        api, workers = self._session.management, {worker.name for worker in self._workers}
-        tags = {consumer.tag for consumer in api.consumers(queue)} - workers
+        api = self._session.management
+        known_tags = {tag for worker in self._workers for tag in worker.consumer_tags}
+        tags = {consumer.tag for consumer in api.consumers(queue)} - known_tags
         self.others = self.others or any(api.alias((tag,)) is None for tag in tags)
 
     def without_leader(self) -> bool:

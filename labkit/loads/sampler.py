@@ -9,9 +9,11 @@ channels, and waits at the end until the counts have settled.
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
 from labkit.errors import BrokerError, LabError, ManagementError, QueueMissingError, WaitTimeoutError
@@ -27,6 +29,7 @@ from labkit.words import natural
 
 SAMPLE_INTERVAL = 0.5  # seconds
 SETTLE_INTERVAL = 0.1  # seconds between samples while the final counts settle
+MAX_SINGLE_REQUESTS = 2  # more queues than this are read with one listing instead of a request each
 MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have restarted
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
 
@@ -42,12 +45,14 @@ class LoadSampler(threading.Thread):
         interval: float = SAMPLE_INTERVAL,
         depth: Callable[[str], tuple[int, int]] | None = None,
         raft: Callable[[str], Mapping[str, Raft]] | None = None,
+        reuse_connections: Callable[[], AbstractContextManager[object]] = nullcontext,
     ) -> None:
         """``management`` is copied, because the thread needs its own HTTP session.
 
         ``ledger`` gives the time and the expected counts. ``depth(queue)`` returns (ready, consumers) from the queue
         itself; without it "ready" is the management API's, which is seconds old. ``raft(queue)`` returns what the
         members of a quorum queue say of their log. Both are called in the sampler's thread.
+        Within ``reuse_connections()``, ``depth`` is called for one queue after another.
         """
         super().__init__(name="load sampler", daemon=True)
         self.samples: list[Sample] = []
@@ -59,11 +64,13 @@ class LoadSampler(threading.Thread):
         self._interval = interval
         self._depth = depth
         self._raft = raft
+        self._reuse_connections = reuse_connections
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
         self._channel_totals: dict[str, RunningTotal] = {}
         self._channel_baselines: dict[str, Load] = {}
         self._queue_totals: dict[str, RunningTotal] = {}
+        self._fetch_totals: dict[str, RunningTotal] = {}  # by queue: what was fetched with basic_get
 
     def run(self) -> None:
         """Sample until ``stop()``; if the broker does not answer, the next sample may succeed."""
@@ -158,7 +165,12 @@ class LoadSampler(threading.Thread):
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
             counted = Load("", queue.delivered, queue.acknowledged, queue.redelivered)
             running = self._queue_totals.setdefault(name, RunningTotal(zero=counted))
-            running.update(counted, restarted=self._has_restarted(queue.leader, running.age))
+            restarted = self._has_restarted(queue.leader, running.age)
+            running.update(counted, restarted=restarted)
+            fetched = Load("", queue.fetched)
+            self._fetch_totals.setdefault(name, RunningTotal(zero=fetched)).update(
+                fetched, restarted=restarted
+            )
         # In a sample, a worker that has reconnected is there, even though an earlier channel of it is closed.
         connected = {running.load.worker for running in self._channel_totals.values() if running.present}
         loads = tuple(replace(load, stale=name not in connected) for name, load in self._by_worker().items())
@@ -184,6 +196,29 @@ class LoadSampler(threading.Thread):
 
     def _read_queues(self) -> tuple[dict[str, Queue], Depth | None]:
         """Return the queues that exist, and their combined depth if all of them reported one."""
+        if len(self._queues) > MAX_SINGLE_REQUESTS:
+            queues, complete = self._list_queues()
+        else:
+            queues, complete = self._request_each_queue()
+        if not (queues and complete and all(queue.reported for queue in queues.values())):
+            return queues, None
+        ready = sum(queue.ready for queue in queues.values())
+        unacknowledged = sum(queue.unacknowledged for queue in queues.values())
+        return queues, Depth(ready, unacknowledged)
+
+    def _list_queues(self) -> tuple[dict[str, Queue], bool]:
+        """Return the queues that exist, and whether the broker answered."""
+        try:
+            listed = {
+                queue.name: queue for queue in self._management.queues(os.path.commonprefix(self._queues))
+            }
+        except (BrokerError, ManagementError):
+            logger.debug("Could not list the queues", exc_info=True)
+            return {}, False
+        return {name: listed[name] for name in self._queues if name in listed}, True
+
+    def _request_each_queue(self) -> tuple[dict[str, Queue], bool]:
+        """Return the queues that exist, and whether the broker answered for all of them."""
         queues: dict[str, Queue] = {}
         complete = True
         for name in self._queues:
@@ -194,11 +229,7 @@ class LoadSampler(threading.Thread):
             except (BrokerError, ManagementError):
                 logger.debug("Could not sample queue %r", name, exc_info=True)
                 complete = False
-        if not (queues and complete and all(queue.reported for queue in queues.values())):
-            return queues, None
-        ready = sum(queue.ready for queue in queues.values())
-        unacknowledged = sum(queue.unacknowledged for queue in queues.values())
-        return queues, Depth(ready, unacknowledged)
+        return queues, complete
 
     def _has_restarted(self, node: str, age: float) -> bool:
         """Return True if this node restarted after the last counts of its queue, which are ``age`` seconds old."""
@@ -221,7 +252,7 @@ class LoadSampler(threading.Thread):
 
     def _ready(self, queues: Mapping[str, Queue]) -> int:
         if self._depth is not None:
-            with ignoring(BrokerError):  # else the API's count has to do
+            with ignoring(BrokerError), self._reuse_connections():  # else the API's count has to do
                 return sum(self._depth(name)[0] for name in queues)
         return sum(queue.ready for queue in queues.values())
 
@@ -234,6 +265,9 @@ class LoadSampler(threading.Thread):
     def _total(self) -> Load | None:
         """Return what the queues counted; None if they never answered."""
         totals = list(self._queue_totals.values())  # a copy, because the thread may add one meanwhile
+        # Without a polling worker, whatever was fetched was only looked at, as in the management UI.
+        if any(subscription.polls for subscription in self._ledger.routing.subscriptions.copy().values()):
+            totals += list(self._fetch_totals.values())
         return total(running.load for running in totals) if totals else None
 
     # --- settling ----------------------------------------------------------------------------

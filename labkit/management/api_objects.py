@@ -22,6 +22,9 @@ GENERATED_TAG = re.compile(r"None\d+|ctag\d+\..*|amq\.ctag-.*")
 # Settings with which messages may leave a queue without a consumer.
 DROPPING = ("max-length", "max-length-bytes", "message-ttl", "expires", "delivery-limit")
 
+# A polling worker has no consumer that ties its channel to a queue, so it names one in this client property.
+POLLED_QUEUE = "polled_queue"
+
 Row = Mapping[str, Any]  # one object of an answer
 
 
@@ -34,6 +37,7 @@ class Overview:
     cluster_name: str
     node: str
     statistics_age: float
+    exchange_types: tuple[str, ...] = ()  # plugins add to them
 
     @classmethod
     def read(cls, row: Row) -> Overview:
@@ -47,6 +51,7 @@ class Overview:
             # The API does not report the collection interval. Only a configuration like the lab's keeps samples for
             # no more than a minute.
             statistics_age=FRESH_AGE if max(spans) <= 60 else DEFAULT_AGE,
+            exchange_types=tuple(string_at(kind, "name") for kind in row.get("exchange_types") or ()),
         )
 
 
@@ -56,7 +61,7 @@ class Queue:
 
     ``ready`` and ``unacknowledged`` are 0 until the queue has ``reported`` for the first time. ``delivered``,
     ``acknowledged`` and ``redelivered`` count since the queue was declared. Unlike those of a channel they outlive the
-    consumers.
+    consumers. ``delivered`` doesn't include the messages that clients have ``fetched`` with ``basic_get``.
     """
 
     name: str
@@ -77,6 +82,7 @@ class Queue:
     auto_delete: bool = False  # deleted with its last consumer
     policy: Mapping[str, Any] = field(default_factory=dict)  # the definitions of the policies in force
     reported: bool = True
+    fetched: int = 0
 
     def setting(self, name: str) -> Any:
         """Return the value of a setting such as "max-length"; None if neither an argument nor a policy has it.
@@ -124,9 +130,7 @@ class Queue:
             arguments=object_at(row, "arguments"),
             ready=integer_at(row, "messages_ready"),
             consumers=integer_at(row, "consumers"),
-            automatic=sum(
-                integer_at(row, "message_stats", counter) for counter in ("deliver_no_ack", "get_no_ack")
-            ),
+            automatic=_automatic(row),
             leader=short_node_name(string_at(row, "leader") or string_at(row, "node")),
             members=_node_names(row, "members"),
             online=_node_names(row, "online"),
@@ -134,6 +138,7 @@ class Queue:
             auto_delete=bool(row.get("auto_delete")),
             policy=object_at(row, "effective_policy_definition"),
             reported="messages_ready" in row,
+            fetched=_fetched(row),
             **_message_counts(row),
         )
 
@@ -148,6 +153,7 @@ class Connection:
     state: str
     node: str  # the node that it leads to: "a" of "a@localhost"
     product: str  # the client's library
+    polled_queue: str = ""  # the first queue of a polling worker
 
     @property
     def label(self) -> str:
@@ -165,6 +171,7 @@ class Connection:
             state=string_at(row, "state"),
             node=short_node_name(string_at(row, "node")),
             product=string_at(row, "client_properties", "product"),
+            polled_queue=string_at(row, "client_properties", POLLED_QUEUE),
         )
 
 
@@ -229,8 +236,8 @@ class Consumer:
 class Channel:
     """A channel and its message counts. ``worker`` is the client's name for the connection.
 
-    ``delivered`` counts every delivery, ``automatic`` those with automatic acknowledgement. Until the channel
-    has ``reported`` since it subscribed, ``unacknowledged`` is a placeholder of 0.
+    ``delivered`` counts every delivery, also by ``basic_get``, and ``automatic`` those with automatic acknowledgement.
+    Until the channel has ``reported`` since it subscribed or began to poll, ``unacknowledged`` is a placeholder of 0.
     """
 
     name: str
@@ -257,9 +264,15 @@ class Channel:
         connection = string_at(row, "connection_details", "name")
         client = connections.get(connection)
         chosen_tags = [one.tag for one in consumers if not GENERATED_TAG.fullmatch(one.tag)]
-        automatic, counts = integer_at(row, "message_stats", "deliver_no_ack"), _message_counts(row)
+        queues = {consumer.queue for consumer in consumers}
+        automatic = _automatic(row)
+        counts = _message_counts(row)
+        counts["delivered"] += _fetched(row)
         # A channel's first report is made when it opens, so that report doesn't include its consumers.
         reported = not consumers or integer_at(row, "consumer_count") > 0
+        if client is not None and client.polled_queue:
+            queues.add(client.polled_queue)
+            reported = counts["delivered"] + integer_at(row, "message_stats", "get_empty") > 0
         if 0 < counts["delivered"] == counts["acknowledged"] + automatic:
             counts["unacknowledged"] = 0  # this number lags behind the counters
             reported = True
@@ -267,8 +280,8 @@ class Channel:
             name=row["name"],
             connection=connection,
             worker=(client.user_provided_name if client else "")
-            or next(iter(chosen_tags), client.label if client else connection),
-            queues=tuple(sorted({consumer.queue for consumer in consumers})),
+            or min(chosen_tags, key=len, default=client.label if client else connection),
+            queues=tuple(sorted(queues)),
             tags=tuple(consumer.tag for consumer in consumers),
             automatic=automatic,
             # basic_qos sets the limit of a consumer; the channel's number is only the default for its next consumer.
@@ -340,6 +353,16 @@ def short_node_name(name: str) -> str:
 def _node_names(row: Row, field: str) -> tuple[str, ...]:
     names = row.get(field)
     return tuple(sorted(short_node_name(name) for name in names)) if isinstance(names, list) else ()
+
+
+def _automatic(row: Row) -> int:
+    """Return how many messages were delivered or fetched with automatic acknowledgement."""
+    return integer_at(row, "message_stats", "deliver_no_ack") + integer_at(row, "message_stats", "get_no_ack")
+
+
+def _fetched(row: Row) -> int:
+    """Return how many messages were fetched with ``basic_get``, which RabbitMQ counts apart from deliveries."""
+    return integer_at(row, "message_stats", "get") + integer_at(row, "message_stats", "get_no_ack")
 
 
 def _message_counts(row: Row) -> dict[str, int]:

@@ -32,6 +32,7 @@ from labkit.management.api_objects import (
     string_at,
 )
 from labkit.management.http_client import ANSWER_TIMEOUT
+from labkit.management.shared_listing import SharedListing
 
 PAGE_SIZE = 500  # queues in one answer
 
@@ -77,6 +78,9 @@ class Management(ApiClient):
         # Returns the worker's name for its consumer tags, if another part of the lab knows a better one.
         self.alias: Callable[[Sequence[str]], str | None] = lambda _: None
         self.connection_prefix = ""  # what a connection's name has in front of the worker's name
+        self.shared_channels: SharedListing[Channel] | None = (
+            None  # for clients that list them at the same time
+        )
 
     def __repr__(self) -> str:
         return f"<Management {self.url} as {self.username}>"
@@ -92,6 +96,7 @@ class Management(ApiClient):
         other = Management(self._urls, self.username, self._password, self.vhost, self.timeout)
         other.alias = self.alias
         other.connection_prefix = self.connection_prefix
+        other.shared_channels = self.shared_channels
         return other
 
     def overview(self) -> Overview:
@@ -118,7 +123,7 @@ class Management(ApiClient):
         """List the queues whose names begin with ``prefix``."""
         columns = (
             "name,type,durable,exclusive,auto_delete,arguments,effective_policy_definition,leader,node,"
-            "messages_ready,messages_unacknowledged,consumers,message_stats"
+            "members,online,messages_ready,messages_unacknowledged,consumers,message_stats"
         )
         rows = self._pages(f"queues/{self._vhost}", name=prefix, use_regex="false", columns=columns)
         return self._with_policies([row for row in rows if row.get("name", "").startswith(prefix)])
@@ -161,6 +166,11 @@ class Management(ApiClient):
         The name comes from ``alias``, the client's name for its connection, or a consumer tag that the client chose.
         Without any of these it is the client's library and its port; behind Docker that is not the client's own port.
         """
+        shared = self.shared_channels
+        channels = self._list_channels() if shared is None else shared.get(self._list_channels)
+        return [replace(channel, worker=self._worker_name(channel)) for channel in channels]
+
+    def _list_channels(self) -> list[Channel]:
         # Consumers before the counts, which are then the latest; connections last, so that each has its name.
         consumers: dict[str, list[Consumer]] = {}
         for consumer in self.consumers():
@@ -174,8 +184,7 @@ class Management(ApiClient):
             Channel.read(row, connections, consumers.get(row["name"], [])) for row in rows if "name" in row
         ]
         # The broker may list a channel before its connection, without details; the worker's name is unknown then.
-        found = [channel for channel in found if channel.connection]
-        return [replace(channel, worker=self._worker_name(channel)) for channel in found]
+        return [channel for channel in found if channel.connection]
 
     def _worker_name(self, channel: Channel) -> str:
         return self.alias(channel.tags) or channel.worker.removeprefix(self.connection_prefix)
