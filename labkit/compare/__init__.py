@@ -1,7 +1,38 @@
-"""Compare dispatch strategies: run the same tasks with each, and compute the best possible schedule."""
+"""Compare dispatch strategies on the same tasks.
 
-from labkit.compare.compare import compare, measure, save
-from labkit.compare.strategy import TYPES, Strategy
+``strategy`` says what a strategy is, ``catalog`` has the ready-made ones, and ``scenarios`` has situations in which
+different ones win. ``planning`` checks a comparison, ``race`` runs it with a ``lane`` for each strategy, and
+``measurement`` turns each run into a result.
+"""
+
+import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
+from labkit.compare.compare import compare
+from labkit.compare.faults import Fault
+from labkit.compare.lane import Lane
+from labkit.compare.measurement import measure
+from labkit.compare.planning import ComparisonPlan, plan_comparison
+from labkit.compare.race import Race, RaceObserver
+from labkit.compare.saving import file_names, save
+from labkit.compare.scenarios import SCENARIOS, Scenario
+from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
 from labkit.results.comparison import Comparison, Result
 
-__all__ = ["TYPES", "Comparison", "Result", "Strategy", "compare", "measure", "save"]
+__all__ = [
+    "SCENARIOS",
+    "STRATEGIES",
+    "TYPES",
+    "Comparison",
+    "ComparisonPlan",
+    "Fault",
+    "Lane",
+    "Race",
+    "RaceObserver",
+    "Result",
+    "Scenario",
+    "Strategy",
+    "compare",
+    "file_names",
+    "measure",
+    "plan_comparison",
+    "save",
+]

@@ -1,17 +1,24 @@
-"""A strategy: the settings that decide how RabbitMQ distributes tasks among workers."""
+"""Define what a dispatch strategy is. ``catalog`` has the ready-made ones."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, fields
-from typing import Any
+import difflib
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import Field, asdict, dataclass, fields, replace
+from typing import Any, ClassVar
 
 from labkit import checks
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
+from labkit.compare import pika_lines
+from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout
 from labkit.errors import UsageError
-from labkit.words import plural
+from labkit.tasks import Task
+from labkit.words import plural, prefetch_limit
 
 TYPES = ("classic", "quorum")  # of queues
+STRATEGIES: dict[str, Strategy] = {}  # by name; see ``Strategy.register``
+_CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by its name
 
 
 def _team(what: str, value: Any) -> tuple[float, ...]:
@@ -33,33 +40,58 @@ def _workers(what: str, value: Any) -> int | None:
 @checks.known_settings()
 @dataclass(frozen=True)
 class Strategy(TeamSettings):
-    """How tasks are distributed. The defaults are those of a program that sets nothing.
+    """How tasks reach workers. On its own: one queue, with the defaults of a program that sets nothing.
 
-    ``prefetch``, ``ack`` and the others of ``TeamSettings`` are those of the workers.
+    ``prefetch``, ``ack`` and the other ``TeamSettings`` apply to every worker.
 
     ``queue_type``     "classic" or "quorum"
-    ``publish_first``  True: all tasks wait in the queue before the first worker subscribes
-    ``priorities``     consumer priorities (``x-priority``), one for each worker; the others have 0
-    ``confirms``       True: the producer waits for the broker's confirm of each message
+    ``publish_first``  True: all tasks are in the queue before the first worker subscribes
+    ``priorities``     consumer priorities (``x-priority``), one for each worker; the remaining workers have 0
+    ``confirms``       True: the producer asks for publisher confirms, without waiting for each one
     ``workers``        the number of workers; None: that of the comparison
     ``speeds``         the speed of each worker instead of their number: ``(1, 1, 0.5)``
-    ``name``           for tables and charts; by default made of the settings
+    ``name``           for tables and charts; by default, it is made from the settings
 
-    UsageError for an invalid setting.
+    Raises UsageError for an invalid setting. To define your own strategy, override any of ``queue_for``,
+    ``priority_for``, ``queue_arguments``, ``queues_for`` and ``settings_for``::
+
+        class VipLane(Strategy):
+            '''Reserve the first worker for one customer.'''
+
+            def queue_for(self, task, workers):
+                return "vip" if task.key == "Bakery" else "standard"
+
+            def queues_for(self, worker, queues):
+                return ["vip"] if worker == 0 else ["standard"]
+
+        lab.compare(["prefetch", VipLane(prefetch=1)], scenario="flood")
+
     https://www.rabbitmq.com/docs/consumer-prefetch
     """
 
-    queue_type: str = setting("classic", choices=TYPES)
-    publish_first: bool = boolean(False)
+    title: ClassVar[str] = ""  # begins the label; a subclass without one uses its class name
+    usual_prefetch: ClassVar[int | None] = 1  # a subclass's label doesn't mention this prefetch count
+    needs: ClassVar[str] = ""  # what it reads from tasks: "key", "class" or "priority"
+    controls: ClassVar[tuple[str, ...]] = ("prefetch", "ack", "queue_type")  # see ``options``
+
+    queue_type: str = setting("classic", "the type of the queues", choices=TYPES)
+    publish_first: bool = boolean(False, "publish all tasks before the first worker starts")
     priorities: tuple[int, ...] = setting(
-        (), check=_priorities, parse=lambda text: tuple(map(int, text.split("/"))), example="10/0"
+        (),
+        "the consumer priority of each worker",
+        check=_priorities,
+        parse=lambda text: tuple(map(int, text.split("/"))),
+        example="10/0",
     )
-    confirms: bool = boolean(True)
+    confirms: bool = boolean(True, "use publisher confirms")
     name: str = setting("", example="mine")
     workers: int | None = setting(None, check=_workers, parse=int, example="4")
     speeds: tuple[float, ...] = setting(
         (), check=_team, parse=lambda text: tuple(map(float, text.split("/"))), example="1/1/0.5"
     )
+
+    def __init_subclass__(cls) -> None:
+        _CLASSES[cls.__name__] = cls
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -68,16 +100,89 @@ class Strategy(TeamSettings):
                 "speeds", self.speeds, f"Give one for each of {self.workers} workers, or leave workers out."
             )
 
+    # --- override these to define a strategy -------------------------------------------------
+
+    def queue_for(self, task: Task, workers: int) -> str:
+        """Return the name of the queue that this task is published to; ``workers`` is how many there are."""
+        return DEFAULT_QUEUE
+
+    def priority_for(self, task: Task) -> int | None:
+        """Return the message priority of this task. A classic queue needs ``x-max-priority`` to honor it."""
+        return None
+
+    def queue_arguments(self, queue: str) -> dict[str, Any]:
+        """Return the arguments that this queue is declared with, such as ``{"x-max-priority": 5}``."""
+        return {}
+
+    def queues_for(self, worker: int, queues: Sequence[str]) -> Sequence[str]:
+        """Return the ``queues`` that a worker consumes from. Workers are numbered from 0."""
+        return queues
+
+    def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
+        """Return the ``WorkerSettings`` in which a worker differs, such as ``{"prefetch": 10}``."""
+        if not self.priorities:
+            return {}
+        return {"priority": self.priorities[worker] if worker < len(self.priorities) else 0}
+
+    def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
+        """Return the queues to declare: by default, those that ``queue_for`` chooses for these tasks."""
+        return list(dict.fromkeys(self.queue_for(task, workers) for task in tasks))
+
+    def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
+        """Collect the answers of the methods above. Raises UsageError if the strategy can't be used here."""
+        queues = self.queue_names(tasks, workers)
+        return Layout(
+            queues={queue: self.queue_arguments(queue) for queue in queues},
+            destinations={
+                task.id: Destination(self.queue_for(task, workers), self.priority_for(task)) for task in tasks
+            },
+            subscriptions=tuple(self.subscription(worker, queues) for worker in range(workers)),
+        )
+
+    # --- how it runs -------------------------------------------------------------------------
+
+    def subscription(self, worker: int, queues: Sequence[str]) -> tuple[str, ...]:
+        """Return the answer of ``queues_for`` as a tuple, also if that is a single name."""
+        chosen = self.queues_for(worker, list(queues))
+        if isinstance(chosen, str):
+            return (chosen,)
+        return tuple(dict.fromkeys(chosen or ()))
+
+    def team(self, default: Sequence[float]) -> list[float]:
+        """Return the speed of each of its workers, or ``default`` if it has none of its own."""
+        return list(self.speeds or (self.workers and [1.0] * self.workers) or default)
+
+    def impossible(self, reason: str, do: str) -> UsageError:
+        """Return the error that refuses this strategy by name; ``reason`` continues the sentence."""
+        return UsageError(f"The strategy {self.label!r} {reason}.", do=do, field="strategies")
+
+    # --- how it is described -----------------------------------------------------------------
+
     @property
     def label(self) -> str:
         """Its name in tables and charts."""
         if self.name:
             return self.name
-        parts = ["no prefetch limit" if self.prefetch is None else f"prefetch {self.prefetch}"]
-        for one in fields(TeamSettings)[1:]:
-            if (value := getattr(self, one.name)) != one.default:
+        if type(self) is Strategy:
+            parts = [prefetch_limit(self.prefetch)]
+        else:
+            parts = [self.title or type(self).__name__, *self._own_label_parts()]
+            if self.prefetch != self.usual_prefetch:
+                parts.append(prefetch_limit(self.prefetch))
+        return ", ".join([*parts, *self._common_label_parts()])
+
+    def _own_label_parts(self) -> list[str]:
+        """Describe the settings that a subclass adds, where they differ from their defaults."""
+        common = {field.name for field in fields(Strategy)}
+        changed = self._changed_settings()
+        return [f"{name.replace('_', ' ')} {value}" for name, value in changed.items() if name not in common]
+
+    def _common_label_parts(self) -> list[str]:
+        parts = []
+        for field in fields(TeamSettings)[1:]:
+            if (value := getattr(self, field.name)) != field.default:
                 words = {True: "", False: "no "}.get(value, f"{value} ")
-                parts.append(f"{words}{one.name.replace('_', ' ')}")
+                parts.append(f"{words}{field.name.replace('_', ' ')}")
         if self.queue_type != "classic":
             parts.append(self.queue_type)
         if self.publish_first:
@@ -90,32 +195,139 @@ class Strategy(TeamSettings):
             parts.append("speeds " + "/".join(f"{speed:g}" for speed in self.speeds))
         elif self.workers:
             parts.append(plural(self.workers, "worker"))
-        return ", ".join(parts)
+        return parts
 
-    def team(self, default: Sequence[float]) -> list[float]:
-        """Return the speed of each of its workers, or ``default`` if it has none of its own."""
-        return list(self.speeds or (self.workers and [1.0] * self.workers) or default)
+    @property
+    def summary(self) -> str:
+        """One sentence about how it works. For a subclass, this is the first line of its docstring."""
+        if type(self) is not Strategy:
+            return (type(self).__doc__ or "").strip().partition("\n")[0]
+        if self.prefetch is None or self.ack == "automatic":
+            return "RabbitMQ delivers each task to the next worker in turn, however busy that worker is."
+        held = plural(self.prefetch, "unacknowledged task")
+        return f"Each worker holds at most {held}; the rest wait in the queue for whichever worker is free."
+
+    def pika_code(self) -> str:
+        """Return the few lines of plain pika that implement it. They assume ``channel``, ``body`` and ``work``."""
+        if type(self).queue_for is Strategy.queue_for:
+            queue = json.dumps(DEFAULT_QUEUE)
+            producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
+            worker = [pika_lines.consume(queue, self.ack, "worker_priority" if self.priorities else "")]
+        else:
+            queue = "queue"
+            producer = ["queue = queue_for(task)", pika_lines.declare(queue, self.queue_type)]
+            worker = ["for queue in queues_for(worker):", f"    {pika_lines.consume(queue, self.ack)}"]
+        has_priorities = type(self).priority_for is not Strategy.priority_for
+        producer += pika_lines.publish(queue, "priority_for(task)" if has_priorities else "")
+        return pika_lines.program(producer, [*pika_lines.limit(self.prefetch), *worker])
+
+    def options(self) -> list[Field[Any]]:
+        """Return the settings that a form should offer for it."""
+        by_name = {field.name: field for field in fields(self)}
+        return [by_name[name] for name in self.controls]
+
+    # --- by name, as text, and in files ------------------------------------------------------
+
+    def register(self, name: str) -> None:
+        """Make it available under this name, in ``compare`` and in the playground."""
+        STRATEGIES[checks.text("name", name)] = self
+
+    @staticmethod
+    def named(name: str, /, **settings: Any) -> Strategy:
+        """Return one of ``STRATEGIES``, with these settings changed: ``Strategy.named("prefetch", prefetch=5)``.
+
+        Raises UsageError for an unknown name or setting, or an invalid value.
+        """
+        if not isinstance(name, str) or name not in STRATEGIES:
+            closest = difflib.get_close_matches(str(name), STRATEGIES, n=1)
+            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of {', '.join(STRATEGIES)}."
+            raise UsageError(f"There is no strategy named {name!r}.", do=do, field="strategies")
+        strategy = STRATEGIES[name]
+        checks.setting_names(f"The strategy {name!r}", settings, [field.name for field in fields(strategy)])
+        return replace(strategy, **settings)
 
     @classmethod
     def parse(cls, text: str) -> Strategy:
-        """Return the strategy for a string such as "prefetch=1,ack=automatic"; "default" sets nothing.
+        """Return the strategy for a string such as "priority-queue", "polling,interval=1" or "prefetch=1,ack=automatic".
 
-        UsageError for an unknown setting or an invalid value.
+        "default" sets nothing. Raises UsageError for an unknown name or setting, or an invalid value.
         """
-        known, settings = {one.name: one.metadata for one in fields(cls)}, dict[str, Any]()
-        for part in () if text.strip() in ("", "default") else text.split(","):
-            name, _, value = (piece.strip() for piece in part.partition("="))
-            if "=" not in part and name not in known:
-                raise UsageError(
-                    f"A strategy has no setting {name!r}.",
-                    do=f"Write name=value, with one of {', '.join(known)}; for example prefetch=1,ack=manual.",
-                )
-            checks.setting_names("A strategy", [name], known)
-            if not value:
-                do = f"Write {name}={known[name]['example']}, for example."
-                raise UsageError(f"The setting {name!r} has no value.", do=do)
-            try:
-                settings[name] = known[name]["parse"](value)
-            except (ValueError, KeyError):
-                settings[name] = value  # invalid, which the strategy says
-        return cls(**settings)
+        parts = [part.strip() for part in text.split(",")]
+        strategy = cls()
+        if parts[0] in ("", "default"):
+            del parts[0]
+        elif parts[0] in STRATEGIES or ("=" not in parts[0] and parts[0] not in asdict(strategy)):
+            strategy = cls.named(parts.pop(0))
+        return replace(strategy, **dict(map(strategy._parse_setting, parts)))
+
+    def _parse_setting(self, text: str) -> tuple[str, Any]:
+        known = {field.name: field.metadata for field in fields(self) if "parse" in field.metadata}
+        name, _, value = (piece.strip() for piece in text.partition("="))
+        if "=" not in text and name not in known:
+            raise UsageError(
+                f"A strategy has no setting {name!r}.",
+                do=f"Write name=value, with one of {', '.join(known)}; for example prefetch=1,ack=manual.",
+            )
+        checks.setting_names("A strategy", [name], known)
+        if not value:
+            do = f"Write {name}={known[name]['example']}, for example."
+            raise UsageError(f"The setting {name!r} has no value.", do=do)
+        try:
+            return name, known[name]["parse"](value)
+        except (ValueError, KeyError):
+            return name, value  # the setting's own check refuses it
+
+    def _changed_settings(self, base: Strategy | None = None) -> dict[str, Any]:
+        """Return the settings that differ from those of ``base``, or else from their defaults."""
+        changed = {}
+        for field in fields(self):
+            value = getattr(self, field.name)
+            if value != (field.default if base is None else getattr(base, field.name)):
+                changed[field.name] = value
+        return changed
+
+    def code(self) -> str:
+        """Return a Python expression that makes this strategy."""
+        function = type(self).__name__
+        arguments = []
+        changed = self._changed_settings()
+        for name, registered in STRATEGIES.items():
+            if type(registered) is type(self) is not Strategy:
+                function = "Strategy.named"
+                arguments = [pika_lines.literal(name)]
+                changed = self._changed_settings(registered)
+                break
+        arguments += [f"{name}={pika_lines.literal(value)}" for name, value in changed.items()]
+        return f"{function}({', '.join(arguments)})"
+
+    def settings(self) -> dict[str, Any]:
+        """Return it as plain data for a JSON file; ``from_settings`` reads that."""
+        if type(self) is Strategy:
+            return asdict(self)
+        return {**asdict(self), "class": type(self).__name__, "label": self.label}
+
+    @staticmethod
+    def from_settings(settings: Mapping[str, Any]) -> Strategy:
+        """Return the strategy that ``settings`` describes. Raises UsageError for an invalid setting.
+
+        If its class isn't defined in this Python, the strategy keeps its label, but can't be run.
+        """
+        values = dict(settings)
+        class_name = values.pop("class", None)
+        label = values.pop("label", class_name)
+        if class_name is None:
+            return Strategy(**values)
+        if class_name in _CLASSES:
+            return _CLASSES[class_name](**values)
+        common = {field.name: values[field.name] for field in fields(Strategy) if field.name in values}
+        return UndefinedStrategy(**{**common, "name": label})
+
+
+class UndefinedStrategy(Strategy):
+    """A saved strategy whose class isn't defined in this Python."""
+
+    def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
+        raise self.impossible(
+            "was saved from a class that isn't defined here",
+            do="Run the code that defines the class, and load the comparison again.",
+        )

@@ -1,109 +1,61 @@
-"""Check the settings of a comparison, and estimate how long it will take."""
+"""Estimate how long a strategy takes for a workload."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Collection, Iterable, Sequence
-from dataclasses import dataclass, replace
-from typing import Any
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import accumulate
 
-from labkit import checks
+from labkit.compare.layout import Layout
 from labkit.compare.schedule import Schedule
 from labkit.compare.strategy import Strategy
 from labkit.tasks import Task
-from labkit.words import duration, plural
 
-ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 MIN_MEASURABLE = 0.01  # seconds: shorter tasks measure this machine and not the strategy
-MIN_SPED_UP = 0.02  # seconds that the shortest task keeps with the suggested speed-up
-
-
-@dataclass(frozen=True)
-class PlannedRuns:
-    """What will be run: each strategy ``repeat`` times on the same tasks. ``pace`` is the seconds per dot."""
-
-    strategies: list[Strategy]
-    tasks: list[Task]
-    speeds: list[float]
-    pace: float
-    repeat: int
-
-    @property
-    def expected(self) -> list[float]:
-        """The estimated seconds for one run of each strategy."""
-        return [run_time(one, self.tasks, self.speeds, self.pace) for one in self.strategies]
-
-    @property
-    def seconds(self) -> float:
-        """The estimated seconds for all runs."""
-        return self.repeat * sum(self.expected)
-
-    def __str__(self) -> str:
-        """Return how long all runs take, and the speed-up that makes that short."""
-        seconds = self.seconds
-        runs = plural(self.repeat * len(self.strategies), "run")
-        sentence = f"This takes about {duration(seconds)} ({runs})."
-        costs = [task.cost for task in self.tasks if task.cost]
-        shortest = min(costs, default=0.0) * self.pace / max(self.speeds)
-        factor = float(f"{min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf):.1e}")
-        if factor < 1.5:
-            return sentence
-        return f"{sentence} With a speed-up of {factor:g} it takes about {duration(seconds / factor)}."
-
-
-def plan_runs(
-    strategies: Iterable[Strategy],
-    workload: Iterable[Task],
-    workers: int | Sequence[float] | None = None,
-    *,
-    speeds: Sequence[float] | None = None,
-    seconds_per_dot: float,
-    speed_up: float = 1.0,
-    repeat: int = 1,
-) -> PlannedRuns:
-    """Check the settings of a comparison, as ``compare`` takes them; UsageError names an invalid one."""
-    strategies = _non_empty_list("strategies", strategies, Strategy, "[Strategy(), Strategy(prefetch=1)]")
-    repeat = checks.whole("repeat", repeat, 1)
-    checks.number("speed_up", speed_up, above=0)
-    pace = checks.seconds("seconds_per_dot", seconds_per_dot)
-    # A file has seconds and not dots; a program has a pace of its own.
-    if callable(recorded_tasks := getattr(workload, "tasks", None)):
-        workload = recorded_tasks(pace) if pace else recorded_tasks()
-    tasks = _non_empty_list("workload", workload, Task, "tasks.alternating(12)")
-    if speed_up != 1:
-        tasks = [replace(one, delay=one.delay / speed_up) for one in tasks]
-    if speeds is None:
-        workers = 2 if workers is None else workers
-    elif not isinstance(speeds, Collection) or isinstance(speeds, str):
-        raise checks.refused("speeds", speeds, "Give one for each worker, for example [1, 3].")
-    elif workers is not None and workers != len(speeds):
-        raise checks.refused(
-            "speeds", speeds, f"Give one for each of {workers} workers, or leave workers out."
-        )
-    return PlannedRuns(
-        strategies, tasks, checks.workers(workers if speeds is None else speeds), pace / speed_up, repeat
-    )
-
-
-def _non_empty_list(what: str, value: Any, kind: type, example: str) -> list[Any]:
-    """Return the value as a list if it has items, all of this kind; UsageError otherwise."""
-    found = list(value) if isinstance(value, Iterable) else []
-    if not found or not all(isinstance(one, kind) for one in found):
-        raise checks.refused(what, value, f"Give a list, for example {example}.")
-    return found
 
 
 def run_time(strategy: Strategy, workload: Sequence[Task], speeds: Sequence[float], pace: float) -> float:
-    """Estimate the seconds that one run takes; ``pace`` is the seconds per dot."""
-    published = sum(task.delay for task in workload)
+    """Estimate the seconds that the strategy's workers take on one queue; ``pace`` is the seconds per dot."""
+    return _queue_time(strategy, workload, strategy.team(speeds), pace)
+
+
+def layout_time(
+    strategy: Strategy, layout: Layout, tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float
+) -> float:
+    """Estimate the seconds that a strategy takes with its own queues: those of the busiest group of workers."""
+    consumers = {queue: _active_consumers(layout, queue) for queue in layout.queues}
+    shares: dict[tuple[int, ...], list[Task]] = defaultdict(list)
+    last_arrival: dict[tuple[int, ...], float] = defaultdict(float)
+    for task, arrival in zip(tasks, accumulate(task.delay for task in tasks), strict=True):
+        group = consumers[layout.destinations[task.id].queue]
+        delay = arrival - last_arrival[group]
+        shares[group].append(replace(task, delay=delay) if delay != task.delay else task)
+        last_arrival[group] = arrival
+    longest = 0.0
+    for group, share in shares.items():
+        polls = "poll_interval" in strategy.settings_for(group[0], team)
+        tasks_per_round_trip = len(group) * (1 if polls else strategy.prefetch or len(share))
+        network = 2 * latency * len(share) / tasks_per_round_trip
+        work = _queue_time(strategy, share, [team[worker] for worker in group], pace)
+        longest = max(longest, work + network)
+    return longest
+
+
+def _active_consumers(layout: Layout, queue: str) -> tuple[int, ...]:
+    workers = tuple(worker for worker, queues in enumerate(layout.subscriptions) if queue in queues)
+    return workers[:1] if layout.queues[queue].get("x-single-active-consumer") else workers
+
+
+def _queue_time(strategy: Strategy, tasks: Sequence[Task], team: Sequence[float], pace: float) -> float:
+    published = sum(task.delay for task in tasks)
     if not pace:
         return published
-    team = strategy.team(speeds)
     limited = strategy.prefetch is not None and strategy.ack != "automatic"
     if strategy.publish_first:  # without a limit RabbitMQ sends the whole backlog to the first worker
-        costs = [task.cost for task in workload]
+        costs = [task.cost for task in tasks]
         return published + Schedule(costs, team if limited else team[:1], pace).greedy()
-    planned = Schedule(workload, team, pace)
+    planned = Schedule(tasks, team, pace)
     return max(planned.greedy() if limited else planned.round_robin(), published)
 
 

@@ -1,0 +1,322 @@
+"""Define the nine ready-made strategies. Python, ``labkit compare``, the playground and the website all use these."""
+
+from __future__ import annotations
+
+import functools
+import zlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from labkit import checks
+from labkit.clients.worker_settings import setting
+from labkit.compare import pika_lines
+from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
+from labkit.compare.strategy import Strategy
+from labkit.compare.task_attributes import LONG, SHORT, quickest_class
+from labkit.tasks import Task
+from labkit.words import plural, some
+
+QUEUE = pika_lines.literal(DEFAULT_QUEUE)
+PREFERRED = 10  # the consumer priority of a preferred worker
+QUORUM_HIGH_PRIORITY = 5  # before RabbitMQ 4.3, a quorum queue treats this and above as "high", the rest as "normal"
+MAX_POLL_INTERVAL = 60.0  # seconds
+
+
+class RoundRobin(Strategy):
+    """RabbitMQ delivers each task to the next worker in turn, however busy that worker is."""
+
+    title = "round-robin"
+    usual_prefetch = None
+    controls = ("ack", "queue_type")
+
+
+class ConsumerPriorities(Strategy):
+    """The fastest workers get a higher priority, so the others only get a task when those are busy.
+
+    If all workers are equally fast, the first one is preferred. ``priorities`` overrides both rules.
+    https://www.rabbitmq.com/docs/consumer-priority
+    """
+
+    title = "consumer priorities"
+    controls = ("priorities", *Strategy.controls)
+
+    def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
+        if self.priorities:
+            return super().settings_for(worker, speeds)
+        if min(speeds) == max(speeds):
+            return {"priority": PREFERRED if worker == 0 else 0}
+        return {"priority": PREFERRED if speeds[worker] == max(speeds) else 0}
+
+    def pika_code(self) -> str:
+        return pika_lines.program(
+            [pika_lines.declare(QUEUE, self.queue_type), *pika_lines.publish(QUEUE)],
+            [
+                *pika_lines.limit(self.prefetch),
+                f"priority = {PREFERRED} if is_preferred else 0",
+                pika_lines.consume(QUEUE, self.ack, "priority"),
+            ],
+        )
+
+
+class SingleActiveConsumer(Strategy):
+    """One worker gets every task, in order; the others stand by and take over if it fails.
+
+    https://www.rabbitmq.com/docs/consumers#single-active-consumer
+    """
+
+    title = "single active consumer"
+
+    def queue_arguments(self, queue: str) -> dict[str, Any]:
+        return {"x-single-active-consumer": True}
+
+
+class PriorityQueue(Strategy):
+    """Urgent tasks overtake those still in the queue, but not those that a worker already holds.
+
+    If the tasks have no priorities, the short ones are the urgent ones. https://www.rabbitmq.com/docs/priority
+    """
+
+    title = "priority queue"
+    needs = "priority"
+
+    def priority_for(self, task: Task) -> int:
+        return task.priority
+
+    def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
+        layout = super().layout(tasks, workers, broker)
+        priorities = {task.priority for task in tasks}
+        if self.queue_type == "classic":
+            return replace(layout, queues={DEFAULT_QUEUE: {"x-max-priority": max(priorities)}})
+        if not broker.is_older_than(4, 3) or broker.is_older_than(4, 0):
+            return layout
+        if len({priority >= QUORUM_HIGH_PRIORITY for priority in priorities}) == 1:
+            raise self.impossible(
+                f"can't tell these tasks apart: on {broker}, a quorum queue has only two priorities",
+                do=f"Use a classic queue, or priorities both below and from {QUORUM_HIGH_PRIORITY} up.",
+            )
+        note = f"On {broker}, a quorum queue has two priorities, and delivers two urgent tasks for each normal one."
+        return replace(layout, notes=(note,))
+
+    def pika_code(self) -> str:
+        arguments = {"x-max-priority": QUORUM_HIGH_PRIORITY} if self.queue_type == "classic" else {}
+        return pika_lines.program(
+            [
+                pika_lines.declare(QUEUE, self.queue_type, arguments),
+                *pika_lines.publish(QUEUE, f"{QUORUM_HIGH_PRIORITY} if is_urgent else 0"),
+            ],
+            [*pika_lines.limit(self.prefetch), pika_lines.consume(QUEUE, self.ack)],
+        )
+
+
+@checks.known_settings()
+@dataclass(frozen=True)
+class ReservedWorkers(Strategy):
+    """Short and long tasks have separate queues, and some workers take only the short ones.
+
+    The first ``reserved`` workers take the class ``reserved_for``: by default, the one with the shortest tasks.
+    """
+
+    title = "reserved workers"
+    needs = "class"
+    controls = ("reserved", *Strategy.controls)
+
+    reserved: int = setting(
+        1,
+        "how many workers take only the short tasks",
+        check=functools.partial(checks.whole, least=1),
+        parse=int,
+        kind="a whole number",
+        example="2",
+    )
+    reserved_for: str = setting("", "the class of tasks that the reserved workers take", example=SHORT)
+
+    def _queues(self) -> list[str]:
+        """Return the reserved queue and the one for all other tasks."""
+        reserved = self.reserved_for or SHORT
+        return [reserved, LONG if reserved == SHORT else f"not {reserved}"]
+
+    def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
+        return self._queues()
+
+    def queue_for(self, task: Task, workers: int) -> str:
+        reserved, other = self._queues()
+        return reserved if task.task_class == reserved else other
+
+    def queues_for(self, worker: int, queues: Sequence[str]) -> Sequence[str]:
+        return queues[:1] if worker < self.reserved else queues[1:]
+
+    def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
+        if workers <= self.reserved:
+            raise self.impossible(
+                f"reserves {plural(self.reserved, 'worker')} of {workers}, which leaves none for the other tasks",
+                do=f"Use at least {self.reserved + 1} workers.",
+            )
+        classes = list(dict.fromkeys(task.task_class for task in tasks))
+        if self.reserved_for and self.reserved_for not in classes:
+            raise self.impossible(
+                f"reserves workers for the class {self.reserved_for!r}, which no task has",
+                do=f"The classes are {some([repr(name) for name in classes])}.",
+            )
+        fitted = replace(self, reserved_for=self.reserved_for or quickest_class(tasks))
+        return Strategy.layout(fitted, tasks, workers, broker)
+
+    def _own_label_parts(self) -> list[str]:
+        if self.reserved == 1 and not self.reserved_for:
+            return []
+        return [f"{self.reserved} for {self.reserved_for or SHORT} tasks"]
+
+    def pika_code(self) -> str:
+        reserved, other = map(pika_lines.literal, self._queues())
+        return pika_lines.program(
+            [
+                f"for queue in ({reserved}, {other}):",
+                f"    {pika_lines.declare('queue', self.queue_type)}",
+                *pika_lines.publish(f"{reserved} if is_short else {other}"),
+            ],
+            [
+                *pika_lines.limit(self.prefetch),
+                pika_lines.consume(f"{reserved} if is_reserved else {other}", self.ack),
+            ],
+        )
+
+
+class QueuePerCustomer(Strategy):
+    """Each customer has a queue and every worker consumes from all of them, so a backlog delays only its owner.
+
+    The prefetch count applies to each consumer, so a worker can hold that many tasks from every queue.
+    """
+
+    title = "queue per customer"
+    needs = "key"
+
+    def queue_for(self, task: Task, workers: int) -> str:
+        return f"{DEFAULT_QUEUE}.{task.key}" if task.key else DEFAULT_QUEUE
+
+    def pika_code(self) -> str:
+        queue = 'f"tasks.{customer}"'
+        return pika_lines.program(
+            [pika_lines.declare(queue, self.queue_type), *pika_lines.publish(queue)],
+            [
+                *pika_lines.limit(self.prefetch),
+                "for customer in customers:",
+                f"    {pika_lines.declare(queue, self.queue_type)}",
+                f"    {pika_lines.consume(queue, self.ack)}",
+            ],
+        )
+
+
+@checks.known_settings()
+@dataclass(frozen=True)
+class QueuePerWorker(Strategy):
+    """A hash of the task's key picks one worker's queue, so tasks with the same key stay in order.
+
+    With ``hashing="auto"``, RabbitMQ's consistent-hash exchange picks the queue if its plugin is enabled; otherwise the
+    producer does. https://github.com/rabbitmq/rabbitmq-server/tree/main/deps/rabbitmq_consistent_hash_exchange
+    """
+
+    title = "queue per worker"
+    needs = "key"
+    controls = ("hashing", *Strategy.controls)
+
+    hashing: str = setting(
+        "auto",
+        "where the key is hashed; auto uses the consistent-hash exchange if RabbitMQ has it",
+        choices=("auto", "exchange", "producer"),
+    )
+
+    def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
+        return [f"{DEFAULT_QUEUE}.{number}" for number in range(1, workers + 1)]
+
+    def queue_for(self, task: Task, workers: int) -> str:
+        # Not hash(), which differs from one Python process to the next.
+        return f"{DEFAULT_QUEUE}.{zlib.crc32(task.key.encode()) % workers + 1}"
+
+    def queues_for(self, worker: int, queues: Sequence[str]) -> Sequence[str]:
+        return queues[worker : worker + 1]
+
+    def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
+        layout = super().layout(tasks, workers, broker)
+        if self.hashing == "producer":
+            return layout
+        if broker.has_hash_exchange is not False:
+            return replace(layout, uses_hash_exchange=True)
+        if self.hashing == "exchange":
+            raise self.impossible(
+                "needs the consistent-hash exchange, which isn't available here",
+                do="Use hashing=producer, or run: rabbitmq-plugins enable rabbitmq_consistent_hash_exchange",
+            )
+        note = "The consistent-hash exchange isn't available here, so the producer hashed the keys."
+        return replace(layout, notes=(note,))
+
+    def _own_label_parts(self) -> list[str]:
+        return [] if self.hashing == "auto" else [f"hashed in the {self.hashing}"]
+
+    def pika_code(self) -> str:
+        queue = 'f"tasks.{number}"'
+        declare = ["for number in range(1, workers + 1):", f"    {pika_lines.declare(queue, self.queue_type)}"]
+        if self.hashing == "producer":
+            producer = [*declare, "number = zlib.crc32(key.encode()) % workers + 1", *pika_lines.publish(queue)]
+        else:
+            producer = [
+                'channel.exchange_declare("by-key", "x-consistent-hash", durable=True)',
+                *declare,
+                f'    channel.queue_bind({queue}, "by-key", routing_key="1")  # its weight',
+                'channel.basic_publish("by-key", key, body)',
+            ]
+        own_queue = 'f"tasks.{worker_number}"'
+        return pika_lines.program(
+            producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(own_queue, self.ack)]
+        )
+
+
+@checks.known_settings()
+@dataclass(frozen=True)
+class Polling(Strategy):
+    """Workers fetch one task at a time with basic_get, and sleep for a while when the queue is empty.
+
+    https://www.rabbitmq.com/docs/consumers#polling
+    """
+
+    title = "polling"
+    usual_prefetch = None
+    controls = ("interval", "ack", "queue_type")
+
+    interval: float = setting(
+        0.5,
+        "seconds that a worker sleeps when the queue is empty",
+        check=functools.partial(checks.number, above=0, most=MAX_POLL_INTERVAL, unit="seconds"),
+        parse=float,
+        kind="a number",
+        example="1",
+    )
+
+    def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
+        return {**super().settings_for(worker, speeds), "poll_interval": self.interval}
+
+    def _own_label_parts(self) -> list[str]:
+        return [] if self.interval == Polling.interval else [f"every {self.interval:g} s"]
+
+    def pika_code(self) -> str:
+        return pika_lines.program(
+            [pika_lines.declare(QUEUE, self.queue_type), *pika_lines.publish(QUEUE)],
+            [
+                "while True:",
+                f"    method, properties, body = channel.basic_get({QUEUE}{pika_lines.auto_ack(self.ack)})",
+                "    if method is None:",
+                f"        time.sleep({self.interval:g})",
+                "    else:",
+                "        work(channel, method, properties, body)",
+            ],
+        )
+
+
+RoundRobin().register("round-robin")
+Strategy(prefetch=1).register("prefetch")
+ConsumerPriorities(prefetch=1).register("consumer-priorities")
+SingleActiveConsumer(prefetch=1).register("single-active-consumer")
+PriorityQueue(prefetch=1).register("priority-queue")
+ReservedWorkers(prefetch=1).register("reserved-workers")
+QueuePerCustomer(prefetch=1).register("queue-per-customer")
+QueuePerWorker(prefetch=1).register("queue-per-worker")
+Polling().register("polling")

@@ -1,0 +1,67 @@
+"""Describe a fault that hits every strategy of a comparison at the same moment."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from labkit import checks
+from labkit.clients.worker import Worker
+
+MAX_AFTER = 3600.0  # seconds
+JOIN = "join"
+
+
+def _slow_down(worker: Worker) -> None:
+    worker.speed /= 2
+
+
+def _speed_up(worker: Worker) -> None:
+    worker.speed *= 2
+
+
+WORKER_FAULTS: dict[str, Callable[[Worker], object]] = {
+    "crash": Worker.crash,
+    "pause": Worker.pause,
+    "resume": Worker.resume,
+    "slow down": _slow_down,
+    "speed up": _speed_up,
+}
+BROKER_FAULTS = ("restart broker", "kill broker")
+PHRASES = {
+    "crash": "{worker} crashes",
+    "pause": "{worker} pauses",
+    "resume": "{worker} resumes",
+    "slow down": "{worker} slows to half its speed",
+    "speed up": "{worker} doubles its speed",
+    JOIN: "another worker joins",
+    "restart broker": "RabbitMQ restarts",
+    "kill broker": "RabbitMQ is killed",
+}
+
+
+@dataclass(frozen=True)
+class Fault:
+    """``what`` happens to the ``worker`` with this name, ``after`` this many seconds from the first task.
+
+    ``what`` is "crash", "pause", "resume", "slow down" or "speed up"; or, without a worker, "join", "restart broker" or
+    "kill broker". For example, ``Fault("crash", "worker-1", after=1.5)``.
+    """
+
+    what: str
+    worker: str | None = None
+    after: float = 1.0
+
+    def problem(self) -> str:
+        """Return what is wrong with it, as advice; "" if nothing is."""
+        if not isinstance(self.what, str) or self.what not in PHRASES:
+            return f"Use one of {', '.join(PHRASES)}."
+        if self.what in WORKER_FAULTS and not self.worker:
+            return f"Name the worker that should {self.what}."
+        if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
+            return f"Use 0 to {MAX_AFTER:g} seconds."
+        return ""
+
+    def __str__(self) -> str:
+        phrase = PHRASES.get(self.what, "{what}: {worker}").format(what=self.what, worker=self.worker)
+        return f"{phrase} after {self.after:g} s"

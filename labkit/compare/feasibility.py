@@ -1,0 +1,106 @@
+"""Refuse a strategy that can't work with this workload, team or broker, before anything runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labkit import checks
+from labkit.clients.worker_settings import WorkerSettings
+from labkit.compare.layout import MAX_PRIORITY, MAX_QUEUE_NAME, MAX_QUEUES, BrokerFeatures, Layout
+from labkit.compare.strategy import Strategy
+from labkit.errors import LabError
+from labkit.tasks import Task
+from labkit.words import brief, some
+
+
+def checked_layout(
+    strategy: Strategy, tasks: Sequence[Task], speeds: Sequence[float], broker: BrokerFeatures
+) -> Layout:
+    """Return the strategy's layout. Raises UsageError, naming the strategy, if it is impossible."""
+    try:
+        layout = strategy.layout(tasks, len(speeds), broker)
+        own_settings = [strategy.settings_for(worker, speeds) for worker in range(len(speeds))]
+    except LabError:
+        raise
+    except Exception as error:  # the methods may be the user's
+        raise strategy.impossible(
+            f"failed with {type(error).__name__}: {checks.error_text(error)}",
+            do=f"Check the methods of {type(strategy).__name__}.",
+        ) from error
+    _check_queues(strategy, layout)
+    _check_priorities(strategy, layout, broker)
+    for settings in own_settings:
+        checks.mapping(f"What {type(strategy).__name__}.settings_for returned", settings)
+        _check_polling(strategy, layout, WorkerSettings(**{**strategy.team_settings(), **settings}))
+    return layout
+
+
+def _check_queues(strategy: Strategy, layout: Layout) -> None:
+    if len(layout.queues) > MAX_QUEUES:
+        raise strategy.impossible(
+            f"needs {len(layout.queues):,} queues for these tasks, and the limit is {MAX_QUEUES}",
+            do="Use fewer keys, or the strategy queue-per-worker, which hashes them.",
+        )
+    for queue, arguments in layout.queues.items():
+        if not isinstance(queue, str) or not 0 < len(checks.encodable(queue).encode()) <= MAX_QUEUE_NAME:
+            raise strategy.impossible(
+                f"names a queue {brief(queue)}", do=f"Use a string of 1 to {MAX_QUEUE_NAME} bytes."
+            )
+        checks.mapping(f"What {type(strategy).__name__}.queue_arguments returned", arguments)
+    published_to = dict.fromkeys(destination.queue for destination in layout.destinations.values())
+    consumed = dict.fromkeys(queue for queues in layout.subscriptions for queue in queues)
+    for queue in [*published_to, *consumed]:
+        if queue not in layout.queues:
+            raise strategy.impossible(
+                f"uses the queue {brief(queue)}, which it doesn't declare",
+                do=f"Its queues are {some([repr(name) for name in layout.queues])}; queue_names() can add more.",
+            )
+    for queue in published_to:
+        if queue not in consumed:
+            raise strategy.impossible(
+                f"publishes to the queue {queue!r}, from which no worker consumes",
+                do="Use more workers, or return that queue from queues_for().",
+            )
+
+
+def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures) -> None:
+    is_quorum = strategy.queue_type == "quorum"
+    if is_quorum and any("x-max-priority" in arguments for arguments in layout.queues.values()):
+        raise strategy.impossible(
+            "sets x-max-priority, which quorum queues don't accept", do="Use a classic queue."
+        )
+    for queue, priority in layout.destinations.values():
+        if priority is None:
+            continue
+        if not checks.is_whole(priority) or not 0 <= priority <= MAX_PRIORITY:
+            raise strategy.impossible(
+                f"gives a task the priority {brief(priority)}", do=f"Use a whole number from 0 to {MAX_PRIORITY}."
+            )
+        if is_quorum and broker.is_older_than(4, 0):
+            raise strategy.impossible(
+                f"needs message priorities, which quorum queues don't have on {broker}",
+                do="Use a classic queue, or RabbitMQ 4.0 or later.",
+            )
+        if not is_quorum and "x-max-priority" not in layout.queues[queue]:
+            raise strategy.impossible(
+                f"gives tasks priorities, which the queue {queue!r} would ignore",
+                do='Return {"x-max-priority": 5}, or your highest priority, from queue_arguments().',
+            )
+
+
+def _check_polling(strategy: Strategy, layout: Layout, settings: WorkerSettings) -> None:
+    if settings.poll_interval is None:
+        return
+    if settings.prefetch is not None:
+        raise strategy.impossible(
+            "sets a prefetch count, which doesn't apply to basic_get", do="Leave out prefetch."
+        )
+    if settings.priority is not None:
+        raise strategy.impossible(
+            "sets consumer priorities, but a worker that polls isn't a consumer", do="Leave out priorities."
+        )
+    if any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values()):
+        raise strategy.impossible(
+            "asks for a single active consumer, but a worker that polls isn't a consumer",
+            do="Use only one of the two.",
+        )

@@ -1,0 +1,67 @@
+"""Name the parts of ``Lab`` that a comparison uses. ``Lab`` is built on this package, so it can't be imported here."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import Any, Protocol, runtime_checkable
+
+from labkit.brokers import Broker
+from labkit.clients.worker import Worker
+from labkit.ledger import Ledger
+from labkit.results.run import Run
+from labkit.tasks import Task
+
+
+class HasWorkers(Protocol):
+    """What it takes to run strategies in turn: a lab, or a stand-in that starts other kinds of workers."""
+
+    seconds_per_dot: float
+
+    def queue(self, name: str, *, type: str, arguments: dict[str, Any] | None = None) -> str: ...
+
+    def workers(self, count: int, queue: Any, **settings: Any) -> Any: ...
+
+    def publish(self, queue: str, workload: Iterable[Task], **settings: Any) -> object: ...
+
+    def finish(self, *, name: str, timeout: float) -> Run: ...
+
+
+@runtime_checkable
+class HasLanes(HasWorkers, Protocol):
+    """What it takes to race strategies and to inject faults: a lab."""
+
+    broker: Broker
+    progress: bool
+    race_observers: list[Any]
+    follows_one_experiment: int
+
+    @property
+    def ledger(self) -> Ledger: ...
+
+    @property
+    def active(self) -> list[Worker]: ...
+
+    @property
+    def taps(self) -> Sequence[object]: ...
+
+    @property
+    def version(self) -> tuple[int, ...]: ...
+
+    @property
+    def has_hash_exchange(self) -> bool: ...
+
+    def hash_exchange(self, name: str, queues: Sequence[str], keys: Iterable[str]) -> tuple[str, dict[str, str]]: ...
+
+    def lane(self, name: str) -> HasLanes: ...
+
+    def restart_broker(self) -> float: ...
+
+    def kill_broker(self) -> float: ...
+
+    def delete(self, queue: str) -> None: ...
+
+    def begin(self) -> None: ...
+
+    def cancel(self) -> None: ...
+
+    def close(self) -> None: ...

@@ -1,0 +1,197 @@
+"""Run one strategy of a comparison: declare its queues, start its workers, publish, and measure the result."""
+
+from __future__ import annotations
+
+import threading
+from itertools import groupby
+from typing import Any
+
+from labkit.clients.producer import Route
+from labkit.clients.worker import State, Worker
+from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault
+from labkit.compare.labs import HasLanes
+from labkit.compare.layout import DEFAULT_QUEUE
+from labkit.compare.measurement import measure
+from labkit.compare.planning import ComparisonPlan, Entry
+from labkit.results.run import Run
+from labkit.results.strategy_result import Result
+
+QUEUE = "compare"  # when strategies run in turn, in the lab itself: its queue, or the prefix of several
+EXCHANGE = "by-key"
+CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
+EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its estimate
+
+
+class Lane:
+    """One ``strategy``'s part in a race. Its ``lab`` is set when it begins, and its ``result`` when it ends."""
+
+    def __init__(self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None) -> None:
+        self.number = number
+        self.strategy = entry.strategy
+        self.lab: Any = None  # a Lab, or a stand-in for one
+        self.result: Result | None = None
+        self.running = False  # True from the start until its workers have stopped
+        self.faults: list[Fault] = []  # those that really happened
+        self._entry = entry
+        self._plan = plan
+        self._loads = loads
+        self._timeout = EXTRA_RUN_TIME + 3 * entry.seconds if timeout is None else timeout
+        self._names = list(entry.names)
+        self._speeds = list(entry.speeds)
+        self._queues: dict[str, str] = {}  # full names, by short name
+        self._publishing: dict[str, Any] = {}  # the producer's settings
+        self._notes = [*plan.notes, *entry.layout.notes]
+        self._joining = threading.Lock()
+
+    # --- the run -----------------------------------------------------------------------------
+
+    def prepare(self) -> None:
+        """Do everything that comes before the start."""
+        self._declare_queues()
+        self._publishing = self._producer_settings()
+        if self.strategy.publish_first:
+            self._publish(timeout=self._timeout)
+        else:
+            self._start_team()
+
+    def start(self) -> None:
+        """Let the workers get their first tasks."""
+        if self.strategy.publish_first:
+            self._start_team()
+        else:
+            self._publish(wait=False)
+        self.running = True
+
+    def finish(self) -> Run:
+        """Wait until nothing more can happen to any task, and return the run."""
+        try:
+            run: Run = self.lab.finish(name=self.strategy.label, timeout=self._timeout)
+        finally:
+            self.running = False
+        return run
+
+    def record_result(self, run: Run) -> None:
+        """Describe the comparison in ``run.about``, and measure the run."""
+        plan = self._plan
+        run.about |= {
+            "strategy": self.strategy.settings(),
+            "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
+            "title": plan.title,
+            "description": plan.description,
+            "speed_up": plan.speed_up,
+            "latency": plan.latency,
+            "in_turn": plan.in_turn,
+            "notes": self._notes,
+            "faults": [
+                {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
+                for fault in self.faults
+            ],
+        }
+        if plan.focus:
+            run.about["focus"] = plan.focus
+        self.result = measure(run, self.strategy, plan.tasks, self._speeds, plan.pace)
+
+    def delete_extra_queues(self) -> None:
+        """Delete what a turn has left in the lab itself, except the queue that every comparison reuses."""
+        if isinstance(self.lab, HasLanes):
+            for queue in self._queues.values():
+                if queue != QUEUE:
+                    self.lab.delete(queue)
+
+    def _name(self, short: str) -> str:
+        """Return a name that can't be that of a lesson's queue; a racing lane adds a prefix of its own."""
+        if self._plan.races:
+            return short
+        return QUEUE if short == DEFAULT_QUEUE else f"{QUEUE}/{short}"
+
+    def _declare_queues(self) -> None:
+        for short, arguments in self._entry.layout.queues.items():
+            more = {"arguments": dict(arguments)} if arguments else {}
+            self._queues[short] = self.lab.queue(self._name(short), type=self.strategy.queue_type, **more)
+
+    def _producer_settings(self) -> dict[str, Any]:
+        layout = self._entry.layout
+        settings: dict[str, Any] = {"confirms": CONFIRM_WINDOW if self.strategy.confirms else False}
+        if layout.uses_hash_exchange:
+            keys = {task.id: task.key or task.id for task in self._plan.tasks}
+            queues = list(self._queues.values())
+            exchange, queue_of = self.lab.hash_exchange(self._name(EXCHANGE), queues, dict.fromkeys(keys.values()))
+            settings["exchange"] = exchange
+            settings["routes"] = {task_id: Route(queue_of[key], routing_key=key) for task_id, key in keys.items()}
+        elif len(self._queues) > 1 or any(priority is not None for _, priority in layout.destinations.values()):
+            settings["routes"] = {
+                task_id: Route(self._queues[queue], priority)
+                for task_id, (queue, priority) in layout.destinations.items()
+            }
+        return settings
+
+    def _publish(self, **settings: Any) -> None:
+        first_queue = next(iter(self._queues.values()))
+        self.lab.publish(first_queue, self._plan.tasks, **self._publishing, **settings)
+
+    def _start_team(self) -> None:
+        """Start the workers in order, those with the same queues and settings in one call."""
+        roles = [
+            (queues, self.strategy.settings_for(worker, self._speeds))
+            for worker, queues in enumerate(self._entry.layout.subscriptions)
+        ]
+        for (queues, settings), workers in groupby(range(len(roles)), key=roles.__getitem__):
+            if queues:
+                self._start_workers(list(workers), queues, settings)
+
+    def _start_workers(self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]) -> None:
+        names = [self._queues[queue] for queue in queues]
+        settings = {
+            "names": [self._names[worker] for worker in workers],
+            "speed": [self._speeds[worker] for worker in workers],
+            "seconds_per_dot": self._plan.pace,
+            "latency": self._plan.latency,
+            "loads": self._loads,
+            **self.strategy.team_settings(),
+            **own_settings,
+        }
+        self.lab.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
+
+    # --- faults ------------------------------------------------------------------------------
+
+    def has_worker(self, name: str | None) -> bool:
+        """Return True if a worker with this name is running."""
+        return self._worker(name) is not None
+
+    def _worker(self, name: str | None) -> Worker | None:
+        by_number = {f"worker-{number}": own for number, own in enumerate(self._names, 1)}
+        if name not in self._names:
+            name = by_number.get(name or "")
+        workers: list[Worker] = self.lab.active
+        for worker in workers:
+            if worker.name == name and worker.is_alive() and worker.state != State.CRASHED:
+                return worker
+        return None
+
+    def has_work_left(self) -> bool:
+        """Return True if it has started, and some of its tasks have yet to be published or processed."""
+        if not self.running:
+            return False
+        counts = self.lab.ledger.counts()
+        return bool(counts.published < len(self._plan.tasks) or counts.waiting or counts.in_flight)
+
+    def inject(self, fault: Fault) -> None:
+        """Apply a fault to one of its workers, or add a worker."""
+        if fault.what == JOIN:
+            self._add_worker()
+            self.faults.append(fault)
+        elif (worker := self._worker(fault.worker)) is not None:
+            self.faults.append(Fault(fault.what, worker.name, fault.after))
+            WORKER_FAULTS[fault.what](worker)
+
+    def _add_worker(self) -> None:
+        with self._joining:
+            worker = len(self._names)
+            queues = self.strategy.subscription(worker, list(self._queues))
+            if not queues:
+                self._notes.append(f"With {self.strategy.label}, the new worker had no queue to consume from.")
+                return
+            name = f"worker-{worker + 1}"
+            self._names.append(f"{name} (new)" if name in self._names else name)
+            self._speeds.append(1.0)
+            self._start_workers([worker], queues, self.strategy.settings_for(worker, self._speeds))

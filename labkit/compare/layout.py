@@ -1,0 +1,44 @@
+"""Describe what a strategy sets up for one workload: its queues, where each task goes, and who consumes what."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+DEFAULT_QUEUE = "tasks"
+MAX_QUEUES = 64
+MAX_QUEUE_NAME = 200  # bytes; AMQP allows 255, and the lab adds a prefix
+MAX_PRIORITY = 255
+
+
+class BrokerFeatures(NamedTuple):
+    """What a RabbitMQ can do. The defaults stand for a broker that hasn't been asked yet."""
+
+    version: tuple[int, ...] | None = None
+    has_hash_exchange: bool | None = None
+
+    def is_older_than(self, *version: int) -> bool:
+        """Return True if the broker is known to be older than this version."""
+        return self.version is not None and self.version < version
+
+    def __str__(self) -> str:
+        return "RabbitMQ " + ".".join(map(str, self.version or ()))
+
+
+class Destination(NamedTuple):
+    """The queue that a task is published to, and its message priority."""
+
+    queue: str
+    priority: int | None = None
+
+
+@dataclass(frozen=True)
+class Layout:
+    """A strategy's answers for one workload and one team of workers."""
+
+    queues: Mapping[str, Mapping[str, Any]]  # the arguments of each queue, by its short name
+    destinations: Mapping[str, Destination]  # by task id
+    subscriptions: tuple[tuple[str, ...], ...]  # the queues of each worker
+    uses_hash_exchange: bool = False  # the broker, not ``destinations``, then chooses each task's queue
+    notes: tuple[str, ...] = ()  # sentences for the verdict

@@ -1,0 +1,274 @@
+"""Check the settings of a comparison, and work out what will run, whether it races, and how long it will take."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from labkit import checks
+from labkit import tasks as workloads
+from labkit.compare import task_attributes
+from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault
+from labkit.compare.feasibility import checked_layout
+from labkit.compare.layout import BrokerFeatures, Layout
+from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
+from labkit.compare.strategy import Strategy
+from labkit.compare.time_estimate import layout_time
+from labkit.compare.turns import reason_for_turns
+from labkit.errors import UsageError
+from labkit.tasks import Task
+from labkit.words import duration, plural, some
+
+ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
+MIN_SPED_UP = 0.02  # seconds that the shortest task keeps with the suggested speed-up
+MAX_LATENCY = 10.0  # seconds
+DEFAULT_WORKERS = 2
+DEFAULT_STRATEGIES = ("round-robin", "prefetch")
+
+
+@dataclass(frozen=True)
+class Entry:
+    """One strategy in a comparison, with its queues, its workers, and its estimated time in ``seconds``."""
+
+    strategy: Strategy
+    layout: Layout
+    speeds: tuple[float, ...]
+    names: tuple[str, ...]
+    seconds: float
+
+
+@dataclass(frozen=True)
+class ComparisonPlan:
+    """Everything that a comparison will do. ``pace`` is the seconds per dot, after the ``speed_up``."""
+
+    entries: tuple[Entry, ...]
+    tasks: list[Task]
+    pace: float
+    speed_up: float
+    latency: float
+    faults: tuple[Fault, ...]
+    repeat: int
+    title: str
+    description: str
+    focus: str  # "" leaves the choice to the verdict
+    notes: tuple[str, ...]
+    races: bool
+    in_turn: str  # a sentence that says why several strategies don't race; otherwise ""
+
+    @property
+    def strategies(self) -> list[Strategy]:
+        """The strategies, in the order they were given."""
+        return [entry.strategy for entry in self.entries]
+
+    @property
+    def seconds(self) -> float:
+        """The estimated seconds for all runs."""
+        times = [entry.seconds for entry in self.entries]
+        return self.repeat * (max(times) if self.races else sum(times))
+
+    def __str__(self) -> str:
+        """Return how long all runs take, and the speed-up that makes that short."""
+        seconds = self.seconds
+        runs = plural(self.repeat * len(self.entries), "run")
+        sentence = f"This takes about {duration(seconds)} ({runs})."
+        costs = [task.cost for task in self.tasks if task.cost]
+        shortest = min(costs, default=0.0) * self.pace / max(max(entry.speeds) for entry in self.entries)
+        factor = float(f"{min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf):.1e}")
+        if factor < 1.5:
+            return sentence
+        return f"{sentence} With a speed-up of {factor:g} it takes about {duration(seconds / factor)}."
+
+
+@checks.known_settings()
+def plan_comparison(
+    strategies: Iterable[Strategy | str] | None = None,
+    workload: Iterable[Task | float] | None = None,
+    workers: int | Sequence[float] | None = None,
+    *,
+    scenario: Scenario | str | None = None,
+    speeds: Sequence[float] | None = None,
+    names: Sequence[str] | None = None,
+    seconds_per_dot: float | None = None,
+    latency: float | None = None,
+    faults: Iterable[Fault] | None = None,
+    focus: str | None = None,
+    title: str | None = None,
+    in_turn: bool | None = None,
+    repeat: int = 1,
+    speed_up: float = 1.0,
+    broker: BrokerFeatures | None = None,
+    obstacle: str = "",
+) -> ComparisonPlan:
+    """Check the settings of a comparison, as ``compare`` takes them, and return its plan. This needs no broker.
+
+    Raises UsageError for an invalid setting or an impossible strategy. What depends on RabbitMQ's version is only
+    checked if ``broker`` is given. ``obstacle`` is a reason why the caller can't run strategies at the same time.
+    """
+    if scenario is None:
+        base = Scenario("", "", "", "", list, tuple(map(Strategy.named, DEFAULT_STRATEGIES)), focus="")
+        base = replace(base, speeds=(1.0,) * DEFAULT_WORKERS)
+    else:
+        base = scenario_of(scenario)
+    chosen = _strategies(base.strategies if strategies is None else strategies)
+    speed_up = checks.number("speed_up", speed_up, above=0)
+    pace = base.seconds_per_dot if seconds_per_dot is None else checks.seconds("seconds_per_dot", seconds_per_dot)
+    tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace, speed_up)
+    tasks, notes = task_attributes.complete(tasks, chosen)
+    team = _team(workers, speeds, base.speeds)
+    latency = checks.number("latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds")
+    entries = []
+    for strategy in chosen:
+        own_team = tuple(strategy.team(team))
+        layout = checked_layout(strategy, tasks, own_team, broker or BrokerFeatures())
+        seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency)
+        entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), seconds))
+    scheduled = _faults(base.faults if faults is None else faults, entries, speed_up)
+    reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace / speed_up)
+    is_unchanged = (
+        workload is None
+        and (tuple(team), pace, speed_up) == (base.speeds, base.seconds_per_dot, 1)
+        and (latency, scheduled) == (base.latency, base.faults)
+    )
+    own_title = base.title if workload is None else ""
+    return ComparisonPlan(
+        entries=tuple(entries),
+        tasks=tasks,
+        pace=pace / speed_up,
+        speed_up=speed_up,
+        latency=latency,
+        faults=scheduled,
+        repeat=checks.whole("repeat", repeat, 1),
+        title=own_title if title is None else _title(title),
+        description=base.description if is_unchanged else _description(tasks, team, pace / speed_up, latency),
+        focus=base.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
+        notes=tuple(notes),
+        races=len(entries) > 1 and not reason,
+        in_turn=f"The strategies run one after another because {reason}." if reason else "",
+    )
+
+
+def _strategies(strategies: Any) -> list[Strategy]:
+    if isinstance(strategies, str | Strategy):
+        strategies = [strategies]
+    given = list(strategies) if isinstance(strategies, Iterable) else []
+    if not given or not all(isinstance(strategy, Strategy | str) for strategy in given):
+        raise checks.refused(
+            "strategies", strategies, 'Give a list, for example ["round-robin", Strategy(prefetch=1)].'
+        )
+    return [Strategy.parse(strategy) if isinstance(strategy, str) else strategy for strategy in given]
+
+
+def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
+    # A file has seconds and not dots; a program has a pace of its own.
+    if callable(recorded_tasks := getattr(workload, "tasks", None)):
+        workload = recorded_tasks(pace) if pace else recorded_tasks()
+    is_list = isinstance(workload, Iterable) and not isinstance(workload, str | bytes | Mapping)
+    tasks = list(workload) if is_list else []
+    if not tasks or not all(isinstance(task, Task) or checks.is_number(task) for task in tasks):
+        raise checks.refused(
+            "workload",
+            workload,
+            'Give a list of tasks or costs, such as tasks.alternating(12) or [5, 1, 5], or use scenario="uneven".',
+        )
+    if not all(isinstance(task, Task) for task in tasks):
+        tasks = workloads.workload(tasks)
+    if speed_up != 1:
+        tasks = [replace(task, delay=task.delay / speed_up) for task in tasks]
+    return tasks
+
+
+def _team(workers: Any, speeds: Any, default: Sequence[float]) -> list[float]:
+    """Return the speed of each worker."""
+    if speeds is None:
+        return checks.workers(default if workers is None else workers)
+    if not isinstance(speeds, Collection) or isinstance(speeds, str):
+        raise checks.refused("speeds", speeds, "Give one for each worker, for example [1, 3].")
+    if workers is not None and workers != len(speeds):
+        raise checks.refused("speeds", speeds, f"Give one for each of {workers} workers, or leave workers out.")
+    return checks.workers(speeds)
+
+
+def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tuple[str, ...]:
+    """Return the names of a strategy's workers. A team of its own that outnumbers the names gets numbers."""
+    has_own_team = bool(strategy.workers or strategy.speeds)
+    if isinstance(names, str) or not isinstance(names, Sequence | None):
+        raise checks.refused("names", names, "Give a list of names, one for each worker.")
+    if names is None or (has_own_team and len(names) < workers):
+        return tuple(f"worker-{number}" for number in range(1, workers + 1))
+    if not has_own_team and len(names) != workers:
+        raise UsageError(
+            f"You asked for {plural(workers, 'worker')} but gave {plural(len(names), 'name')}.",
+            do="Give one name per worker, or leave out names=.",
+            field="names",
+        )
+    checked = tuple(checks.text("The name of a worker", name) for name in names[:workers])
+    if len(set(checked)) < workers:
+        raise UsageError(f"Two workers have the same name: {list(names)}.", do="Give each a name of its own.")
+    return checked
+
+
+def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fault, ...]:
+    """Return the faults in the order they happen. "worker-2" also means the second worker if it has another name."""
+    if isinstance(faults, Fault):
+        faults = [faults]
+    given = list(faults) if isinstance(faults, Iterable) else [None]
+    if not all(isinstance(fault, Fault) for fault in given):
+        raise checks.refused("faults", faults, 'Give a list, for example [Fault("crash", "worker-1", after=1)].')
+    for fault in given:
+        if problem := fault.problem():
+            raise checks.refused("A fault", fault, problem)
+    joined = 0
+    ordered = sorted(given, key=lambda fault: fault.after)
+    for fault in ordered:
+        joined += fault.what == JOIN
+        for entry in entries if fault.what in WORKER_FAULTS else ():
+            numbered = [f"worker-{number}" for number in range(1, len(entry.names) + joined + 1)]
+            if fault.worker not in (*entry.names, *numbered):
+                raise UsageError(
+                    f"A fault should hit {fault.worker}, but {entry.strategy.label!r} has no such worker.",
+                    do=f"Use {some(entry.names)}." if len(entry.names) == 1 else f"Use one of {some(entry.names)}.",
+                    field="faults",
+                )
+    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
+
+
+def _reason_for_turns(
+    in_turn: bool | None, obstacle: str, tasks: Sequence[Task], entries: Sequence[Entry], pace: float
+) -> str:
+    if in_turn is not None:
+        checks.boolean("in_turn", in_turn)
+    if len(entries) == 1:
+        return ""
+    if in_turn is None:
+        return obstacle or reason_for_turns(tasks, [entry.speeds for entry in entries], pace)
+    if in_turn:
+        return "you asked for that"
+    if obstacle:
+        raise UsageError(f"The strategies can't race because {obstacle}.", do="Let them run in turn.", field="in_turn")
+    return ""
+
+
+def _title(title: object) -> str:
+    if not isinstance(title, str):
+        raise checks.refused("title", title, "Use a string.")
+    return checks.encodable(title)
+
+
+def _description(tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float) -> str:
+    """Describe any workload in one sentence."""
+    shortest = duration(min(task.cost for task in tasks) * pace)
+    longest = duration(max(task.cost for task in tasks) * pace)
+    text = plural(len(tasks), "task")
+    if pace and any(task.cost for task in tasks):
+        text += f" of {shortest}" if shortest == longest else f" of {shortest} to {longest}"
+    text += " arrives" if len(tasks) == 1 else " arrive"
+    arrivals = sum(task.delay for task in tasks)
+    text += f" over {duration(arrivals)}" if arrivals else " at once"
+    text += f" for {plural(len(team), 'worker')}"
+    if len(set(team)) > 1:
+        text += " of different speeds"
+    if latency:
+        text += f", with a round trip of {duration(2 * latency)} to the broker"
+    return f"{text}."

@@ -1,0 +1,168 @@
+"""Run the strategies of a comparison: all at once on one clock, or in turn."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Sequence
+
+from labkit.compare.fault_clock import FaultClock
+from labkit.compare.labs import HasLanes, HasWorkers
+from labkit.compare.lane import Lane
+from labkit.compare.planning import ComparisonPlan
+from labkit.errors import CancelledError, UsageError
+from labkit.results.strategy_result import Result
+from labkit.setup.progress import waiting
+
+POLL_INTERVAL = 0.02  # seconds
+STOPPED = "This comparison was stopped before it was done."
+
+
+class RaceObserver:
+    """Follows a comparison, for example to draw it. Its methods may be called from any thread."""
+
+    def race_begins(self, race: Race) -> None:
+        """Called before anything runs; with ``repeat``, once for each round."""
+
+    def lane_begins(self, lane: Lane) -> None:
+        """Called when ``lane.lab`` is set, before its queues are declared."""
+
+    def lane_ends(self, lane: Lane) -> None:
+        """Called when ``lane.result`` is set."""
+
+    def race_ends(self, race: Race) -> None:
+        """Called at the end, also after an error or an interrupt."""
+
+
+class Race:
+    """One round of a comparison, with a lane for each strategy. ``in_turn`` says why they don't run at once."""
+
+    def __init__(
+        self,
+        lab: HasWorkers,
+        plan: ComparisonPlan,
+        observers: Sequence[RaceObserver],
+        *,
+        loads: bool,
+        timeout: float | None,
+    ) -> None:
+        self.lanes = [
+            Lane(number, entry, plan, loads=loads, timeout=timeout) for number, entry in enumerate(plan.entries, 1)
+        ]
+        self.title = plan.title
+        self.description = plan.description
+        self.focus = plan.focus
+        self.in_turn = plan.in_turn
+        self.tasks = plan.tasks
+        self._lab = lab
+        self._plan = plan
+        self._observers = observers
+        self._clock: FaultClock | None = None
+        self._cancelled = threading.Event()
+        self._start_line = threading.Barrier(len(self.lanes) if plan.races else 1)
+        self._errors: list[BaseException] = []
+
+    def run(self) -> list[Result]:
+        """Run every lane, and return the results. Raises CancelledError after ``cancel``."""
+        with contextlib.ExitStack() as ending:
+            for observer in self._observers:
+                ending.callback(observer.race_ends, self)
+                observer.race_begins(self)
+            if self._plan.races and isinstance(self._lab, HasLanes):
+                self._run_together(self._lab)
+            else:
+                self._run_in_turn()
+        return [lane.result for lane in self.lanes if lane.result is not None]
+
+    def inject(self, what: str, worker: str | None = None) -> None:
+        """Make a fault hit all running lanes now, and return immediately; see ``Fault``.
+
+        Raises UsageError if it is invalid, or if nothing is running.
+        """
+        if (clock := self._clock) is None:
+            raise UsageError("No strategy is running right now.", do="Inject the fault while tasks are being processed.")
+        clock.inject(what, worker)
+
+    def cancel(self) -> None:
+        """Stop the race from another thread. Lanes that have finished keep their results."""
+        self._cancelled.set()
+        self._start_line.abort()
+        if self._plan.races:
+            for lane in self.lanes:
+                if lane.lab is not None:
+                    lane.lab.cancel()
+        elif isinstance(self._lab, HasLanes) and any(lane.running for lane in self.lanes):
+            self._lab.begin()
+
+    def _run_in_turn(self) -> None:
+        for lane in self.lanes:
+            lane.lab = self._lab
+            with self._fault_clock([lane]):
+                self._run_lane(lane)
+            lane.delete_extra_queues()
+
+    def _run_together(self, lab: HasLanes) -> None:
+        with contextlib.ExitStack() as cleanup:
+            for lane in self.lanes:
+                lane.lab = lab.lane(f"lane-{lane.number}")
+                cleanup.callback(lane.lab.close)
+            cleanup.enter_context(self._fault_clock(self.lanes))
+            threads = [
+                threading.Thread(target=self._run_racing_lane, args=[lane], name=f"lane {lane.number}", daemon=True)
+                for lane in self.lanes
+            ]
+            try:
+                for thread in threads:
+                    thread.start()
+                self._wait_for(threads, show_progress=lab.progress)
+            except BaseException:
+                self.cancel()
+                self._wait_for(threads, show_progress=False)
+                raise
+            if self._errors:
+                raise self._errors[0]
+
+    def _wait_for(self, threads: Sequence[threading.Thread], *, show_progress: bool) -> None:
+        with waiting("Strategies finished", shown=show_progress) as show:
+            # Not with join(): in Python 3.11 it considers a thread ended after an interrupt.
+            while any(thread.is_alive() for thread in threads):
+                show(sum(lane.result is not None for lane in self.lanes), len(self.lanes))
+                time.sleep(POLL_INTERVAL)
+
+    def _run_racing_lane(self, lane: Lane) -> None:
+        try:
+            self._run_lane(lane)
+        except BaseException as error:  # the thread that runs the race raises it
+            self._errors.append(error)
+            self.cancel()
+
+    def _run_lane(self, lane: Lane) -> None:
+        self._raise_if_cancelled(lane)
+        for observer in self._observers:
+            observer.lane_begins(lane)
+        lane.prepare()
+        try:
+            self._start_line.wait()
+        except threading.BrokenBarrierError:
+            self._cancelled.set()
+        self._raise_if_cancelled(lane)
+        lane.start()
+        self._raise_if_cancelled(lane)
+        run = lane.finish()
+        self._raise_if_cancelled(lane)
+        lane.record_result(run)
+        for observer in self._observers:
+            observer.lane_ends(lane)
+
+    def _raise_if_cancelled(self, lane: Lane) -> None:
+        if self._cancelled.is_set():
+            if isinstance(lane.lab, HasLanes):
+                lane.lab.begin()  # stops its workers
+            raise CancelledError(STOPPED)
+
+    def _fault_clock(self, lanes: Sequence[Lane]) -> contextlib.AbstractContextManager[object]:
+        if not isinstance(self._lab, HasLanes):
+            return contextlib.nullcontext()
+        self._clock = FaultClock(self._lab, lanes, self._plan.faults)
+        return self._clock

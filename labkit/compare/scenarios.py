@@ -1,0 +1,185 @@
+"""Define the eight scenarios: workloads, teams and faults that make different strategies win."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+
+from labkit import checks, tasks
+from labkit.compare.faults import JOIN, Fault
+from labkit.compare.strategy import Strategy
+from labkit.compare.task_attributes import LONG, SHORT, URGENT
+from labkit.tasks import Task
+
+FOCUSES = ("time", "class", "key", "order", "safety")
+SECONDS_PER_DOT = 0.1
+ACCOUNTS = [f"account-{number}" for number in range(1, 13)]
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """A situation in which to compare strategies.
+
+    ``question`` is what to ask before running it, and ``description`` says what the workload is. ``make_tasks`` returns
+    the tasks, and ``speeds`` has an entry for each worker. ``latency`` is in seconds each way. ``focus`` is what the
+    verdict is about: the total "time", waiting time by "class" or by "key", "order" within a key, or "safety".
+    """
+
+    name: str
+    title: str
+    question: str
+    description: str
+    make_tasks: Callable[[], list[Task]]
+    strategies: tuple[Strategy, ...]
+    focus: str = "time"
+    speeds: tuple[float, ...] = (1.0, 1.0, 1.0, 1.0)
+    seconds_per_dot: float = SECONDS_PER_DOT
+    latency: float = 0.0
+    faults: tuple[Fault, ...] = ()
+
+    def tasks(self) -> list[Task]:
+        """Return its tasks, with new ids."""
+        return tasks.workload(self.make_tasks())
+
+
+def _task(seconds: float, *, key: str, task_class: str = "", priority: int = 0, delay: float = 0.0) -> Task:
+    cost = round(seconds / SECONDS_PER_DOT, 6)
+    return tasks.timed(cost, key=key, task_class=task_class, priority=priority, delay=delay)
+
+
+def _account(number: int) -> str:
+    """Return one of four accounts in turn, so that strategies that route by key can run in every scenario."""
+    return ACCOUNTS[(0, 4, 1, 3)[number % 4]]
+
+
+def _uneven() -> list[Task]:
+    pair = ((1.0, LONG), (0.2, SHORT))
+    return [
+        _task(seconds, key=_account(number), task_class=task_class)
+        for number, (seconds, task_class) in enumerate(pair * 14)
+    ]
+
+
+def _steady_stream() -> list[Task]:
+    return [_task(0.2, key=_account(number), delay=0.1 if number else 0.0) for number in range(36)]
+
+
+def _tiny() -> list[Task]:
+    return [_task(0.005, key=_account(number)) for number in range(240)]
+
+
+def _short_behind_long() -> list[Task]:
+    reports = [_task(1.0, key=_account(number), task_class=LONG) for number in range(12)]
+    emails = [
+        _task(0.02, key=_account(number), task_class=SHORT, priority=URGENT, delay=0.05) for number in range(60)
+    ]
+    return reports + emails
+
+
+def _flood() -> list[Task]:
+    flood = [_task(0.05, key="Megastore") for _ in range(200)]
+    others = [_task(0.05, key=customer, delay=0.1) for customer in ("Bakery", "Florist") * 10]
+    return flood + others
+
+
+def _account_updates() -> list[Task]:
+    # The seeds are fixed so that every run has the same tasks; 40 of them belong to the first account.
+    accounts = Random(383373).choices(ACCOUNTS, weights=[5.5] + [1] * 11, k=120)
+    durations = Random(111090)
+    return [_task(durations.randint(1, 10) / 100, key=account) for account in accounts]
+
+
+def _backlog() -> list[Task]:
+    return [_task(0.4, key=_account(number)) for number in range(40)]
+
+
+def _strategies(*texts: str) -> tuple[Strategy, ...]:
+    return tuple(map(Strategy.parse, texts))
+
+
+SCENARIOS: dict[str, Scenario] = {
+    scenario.name: scenario
+    for scenario in (
+        Scenario(
+            "uneven",
+            "Uneven tasks",
+            "Every worker gets the same number of tasks. Does every worker get the same amount of work?",
+            "28 tasks arrive at once for 4 workers, alternating between 1 s and 0.2 s.",
+            _uneven,
+            _strategies("round-robin", "prefetch=4", "prefetch"),
+        ),
+        Scenario(
+            "slow-worker",
+            "A slow worker",
+            "Three workers could keep up on their own. Can a fourth, slower one make things worse?",
+            "36 tasks of 0.2 s arrive, 10 per second; the last of the 4 workers is five times as slow.",
+            _steady_stream,
+            _strategies("round-robin", "prefetch", "consumer-priorities"),
+            speeds=(1.0, 1.0, 1.0, 0.2),
+        ),
+        Scenario(
+            "latency",
+            "Tiny tasks with network latency",
+            "Is a prefetch count of 1 still the best choice when the broker is far away?",
+            "240 tasks of 5 ms arrive at once for 4 workers, with a round trip of 50 ms to the broker.",
+            _tiny,
+            _strategies("prefetch", "prefetch=5", "prefetch=20", "polling"),
+            latency=0.025,
+        ),
+        Scenario(
+            "short-behind-long",
+            "Short tasks behind long ones",
+            "How long does a 20 ms task wait while every worker is busy with a long one?",
+            "12 tasks of 1 s arrive at once for 4 workers, followed by 60 tasks of 20 ms, one every 50 ms.",
+            _short_behind_long,
+            _strategies("round-robin", "prefetch", "priority-queue", "reserved-workers"),
+            focus="class",
+        ),
+        Scenario(
+            "flood",
+            "A customer floods the queue",
+            "How do you stop one customer from starving the rest?",
+            "One customer publishes 200 tasks of 50 ms at once for 4 workers; two others each publish one every 0.2 s.",
+            _flood,
+            _strategies("prefetch", "queue-per-customer"),
+            focus="key",
+        ),
+        Scenario(
+            "order",
+            "Order per account",
+            "Each account's updates must be applied in order. How many workers can you still keep busy?",
+            "120 tasks of 10 to 100 ms for 12 accounts arrive at once for 4 workers; a third are for one account.",
+            _account_updates,
+            _strategies("prefetch", "single-active-consumer", "queue-per-worker"),
+            focus="order",
+        ),
+        Scenario(
+            "crash",
+            "A worker crashes",
+            "What happens to the tasks that were meant for a worker that dies?",
+            "40 tasks of 0.4 s arrive at once for 4 workers; worker-1 crashes after 1.4 s.",
+            _backlog,
+            _strategies("round-robin,ack=automatic", "round-robin", "prefetch", "queue-per-worker"),
+            focus="safety",
+            faults=(Fault("crash", "worker-1", after=1.4),),
+        ),
+        Scenario(
+            "join",
+            "A worker joins",
+            "You add a worker to clear a backlog. Does it get anything to do?",
+            "40 tasks of 0.4 s arrive at once for 3 workers; a fourth joins after 1 s.",
+            _backlog,
+            _strategies("round-robin", "prefetch=12", "prefetch"),
+            speeds=(1.0, 1.0, 1.0),
+            faults=(Fault(JOIN, after=1.0),),
+        ),
+    )
+}
+
+
+def scenario_of(scenario: Scenario | str) -> Scenario:
+    """Return the scenario, or the one with this name. Raises UsageError if there is none."""
+    if isinstance(scenario, Scenario):
+        return scenario
+    return SCENARIOS[checks.one_of("scenario", scenario, SCENARIOS)]

@@ -1,0 +1,57 @@
+"""Give tasks the class or priority that a strategy needs, where their costs suggest one."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import replace
+from statistics import fmean
+
+from labkit.compare.strategy import Strategy
+from labkit.tasks import Task
+
+SHORT = "short"
+LONG = "long"
+URGENT = 5  # the lowest priority that a quorum queue of RabbitMQ 4.0 treats as high
+
+
+def quickest_class(tasks: Sequence[Task]) -> str:
+    """Return the class whose tasks are the shortest on average."""
+    costs = defaultdict(list)
+    for task in tasks:
+        if task.task_class:
+            costs[task.task_class].append(task.cost)
+    return min(costs, key=lambda name: fmean(costs[name]))
+
+
+def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Task], list[str]]:
+    """Return the tasks with what the strategies need, and a sentence about each thing that was added.
+
+    Raises UsageError if a strategy needs something that the tasks lack and their costs don't suggest.
+    """
+    notes = []
+    for strategy in strategies:
+        if strategy.needs == "key" and not any(task.key for task in tasks):
+            raise strategy.impossible(
+                "routes tasks by customer or account, and these tasks have no such key",
+                do='Use the scenario "flood" or "order", or a file with a customer column.',
+            )
+        lacks_priorities = strategy.needs == "priority" and len({task.priority for task in tasks}) == 1
+        if (lacks_priorities or strategy.needs == "class") and len({task.task_class for task in tasks}) == 1:
+            tasks = _with_classes(tasks, strategy)
+            notes.append("Tasks that take less than the average count as short.")
+        if lacks_priorities:
+            urgent = quickest_class(tasks)
+            tasks = [replace(task, priority=URGENT if task.task_class == urgent else 0) for task in tasks]
+            notes.append(f"The tasks had no priorities, so the {urgent} ones were given the higher one.")
+    return tasks, notes
+
+
+def _with_classes(tasks: list[Task], strategy: Strategy) -> list[Task]:
+    if len({task.cost for task in tasks}) == 1:
+        raise strategy.impossible(
+            "treats short and long tasks differently, and these tasks are all alike",
+            do=f'Use the scenario "short-behind-long", or tasks that differ in duration or {strategy.needs}.',
+        )
+    average = fmean(task.cost for task in tasks)
+    return [replace(task, task_class=SHORT if task.cost < average else LONG) for task in tasks]

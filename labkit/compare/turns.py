@@ -1,0 +1,31 @@
+"""Decide whether strategies would disturb each other if they ran at the same time."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from statistics import fmean
+
+from labkit.tasks import Task
+from labkit.words import duration
+
+COMPUTING_KINDS = ("sum", "multiply")  # all other tasks spend their time asleep
+MIN_TASK_SECONDS = 0.015  # on average; with less, handling the message is a noticeable part of a task
+MAX_WORKERS = 64  # of all strategies together
+MAX_TASKS_PER_SECOND = 1000  # of all strategies together
+
+
+def reason_for_turns(tasks: Sequence[Task], teams: Sequence[Sequence[float]], seconds_per_dot: float) -> str:
+    """Return why strategies with these teams (the speeds of their workers) can't race; "" if they can."""
+    if any(task.kind in COMPUTING_KINDS for task in tasks):
+        return "these tasks are CPU-bound, and would compete for the processor"
+    workers = sum(map(len, teams))
+    if workers > MAX_WORKERS:
+        return f"{workers:,} workers at once would compete for the processor"
+    average = fmean(task.cost for task in tasks) * seconds_per_dot
+    if average / max(map(max, teams)) < MIN_TASK_SECONDS:
+        size = f"of {duration(average)}" if average else "without any work"
+        return f"tasks {size} are so small that the strategies would compete for the broker"
+    rate = sum(map(sum, teams)) / average
+    if rate > MAX_TASKS_PER_SECOND:
+        return f"together they would process {rate:,.0f} tasks per second, and compete for the broker"
+    return ""
