@@ -19,7 +19,9 @@ from labkit.words import plural, some
 
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 PREFERRED = 10  # the consumer priority of a preferred worker
-QUORUM_HIGH_PRIORITY = 5  # before RabbitMQ 4.3, a quorum queue treats this and above as "high", the rest as "normal"
+QUORUM_HIGH_PRIORITY = (
+    5  # before RabbitMQ 4.3, a quorum queue treats this and above as "high", the rest as "normal"
+)
 MAX_POLL_INTERVAL = 60.0  # seconds
 
 
@@ -254,9 +256,16 @@ class QueuePerWorker(Strategy):
 
     def pika_code(self) -> str:
         queue = 'f"tasks.{number}"'
-        declare = ["for number in range(1, workers + 1):", f"    {pika_lines.declare(queue, self.queue_type)}"]
+        declare = [
+            "for number in range(1, workers + 1):",
+            f"    {pika_lines.declare(queue, self.queue_type)}",
+        ]
         if self.hashing == "producer":
-            producer = [*declare, "number = zlib.crc32(key.encode()) % workers + 1", *pika_lines.publish(queue)]
+            producer = [
+                *declare,
+                "number = zlib.crc32(key.encode()) % workers + 1",
+                *pika_lines.publish(queue),
+            ]
         else:
             producer = [
                 'channel.exchange_declare("by-key", "x-consistent-hash", durable=True)',

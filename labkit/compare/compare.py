@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from labkit import checks
 from labkit.compare.fault_clock import check_broker_fault
 from labkit.compare.faults import Fault
-from labkit.compare.labs import HasLanes, HasWorkers
+from labkit.compare.labs import HasWorkers, has_lanes
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ANNOUNCED_FROM, plan_comparison
@@ -98,7 +98,7 @@ def compare(
         obstacle=_obstacle(lab),
     )
     all_observers = list(observers)
-    if isinstance(lab, HasLanes):
+    if has_lanes(lab):
         all_observers += lab.race_observers
         for fault in plan.faults:
             check_broker_fault(lab, fault.what)
@@ -115,14 +115,14 @@ def compare(
 
 
 def _features(lab: HasWorkers) -> BrokerFeatures:
-    if isinstance(lab, HasLanes):
+    if has_lanes(lab):
         return BrokerFeatures(lab.version, lab.has_hash_exchange)
     return BrokerFeatures(has_hash_exchange=False)
 
 
 def _obstacle(lab: HasWorkers) -> str:
     """Return why this lab can't run strategies at the same time; "" if it can."""
-    if not isinstance(lab, HasLanes):
+    if not has_lanes(lab):
         return "only the lab's own worker threads can race"
     if lab.follows_one_experiment:
         return "a scheduled fault or a custom view follows one run at a time"

@@ -57,7 +57,9 @@ class FaultClock:
         """Start a fault now. Raises UsageError if it is invalid, or if there is nothing for it to hit."""
         lanes = [lane for lane in self._lanes if lane.has_work_left()]
         if self._started_at is None or not lanes:
-            raise UsageError("No strategy is running right now.", do="Inject the fault while tasks are being processed.")
+            raise UsageError(
+                "No strategy is running right now.", do="Inject the fault while tasks are being processed."
+            )
         fault = Fault(what, worker, round(time.monotonic() - self._started_at, 1))
         if problem := fault.problem():
             raise checks.refused("The fault", what, problem)

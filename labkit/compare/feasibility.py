@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from labkit import checks
 from labkit.clients.worker_settings import WorkerSettings
@@ -31,7 +32,7 @@ def checked_layout(
     _check_priorities(strategy, layout, broker)
     for settings in own_settings:
         checks.mapping(f"What {type(strategy).__name__}.settings_for returned", settings)
-        _check_polling(strategy, layout, WorkerSettings(**{**strategy.team_settings(), **settings}))
+        _check_worker(strategy, layout, {**strategy.team_settings(), **settings}, broker)
     return layout
 
 
@@ -74,7 +75,8 @@ def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures
             continue
         if not checks.is_whole(priority) or not 0 <= priority <= MAX_PRIORITY:
             raise strategy.impossible(
-                f"gives a task the priority {brief(priority)}", do=f"Use a whole number from 0 to {MAX_PRIORITY}."
+                f"gives a task the priority {brief(priority)}",
+                do=f"Use a whole number from 0 to {MAX_PRIORITY}.",
             )
         if is_quorum and broker.is_older_than(4, 0):
             raise strategy.impossible(
@@ -88,19 +90,25 @@ def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures
             )
 
 
-def _check_polling(strategy: Strategy, layout: Layout, settings: WorkerSettings) -> None:
-    if settings.poll_interval is None:
-        return
-    if settings.prefetch is not None:
+def _check_worker(
+    strategy: Strategy, layout: Layout, settings: Mapping[str, Any], broker: BrokerFeatures
+) -> None:
+    has_priority = settings.get("priority") is not None
+    single_active = any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values())
+    if settings.get("poll_interval") is not None:
+        if settings["prefetch"] is not None:
+            raise strategy.impossible(
+                "sets a prefetch count, which doesn't apply to basic_get", do="Leave out prefetch."
+            )
+        if has_priority or single_active:
+            feature = "consumer priorities" if has_priority else "a single active consumer"
+            raise strategy.impossible(
+                f"combines polling with {feature}, but a worker that polls isn't a consumer",
+                do="Use only one of the two.",
+            )
+    if single_active and has_priority and (strategy.queue_type == "classic" or broker.is_older_than(4, 0)):
         raise strategy.impossible(
-            "sets a prefetch count, which doesn't apply to basic_get", do="Leave out prefetch."
+            "sets consumer priorities, which this queue ignores when it chooses its single active consumer",
+            do="Leave out priorities, or use a quorum queue on RabbitMQ 4.0 or later.",
         )
-    if settings.priority is not None:
-        raise strategy.impossible(
-            "sets consumer priorities, but a worker that polls isn't a consumer", do="Leave out priorities."
-        )
-    if any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values()):
-        raise strategy.impossible(
-            "asks for a single active consumer, but a worker that polls isn't a consumer",
-            do="Use only one of the two.",
-        )
+    WorkerSettings(**settings)  # refuses unknown and invalid settings

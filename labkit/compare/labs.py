@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol, TypeGuard
 
 from labkit.brokers import Broker
 from labkit.clients.worker import Worker
@@ -26,7 +26,6 @@ class HasWorkers(Protocol):
     def finish(self, *, name: str, timeout: float) -> Run: ...
 
 
-@runtime_checkable
 class HasLanes(HasWorkers, Protocol):
     """What it takes to race strategies and to inject faults: a lab."""
 
@@ -42,15 +41,14 @@ class HasLanes(HasWorkers, Protocol):
     def active(self) -> list[Worker]: ...
 
     @property
-    def taps(self) -> Sequence[object]: ...
-
-    @property
     def version(self) -> tuple[int, ...]: ...
 
     @property
     def has_hash_exchange(self) -> bool: ...
 
-    def hash_exchange(self, name: str, queues: Sequence[str], keys: Iterable[str]) -> tuple[str, dict[str, str]]: ...
+    def hash_exchange(
+        self, name: str, queues: Sequence[str], keys: Iterable[str]
+    ) -> tuple[str, dict[str, str]]: ...
 
     def lane(self, name: str) -> HasLanes: ...
 
@@ -65,3 +63,8 @@ class HasLanes(HasWorkers, Protocol):
     def cancel(self) -> None: ...
 
     def close(self) -> None: ...
+
+
+def has_lanes(lab: HasWorkers) -> TypeGuard[HasLanes]:
+    """Return True for a lab, and False for a stand-in."""
+    return hasattr(lab, "lane")

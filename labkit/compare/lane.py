@@ -9,7 +9,7 @@ from typing import Any
 from labkit.clients.producer import Route
 from labkit.clients.worker import State, Worker
 from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault
-from labkit.compare.labs import HasLanes
+from labkit.compare.labs import has_lanes
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, Entry
@@ -25,7 +25,9 @@ EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its esti
 class Lane:
     """One ``strategy``'s part in a race. Its ``lab`` is set when it begins, and its ``result`` when it ends."""
 
-    def __init__(self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None) -> None:
+    def __init__(
+        self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None
+    ) -> None:
         self.number = number
         self.strategy = entry.strategy
         self.lab: Any = None  # a Lab, or a stand-in for one
@@ -93,7 +95,7 @@ class Lane:
 
     def delete_extra_queues(self) -> None:
         """Delete what a turn has left in the lab itself, except the queue that every comparison reuses."""
-        if isinstance(self.lab, HasLanes):
+        if has_lanes(self.lab):
             for queue in self._queues.values():
                 if queue != QUEUE:
                     self.lab.delete(queue)
@@ -115,10 +117,16 @@ class Lane:
         if layout.uses_hash_exchange:
             keys = {task.id: task.key or task.id for task in self._plan.tasks}
             queues = list(self._queues.values())
-            exchange, queue_of = self.lab.hash_exchange(self._name(EXCHANGE), queues, dict.fromkeys(keys.values()))
+            exchange, queue_of = self.lab.hash_exchange(
+                self._name(EXCHANGE), queues, dict.fromkeys(keys.values())
+            )
             settings["exchange"] = exchange
-            settings["routes"] = {task_id: Route(queue_of[key], routing_key=key) for task_id, key in keys.items()}
-        elif len(self._queues) > 1 or any(priority is not None for _, priority in layout.destinations.values()):
+            settings["routes"] = {
+                task_id: Route(queue_of[key], routing_key=key) for task_id, key in keys.items()
+            }
+        elif len(self._queues) > 1 or any(
+            priority is not None for _, priority in layout.destinations.values()
+        ):
             settings["routes"] = {
                 task_id: Route(self._queues[queue], priority)
                 for task_id, (queue, priority) in layout.destinations.items()
@@ -139,7 +147,9 @@ class Lane:
             if queues:
                 self._start_workers(list(workers), queues, settings)
 
-    def _start_workers(self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]) -> None:
+    def _start_workers(
+        self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]
+    ) -> None:
         names = [self._queues[queue] for queue in queues]
         settings = {
             "names": [self._names[worker] for worker in workers],
@@ -189,7 +199,9 @@ class Lane:
             worker = len(self._names)
             queues = self.strategy.subscription(worker, list(self._queues))
             if not queues:
-                self._notes.append(f"With {self.strategy.label}, the new worker had no queue to consume from.")
+                self._notes.append(
+                    f"With {self.strategy.label}, the new worker had no queue to consume from."
+                )
                 return
             name = f"worker-{worker + 1}"
             self._names.append(f"{name} (new)" if name in self._names else name)

@@ -113,11 +113,17 @@ def plan_comparison(
         base = scenario_of(scenario)
     chosen = _strategies(base.strategies if strategies is None else strategies)
     speed_up = checks.number("speed_up", speed_up, above=0)
-    pace = base.seconds_per_dot if seconds_per_dot is None else checks.seconds("seconds_per_dot", seconds_per_dot)
+    pace = (
+        base.seconds_per_dot
+        if seconds_per_dot is None
+        else checks.seconds("seconds_per_dot", seconds_per_dot)
+    )
     tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace, speed_up)
     tasks, notes = task_attributes.complete(tasks, chosen)
     team = _team(workers, speeds, base.speeds)
-    latency = checks.number("latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds")
+    latency = checks.number(
+        "latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds"
+    )
     entries = []
     for strategy in chosen:
         own_team = tuple(strategy.team(team))
@@ -186,7 +192,9 @@ def _team(workers: Any, speeds: Any, default: Sequence[float]) -> list[float]:
     if not isinstance(speeds, Collection) or isinstance(speeds, str):
         raise checks.refused("speeds", speeds, "Give one for each worker, for example [1, 3].")
     if workers is not None and workers != len(speeds):
-        raise checks.refused("speeds", speeds, f"Give one for each of {workers} workers, or leave workers out.")
+        raise checks.refused(
+            "speeds", speeds, f"Give one for each of {workers} workers, or leave workers out."
+        )
     return checks.workers(speeds)
 
 
@@ -215,7 +223,9 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
         faults = [faults]
     given = list(faults) if isinstance(faults, Iterable) else [None]
     if not all(isinstance(fault, Fault) for fault in given):
-        raise checks.refused("faults", faults, 'Give a list, for example [Fault("crash", "worker-1", after=1)].')
+        raise checks.refused(
+            "faults", faults, 'Give a list, for example [Fault("crash", "worker-1", after=1)].'
+        )
     for fault in given:
         if problem := fault.problem():
             raise checks.refused("A fault", fault, problem)
@@ -228,7 +238,9 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
             if fault.worker not in (*entry.names, *numbered):
                 raise UsageError(
                     f"A fault should hit {fault.worker}, but {entry.strategy.label!r} has no such worker.",
-                    do=f"Use {some(entry.names)}." if len(entry.names) == 1 else f"Use one of {some(entry.names)}.",
+                    do=f"Use {some(entry.names)}."
+                    if len(entry.names) == 1
+                    else f"Use one of {some(entry.names)}.",
                     field="faults",
                 )
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
@@ -246,7 +258,9 @@ def _reason_for_turns(
     if in_turn:
         return "you asked for that"
     if obstacle:
-        raise UsageError(f"The strategies can't race because {obstacle}.", do="Let them run in turn.", field="in_turn")
+        raise UsageError(
+            f"The strategies can't race because {obstacle}.", do="Let them run in turn.", field="in_turn"
+        )
     return ""
 
 

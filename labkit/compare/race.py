@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 
 from labkit.compare.fault_clock import FaultClock
-from labkit.compare.labs import HasLanes, HasWorkers
+from labkit.compare.labs import HasLanes, HasWorkers, has_lanes
 from labkit.compare.lane import Lane
 from labkit.compare.planning import ComparisonPlan
 from labkit.errors import CancelledError, UsageError
@@ -48,7 +48,8 @@ class Race:
         timeout: float | None,
     ) -> None:
         self.lanes = [
-            Lane(number, entry, plan, loads=loads, timeout=timeout) for number, entry in enumerate(plan.entries, 1)
+            Lane(number, entry, plan, loads=loads, timeout=timeout)
+            for number, entry in enumerate(plan.entries, 1)
         ]
         self.title = plan.title
         self.description = plan.description
@@ -69,7 +70,7 @@ class Race:
             for observer in self._observers:
                 ending.callback(observer.race_ends, self)
                 observer.race_begins(self)
-            if self._plan.races and isinstance(self._lab, HasLanes):
+            if self._plan.races and has_lanes(self._lab):
                 self._run_together(self._lab)
             else:
                 self._run_in_turn()
@@ -81,7 +82,9 @@ class Race:
         Raises UsageError if it is invalid, or if nothing is running.
         """
         if (clock := self._clock) is None:
-            raise UsageError("No strategy is running right now.", do="Inject the fault while tasks are being processed.")
+            raise UsageError(
+                "No strategy is running right now.", do="Inject the fault while tasks are being processed."
+            )
         clock.inject(what, worker)
 
     def cancel(self) -> None:
@@ -92,7 +95,7 @@ class Race:
             for lane in self.lanes:
                 if lane.lab is not None:
                     lane.lab.cancel()
-        elif isinstance(self._lab, HasLanes) and any(lane.running for lane in self.lanes):
+        elif has_lanes(self._lab) and any(lane.running for lane in self.lanes):
             self._lab.begin()
 
     def _run_in_turn(self) -> None:
@@ -109,7 +112,9 @@ class Race:
                 cleanup.callback(lane.lab.close)
             cleanup.enter_context(self._fault_clock(self.lanes))
             threads = [
-                threading.Thread(target=self._run_racing_lane, args=[lane], name=f"lane {lane.number}", daemon=True)
+                threading.Thread(
+                    target=self._run_racing_lane, args=[lane], name=f"lane {lane.number}", daemon=True
+                )
                 for lane in self.lanes
             ]
             try:
@@ -157,12 +162,12 @@ class Race:
 
     def _raise_if_cancelled(self, lane: Lane) -> None:
         if self._cancelled.is_set():
-            if isinstance(lane.lab, HasLanes):
+            if has_lanes(lane.lab):
                 lane.lab.begin()  # stops its workers
             raise CancelledError(STOPPED)
 
     def _fault_clock(self, lanes: Sequence[Lane]) -> contextlib.AbstractContextManager[object]:
-        if not isinstance(self._lab, HasLanes):
+        if not has_lanes(self._lab):
             return contextlib.nullcontext()
         self._clock = FaultClock(self._lab, lanes, self._plan.faults)
         return self._clock

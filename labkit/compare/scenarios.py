@@ -72,7 +72,8 @@ def _tiny() -> list[Task]:
 def _short_behind_long() -> list[Task]:
     reports = [_task(1.0, key=_account(number), task_class=LONG) for number in range(12)]
     emails = [
-        _task(0.02, key=_account(number), task_class=SHORT, priority=URGENT, delay=0.05) for number in range(60)
+        _task(0.02, key=_account(number), task_class=SHORT, priority=URGENT, delay=0.05)
+        for number in range(60)
     ]
     return reports + emails
 

@@ -248,7 +248,7 @@ class Strategy(TeamSettings):
 
     @classmethod
     def parse(cls, text: str) -> Strategy:
-        """Return the strategy for a string such as "priority-queue", "polling,interval=1" or "prefetch=1,ack=automatic".
+        """Return the strategy for a string such as "priority-queue", "polling,interval=1" or "prefetch=5".
 
         "default" sets nothing. Raises UsageError for an unknown name or setting, or an invalid value.
         """

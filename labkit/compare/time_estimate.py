@@ -21,7 +21,12 @@ def run_time(strategy: Strategy, workload: Sequence[Task], speeds: Sequence[floa
 
 
 def layout_time(
-    strategy: Strategy, layout: Layout, tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float
+    strategy: Strategy,
+    layout: Layout,
+    tasks: Sequence[Task],
+    team: Sequence[float],
+    pace: float,
+    latency: float,
 ) -> float:
     """Estimate the seconds that a strategy takes with its own queues: those of the busiest group of workers."""
     consumers = {queue: _active_consumers(layout, queue) for queue in layout.queues}

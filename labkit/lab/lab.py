@@ -27,7 +27,7 @@ from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import Comparison, Strategy, compare
+from labkit.compare import Comparison, RaceObserver, Scenario, Strategy, compare
 from labkit.earlier_names import earlier_names
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
@@ -93,6 +93,8 @@ class Lab:
             restore_at_exit(broker, open_labs.close_all)
         self.lesson = lesson
         self.seconds_per_dot, self.progress = seconds_per_dot, progress
+        self.race_observers: list[RaceObserver] = []  # they follow every comparison
+        self.follows_one_experiment = 0  # how many views and scheduled faults need strategies to run in turn
         with waiting("RabbitMQ is starting", shown=progress):
             self._use_session(LabSession(lesson, broker, say))
         self._lanes = Lanes(self, self._session)
@@ -504,18 +506,19 @@ class Lab:
     @checks.known_settings(compare)
     def compare(
         self,
-        strategies: Iterable[Strategy],
-        workload: Iterable[Task],
+        strategies: Iterable[Strategy | str] | None = None,
+        workload: Iterable[Task | float] | None = None,
         workers: int | None = None,
         *,
+        scenario: Scenario | str | None = None,
         speeds: Sequence[float] | None = None,
         **settings: Any,
     ) -> Comparison:
-        """Run one strategy after the other on the same tasks, with ``workers``, or one for each of the ``speeds``.
+        """Race strategies on the same tasks: ``lab.compare(["prefetch", "queue-per-customer"], scenario="flood")``.
 
-        See ``labkit.compare.compare``, also for the other ``settings``.
+        See ``labkit.compare.compare`` for the arguments and the other ``settings``.
         """
-        return compare(self, strategies, workload, workers, speeds=speeds, **settings)
+        return compare(self, strategies, workload, workers, scenario=scenario, speeds=speeds, **settings)
 
     @abandon_if_interrupted
     @checks.known_settings()
