@@ -40,6 +40,15 @@ class LaneSession(LabSession):
         # Unlike a lab, a lane that outlives its virtual host must not re-create it.
         return self.broker.parameters(f"{self.prefix}{name}", **more)
 
+    def ignore_earlier_channels(self) -> None:
+        """Keep the workers of an earlier lane with this name, which may still be listed, out of this lane's loads."""
+        with ignoring(BrokerError, ManagementError):  # the sampler reports the problem
+            self.management.closed_channels = frozenset(
+                channel.name
+                for channel in self.management.channels()
+                if any(queue.startswith(self.prefix) for queue in channel.queues)
+            )
+
     def _reusable_connections(self) -> dict[str, pika.BlockingConnection] | None:
         """Keep connections until the lane closes: a race would otherwise open hundreds of them."""
         return self._idle_connections
@@ -94,6 +103,7 @@ class Lanes(Generic[LabType]):
         self._lab = lab
         self._session = session
         self._open: dict[str, tuple[LabType, LaneSession]] = {}  # by name
+        self._used_names: set[str] = set()
         self._channels = SharedListing[Channel]()  # every lane's sampler needs the same listing
         self._lock = threading.Lock()
 
@@ -114,6 +124,9 @@ class Lanes(Generic[LabType]):
                 raise UsageError(f"Lane {name!r} is already open.", do="Close it, or choose another name.")
             self._session.vhost.reopen()  # notebooks go on after their last cell
             session = LaneSession(self._session, name, self._channels)
+            if name in self._used_names:
+                session.ignore_earlier_channels()
+            self._used_names.add(name)
             lane = create(session)
             self._open[name] = lane, session
         return lane

@@ -78,9 +78,8 @@ class Management(ApiClient):
         # Returns the worker's name for its consumer tags, if another part of the lab knows a better one.
         self.alias: Callable[[Sequence[str]], str | None] = lambda _: None
         self.connection_prefix = ""  # what a connection's name has in front of the worker's name
-        self.shared_channels: SharedListing[Channel] | None = (
-            None  # for clients that list them at the same time
-        )
+        self.shared_channels: SharedListing[Channel] | None = None  # shared with the other lanes
+        self.closed_channels: frozenset[str] = frozenset()  # left out of listings, which may lag behind
 
     def __repr__(self) -> str:
         return f"<Management {self.url} as {self.username}>"
@@ -97,6 +96,7 @@ class Management(ApiClient):
         other.alias = self.alias
         other.connection_prefix = self.connection_prefix
         other.shared_channels = self.shared_channels
+        other.closed_channels = self.closed_channels
         return other
 
     def overview(self) -> Overview:
@@ -168,7 +168,13 @@ class Management(ApiClient):
         """
         shared = self.shared_channels
         channels = self._list_channels() if shared is None else shared.get(self._list_channels)
-        return [replace(channel, worker=self._worker_name(channel)) for channel in channels]
+        # A channel that opens later may reuse a name once it has left the listing.
+        self.closed_channels &= {channel.name for channel in channels}
+        return [
+            replace(channel, worker=self._worker_name(channel))
+            for channel in channels
+            if channel.name not in self.closed_channels
+        ]
 
     def _list_channels(self) -> list[Channel]:
         # Consumers before the counts, which are then the latest; connections last, so that each has its name.
