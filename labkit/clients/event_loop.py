@@ -16,6 +16,8 @@ from pika.adapters.select_connection import IOLoop
 
 from labkit.log import logger
 
+LOOP_RESOLUTION = 0.001  # seconds; poll and epoll round their timeouts up to a whole millisecond
+
 
 class EventLoop(IOLoop):
     """The loop of a single connection."""
@@ -70,7 +72,11 @@ class LoopConnection(pika.SelectConnection):
 
 
 class PausableTimer:
-    """Calls ``done`` in the ``loop`` after ``seconds`` of work at speed 1; starts immediately."""
+    """Calls ``done`` in the ``loop`` after ``seconds`` of work at speed 1; starts immediately.
+
+    The loop's own timers would make a task of 10.2 ms take 11 ms. So this one asks to be woken slightly early, and
+    sleeps for the rest of the time.
+    """
 
     def __init__(self, loop: IOLoop, seconds: float, speed: float, done: Callable[[], None]) -> None:
         self._loop, self._work_left, self._done = loop, seconds, done
@@ -87,4 +93,11 @@ class PausableTimer:
             self._loop.remove_timeout(self._timer)
             self._timer = None
         if speed:
-            self._timer = self._loop.call_later(max(0.0, self._work_left / speed), self._done)
+            delay = self._work_left / speed - LOOP_RESOLUTION
+            self._timer = self._loop.call_later(max(0.0, delay), self._finish)
+
+    def _finish(self) -> None:
+        remaining = self._since + self._work_left / self._speed - time.perf_counter()
+        if remaining > 0:
+            time.sleep(remaining)
+        self._done()

@@ -458,7 +458,8 @@ def test_a_paused_timer_resumes_with_the_work_that_was_left(monkeypatch):
     timer = event_loop.PausableTimer(loop, seconds=10, speed=1, done=lambda: None)
     timer.run_at(0)
     timer.run_at(2)
-    assert [call.args[0] for call in loop.call_later.call_args_list] == [10, 1.5]
+    delays = [call.args[0] + event_loop.LOOP_RESOLUTION for call in loop.call_later.call_args_list]
+    assert delays == pytest.approx([10, 1.5])
     loop.remove_timeout.assert_called_once()
 
 
