@@ -26,6 +26,7 @@ from labkit.errors import (
 )
 from labkit.ledger import Kind, Ledger
 from labkit.tasks import Task
+from labkit.tasks.task import MAX_PRIORITY, checked_group, checked_priority
 from labkit.words import brief
 
 PUBLISHED, CONFIRMED = int(Kind.PUBLISHED), int(Kind.CONFIRMED)  # an Enum's attributes are slow
@@ -33,7 +34,6 @@ MAX_UNCONFIRMED = 65_535  # messages that may wait for their confirms
 BATCH_SIZE = 100  # messages published before the connection is served again
 MAX_UNSENT_BYTES = 262_144  # bytes that wait to be sent, before more is published
 ELECTION_TIMEOUT = 10.0  # seconds in which a queue of a cluster that has lost a node may be without a leader
-MAX_PRIORITY = 255  # a message's priority is one byte
 
 
 class Route(NamedTuple):
@@ -123,7 +123,10 @@ class Producer(ReconnectingClient):
         self._bytes_sent = 0  # on this connection, when nothing was left to send
         self._failed = False  # True after an error that a new attempt cannot fix
         self.ledger.add(self.workload)
-        self.ledger.routing.add_tasks(queue_of, persistent)
+        priority_of = {
+            task_id: route.priority for task_id, route in self.routes.items() if route.priority is not None
+        }
+        self.ledger.routing.add_tasks(queue_of, persistent, priority_of)
 
     # --- for any thread ----------------------------------------------------------------
 
@@ -313,6 +316,10 @@ def _valid_workload(workload: Iterable[Task]) -> list[Task]:
         checks.text("The content type of a task", task.content_type)
         if task.delay:
             checks.seconds("The delay of a task", task.delay)
+        if task.key != "" or task.task_class != "" or task.priority != 0:
+            checked_group("The key of a task", task.key)
+            checked_group("The class of a task", task.task_class)
+            checked_priority(task.priority)
     if len({task.id for task in workload}) < len(workload):
         raise UsageError(
             "Two tasks of the workload have the same id.", do="Let tasks.workload(…) give the ids."

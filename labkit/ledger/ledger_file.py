@@ -18,6 +18,7 @@ from labkit.ledger.ledger import Ledger
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import Routing, Subscription
 from labkit.tasks import Task
+from labkit.tasks.task import MAX_PRIORITY
 
 # 1 had no delivery numbers, 2 had fewer kinds of events, and 3 had no unpublished tasks, gaps, queue depths or
 # routing.
@@ -56,10 +57,13 @@ def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
     optional: dict[str, Any] = {}
     if task := ledger.task(task_id):
         fields |= {"cost": task.cost, "kind": task.kind, "delay": task.delay}
-        optional |= {"key": task.key, "class": task.task_class, "priority": task.priority}
+        optional |= {"key": task.key, "class": task.task_class, "priority": int(task.priority)}
     optional["queue"] = ledger.routing.queue_of.get(task_id)
     optional["transient"] = task_id in ledger.routing.transient
-    return fields | {name: value for name, value in optional.items() if value}
+    fields |= {name: value for name, value in optional.items() if value}
+    if task_id in ledger.routing.priority_of:
+        fields["message_priority"] = ledger.routing.priority_of[task_id]
+    return fields
 
 
 def _subscription_fields(subscription: Subscription) -> dict[str, Any]:
@@ -101,15 +105,12 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
                 started_at = _finite(entry["started_at"])
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
-                for worker, saved in _field(entry, "subscriptions", {}).items():
-                    routing.subscriptions[worker] = _subscription(saved)
+                routing.subscriptions = _subscriptions(entry)
             elif "events" in entry:
                 complete = entry["events"] == count
             elif "task" in entry:
                 tasks[entry["task"]] = _task(entry)
-                persistent = not _field(entry, "transient", False)
-                if queue := _field(entry, "queue", ""):
-                    routing.add_task(entry["task"], queue, persistent)
+                _read_route(entry, routing)
 
     try:
         found = Ledger.from_events(events())
@@ -145,8 +146,6 @@ def _task(entry: dict[str, Any]) -> Task | None:
         return None
     _require(isinstance(entry["kind"], str), "a task without a kind")
     cost, delay = _finite(entry["cost"]), _finite(entry.get("delay", 0.0))
-    priority = _field(entry, "priority", 0)
-    _require(0 <= priority <= 255, "a task's priority is not from 0 to 255")
     return Task(
         entry["task"],
         b"",
@@ -155,8 +154,21 @@ def _task(entry: dict[str, Any]) -> Task | None:
         delay=delay,
         key=_field(entry, "key", ""),
         task_class=_field(entry, "class", ""),
-        priority=priority,
+        priority=_whole(entry, "priority", 0, MAX_PRIORITY) or 0,
     )
+
+
+def _read_route(entry: dict[str, Any], routing: Routing) -> None:
+    """Add to the routing how the task of a line was published, if the line says so."""
+    persistent = not _field(entry, "transient", False)
+    priority = _whole(entry, "message_priority", 0, MAX_PRIORITY)
+    if queue := _field(entry, "queue", ""):
+        routing.add_task(entry["task"], queue, persistent, priority)
+
+
+def _subscriptions(header: dict[str, Any]) -> dict[str, Subscription]:
+    saved: dict[str, Any] = _field(header, "subscriptions", {})
+    return {worker: _subscription(fields) for worker, fields in saved.items()}
 
 
 def _subscription(saved: Any) -> Subscription:
@@ -164,13 +176,11 @@ def _subscription(saved: Any) -> Subscription:
     _require(isinstance(saved, dict), "a subscription is not an object")
     queues: list[Any] = _field(saved, "queues", [])
     _require(all(isinstance(queue, str) for queue in queues), "a queue name is not a string")
-    prefetch = _field(saved, "prefetch", 0)
-    _require(prefetch >= 0, "a prefetch count is negative")
     return Subscription(
         queue=queues[0] if queues else "",
-        prefetch=prefetch,
+        prefetch=_whole(saved, "prefetch", 0, 65_535) or 0,
         queues=tuple(queues),
-        priority=None if saved.get("priority") is None else _field(saved, "priority", 0),
+        priority=_whole(saved, "priority", -(2**31), 2**31 - 1),
         polls=_field(saved, "polls", False),
     )
 
@@ -180,6 +190,15 @@ def _field(entry: dict[str, Any], name: str, default: T) -> T:
     value: T = entry.get(name, default)
     _require(type(value) is type(default), f"the field {name!r} has the wrong type")
     return value
+
+
+def _whole(entry: dict[str, Any], name: str, least: int, most: int) -> int | None:
+    """Return an optional field that is a whole number within these limits; None if it is missing."""
+    if entry.get(name) is None:
+        return None
+    number = _field(entry, name, 0)
+    _require(least <= number <= most, f"the field {name!r} is not from {least} to {most}")
+    return number
 
 
 def _depths(saved: Any) -> QueueDepths | None:

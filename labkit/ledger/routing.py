@@ -44,21 +44,29 @@ class Routing:
 
     queue_of: dict[str, str] = field(default_factory=dict)  # by task id; of the first MAX_TASKS tasks
     transient: set[str] = field(default_factory=set)  # ids of tasks whose messages aren't persistent
+    priority_of: dict[str, int] = field(default_factory=dict)  # by task id; of messages that have a priority
     subscriptions: dict[str, Subscription] = field(default_factory=dict)  # by worker
 
-    def add_task(self, task_id: str, queue: str, persistent: bool) -> None:
-        """Record where a task was published, and whether its message is persistent."""
+    def add_task(self, task_id: str, queue: str, persistent: bool, priority: int | None = None) -> None:
+        """Record where a task was published, whether its message is persistent, and the message's priority."""
         if len(self.queue_of) < MAX_TASKS:
             self.queue_of[task_id] = queue
             if not persistent:
                 self.transient.add(task_id)
+            if priority is not None:
+                self.priority_of[task_id] = priority
 
-    def add_tasks(self, queue_of: Mapping[str, str], persistent: bool) -> None:
-        """Record the queues of a whole workload, by task id."""
+    def add_tasks(
+        self, queue_of: Mapping[str, str], persistent: bool, priority_of: Mapping[str, int]
+    ) -> None:
+        """Record the same for a whole workload; the queues and the priorities are by task id."""
         room = max(0, MAX_TASKS - len(self.queue_of))
         added = dict(islice(queue_of.items(), room))
         if not persistent:
             self.transient.update(added)
+        self.priority_of.update(
+            {task_id: priority_of[task_id] for task_id in priority_of if task_id in added}
+        )
         self.queue_of.update(added)
 
     def uses(self, queue: str) -> bool:

@@ -70,8 +70,8 @@ class ConnectionRecorder:
         mode, self.session = self.session.mode, ledger.session(self.name, self.recorder.record)
         if mode:
             self.session.change_mode(mode)
-        for consumer in self.consumers.values():
-            self._record_subscription(consumer)
+        if self.consumers:
+            self._record_subscription()
         held, self.held, self._delivery_number = self.held, {}, 0
         for tag, one in held.items():
             self.recorder.add_task(one.task_id, one.event.message)
@@ -83,13 +83,15 @@ class ConnectionRecorder:
         if self.recorder.queues.holds_tasks(event.queue):
             self.consumers[event.channel, event.tag] = event
             self.recorder.remember_consumer(event.tag, self)
-            self._record_subscription(event)
+            self._record_subscription()
             if not self.recorder.queues.dead_letters(event.queue):  # a policy may say so
                 self.recorder.request_topology()
             self._update_mode()
 
-    def _record_subscription(self, event: amqp_events.Subscribed) -> None:
-        self.recorder.ledger.routing.subscriptions[self.name] = Subscription(event.queue, self.prefetch or 0)
+    def _record_subscription(self) -> None:
+        queues = tuple(dict.fromkeys(consumer.queue for consumer in self.consumers.values()))
+        subscription = Subscription(queues[0], self.prefetch or 0, queues)
+        self.recorder.ledger.routing.subscriptions[self.name] = subscription
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
         self.consumers.pop((event.channel, event.tag), None)
