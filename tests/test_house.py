@@ -31,6 +31,7 @@ ANYTHING = (
     "bench/picture.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
+    "compare/saving.py",  # charts
     *("tasks/__init__.py", "compare/compare.py", "exercises/recorded_runs.py"),  # pandas and charts
 )
 

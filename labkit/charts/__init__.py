@@ -3,7 +3,7 @@
 ``loads``       each worker's load over time and its totals, from the management API
 ``timeline``    which worker worked on what, and when
 ``backlog``     how many messages were ready, and how many unacknowledged
-``comparison``  strategies side by side
+``comparison``  strategies side by side; ``comparison_charts`` has all the charts of a comparison
 ``survival``    which messages survived a restart or a crash of the broker
 ``amounts``     measured numbers side by side, with their spread
 ``detection``   how long it took until a failure was visible, and until its alert
@@ -13,13 +13,15 @@
 ``plan``        how long tasks wait, for each number of workers and each prefetch
 ``sweep``       a prefetch for long tasks and for tiny ones: both sides of the trade-off
 
-Each returns a ``Chart``, which shows itself in a notebook; ``savefig`` writes it to a file.
+Each returns a ``Chart``, which shows itself in a notebook; ``savefig`` writes it to a file, and ``to_bytes``
+returns that file's contents.
 """
 
 from labkit.charts.amounts_chart import amounts
 from labkit.charts.backlog_chart import backlog
-from labkit.charts.chart import Chart
+from labkit.charts.chart import Chart, to_bytes
 from labkit.charts.comparison_chart import comparison
+from labkit.charts.comparison_set import comparison_charts
 from labkit.charts.detection_chart import detection
 from labkit.charts.effects_chart import effects
 from labkit.charts.failover_chart import failover
@@ -31,6 +33,19 @@ from labkit.charts.sweep_chart import sweep
 from labkit.charts.timeline_chart import timeline
 
 __all__ = [
-    "Chart", "amounts", "backlog", "comparison", "detection", "effects", "failover", "limits", "loads", "plan",
-    "survival", "sweep", "timeline",
-]  # fmt: skip
+    "Chart",
+    "amounts",
+    "backlog",
+    "comparison",
+    "comparison_charts",
+    "detection",
+    "effects",
+    "failover",
+    "limits",
+    "loads",
+    "plan",
+    "survival",
+    "sweep",
+    "timeline",
+    "to_bytes",
+]

@@ -16,12 +16,14 @@ from typing import Any
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.backends.backend_agg import FigureCanvasAgg
+from matplotlib.figure import Figure
 from matplotlib.layout_engine import ConstrainedLayoutEngine
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 from PIL import Image
 
+from labkit import checks
 from labkit.charts.colours import CHALK, FAINT, GREY, INK, PALE, PAPER, SHADE, darkened
 from labkit.charts.released import ManualLayout, key_width
 from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, fit, names_in, without_glyph_warnings
@@ -37,8 +39,11 @@ NAME_WIDTH = 2.4  # inches that a name may take on the left
 HEAD_WIDTH = WIDTH - NAME_WIDTH - 0.5  # inches of a line above or below a panel, which has names on the left
 LABEL_GAP = 0.1  # inches between a bar and its label
 NO_LABEL_AT = {"x": (0.5, -0.15), "y": (-0.08, 0.5)}  # beside a panel, in case a user adds one
+LONG_TITLE_SIZE = 17  # points, for a title that would otherwise take three lines
+FOOTER_LINE = 0.25  # inches
 DPI = 144  # sharp on a high-density screen
 PNG_COLOURS = 128
+FORMATS = ("png", "svg")
 # Show the picture for the page's theme; without these rules (in an untrusted notebook, a mail) it is the light one.
 _THEMES = "".join(
     f"{dark} .lk-chart .lk-light{{display:none!important}}{dark} .lk-chart .lk-dark{{display:block!important}}"
@@ -152,14 +157,21 @@ class Chart(ManualLayout):
 
     @earlier_arguments(text="sentence")
     def __init__(
-        self, title: str, sentence: str, body: float | None = None, *, compact: bool = False
+        self,
+        title: str,
+        sentence: str,
+        body: float | None = None,
+        *,
+        compact: bool = False,
+        compact_size: tuple[float, float] = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT),
     ) -> None:
         """``body`` is only for charts that are laid out by hand: the height below the title, in inches.
 
-        A ``compact`` chart is smaller and doesn't draw its title.
+        A ``compact`` chart doesn't draw its title, and has the width and the maximum height of ``compact_size``.
         """
         self.compact = compact
-        width = COMPACT_WIDTH if compact else WIDTH
+        width, self._max_height = compact_size if compact else (WIDTH, MAX_HEIGHT)
+        self._footer_height = 0.0  # inches
         h_pad = PAD / 2 if compact else PAD
         self._engine = ConstrainedLayoutEngine(w_pad=PAD, h_pad=h_pad, wspace=0.02, hspace=0.0)
         super().__init__(figsize=(width, 2 * WIDTH), dpi=DPI, facecolor=PAPER, layout=self._engine)
@@ -179,8 +191,9 @@ class Chart(ManualLayout):
         self.title = title
         if self.compact:
             return self
-        lines = "\n".join(fit(title, WIDTH - 3 * PAD, LARGE, bold=True))
-        style: dict[str, Any] = {"fontsize": LARGE, "weight": "bold", "color": INK, "family": FONT}
+        size = LARGE if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2 else LONG_TITLE_SIZE
+        lines = "\n".join(fit(title, WIDTH - 3 * PAD, size, bold=True))
+        style: dict[str, Any] = {"fontsize": size, "weight": "bold", "color": INK, "family": FONT}
         self._heading = self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)
         self._pin_heading()
         return self
@@ -189,6 +202,14 @@ class Chart(ManualLayout):
         """Return new panels, row by row; ``grid`` are arguments of ``Figure.subplots``."""
         made = self.subplots(rows, columns, squeeze=False, subplot_kw={"axes_class": Panel}, **grid)
         return list(made.flat)
+
+    def footnote(self, text: str, colour: str = GREY) -> None:
+        """Write a note at the bottom, above any earlier notes. Add the key afterward, and it goes above them all."""
+        self._footer_height = self._footer_height or PAD / 2
+        style: dict[str, Any] = {"fontsize": SMALL, "color": colour, "family": FONT, "parse_math": False}
+        for line in reversed(fit(text, self.get_figwidth() - 3 * PAD)):
+            self.text(PAD, self._footer_height, line, transform=self.dpi_scale_trans, va="bottom", **style)
+            self._footer_height += FOOTER_LINE
 
     @earlier_arguments(styles="entries", looks="entries")
     def key(self, entries: Iterable[Style | Artist], left: float | None = None, bottom: float = 0.0) -> None:
@@ -204,9 +225,20 @@ class Chart(ManualLayout):
             "loc": "outside lower left", "frameon": False, "labelcolor": INK, "borderpad": 0.2, "handleheight": 1.0,
             "columnspacing": 1.6, "handletextpad": 0.5, "prop": {"family": FONT, "size": SMALL},
         }  # fmt: skip
+        if self._footer_height:
+            style.update(
+                loc="lower left", borderaxespad=0, borderpad=0.1, labelspacing=0.2, columnspacing=1.1
+            )
+            style.update(bbox_to_anchor=(PAD, self._footer_height), bbox_transform=self.dpi_scale_trans)
         for columns in range(len(handles), 0, -1):
             legend = self.legend(handles=handles, ncols=columns, **style)
-            if columns == 1 or legend.get_window_extent().width < self.bbox.width - 2 * PAD * DPI:
+            for text in legend.get_texts():
+                text.set_parse_math(False)
+            with without_glyph_warnings():
+                extent = legend.get_window_extent()
+            if columns == 1 or extent.width < self.bbox.width - 2 * PAD * DPI:
+                if self._footer_height:
+                    self._footer_height += extent.height / DPI
                 return
             legend.remove()
 
@@ -221,16 +253,21 @@ class Chart(ManualLayout):
             ):  # else matplotlib measures all ticks again and again, to place no label
                 axis.set_label_coords(*NO_LABEL_AT[axis.axis_name])
         with without_glyph_warnings():
-            self._engine.execute(self)
+            self._lay_out()
             rows = {round(place.y0, 4): place.height for place in (axes.get_position() for axes in self.axes)}
             frame = self.get_figheight() * (1 - sum(rows.values()))
             if min_height is not None:
-                room = (COMPACT_MAX_HEIGHT if self.compact else MAX_HEIGHT) - frame
+                room = self._max_height - frame
                 height = min(height, max(room, min_height))
             self.set_figheight(frame + height)
-            self._engine.execute(self)
+            self._lay_out()
         self.set_layout_engine("none")  # so that drawing it again moves nothing
         return self
+
+    def _lay_out(self) -> None:
+        footer = self._footer_height / self.get_figheight()
+        self._engine.set(rect=(0, footer, 1, 1 - footer))
+        self._engine.execute(self)
 
     def png(self) -> bytes:
         """Return the picture as the bytes of a PNG file."""
@@ -282,6 +319,15 @@ def _in_words(sentence: str) -> str:
         '<details style="margin:.2em 0 .2em 22px; font-size:14px; max-width:58em">'
         f'<summary style="cursor:pointer; opacity:.8">In words</summary>{html.escape(sentence)}</details>'
     )
+
+
+def to_bytes(figure: Figure, format: str = "png") -> bytes:
+    """Return a chart as the contents of a "png" or an "svg" file, in the colors for a light page."""
+    checks.one_of("format", format, FORMATS)
+    file = io.BytesIO()
+    with without_glyph_warnings():
+        figure.savefig(file, format=format, dpi=figure.dpi)
+    return file.getvalue()
 
 
 def empty_chart(title: str, sentence: str) -> Chart:

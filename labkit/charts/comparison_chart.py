@@ -1,103 +1,199 @@
-"""``comparison``: show the same tasks with one strategy after another, side by side."""
+"""``comparison``: show a comparison's verdict, with a row for each strategy and a column for each measure."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, Chart, Panel, Style, empty_chart
-from labkit.charts.chart_input import value_range
-from labkit.charts.colours import BLUE, FAINT, GREEN, GREY, INK, ORANGE, PAPER, VERMILLION, ink_on
-from labkit.charts.comparison_text import (
-    ComparedRun,
-    common_done_word,
-    compared_runs,
-    nothing_lost_text,
-    sentence,
-    time_labels,
-    title,
+from matplotlib.artist import Artist
+from matplotlib.lines import Line2D
+
+from labkit import checks
+from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
+from labkit.charts.colours import ALARM, GREY, INK, PAPER
+from labkit.charts.comparison_columns import DONE, MEDIAN, NEVER_FINISHED, WORKER, Cell, Column, columns_of
+from labkit.charts.comparison_frame import (
+    FROM_WORKERS,
+    TWO_LINES,
+    as_comparison,
+    framed,
+    nothing_to_compare,
+    row_names,
 )
-from labkit.charts.text_metrics import fit
-from labkit.results.comparison_headline import measure_of
-from labkit.words import seconds
+from labkit.charts.text_metrics import SMALL, shorten, width_of
+from labkit.errors import UsageError
+from labkit.results.circumstances import fault_sentences, quoted
+from labkit.results.comparison import Comparison
+from labkit.results.measures import time_text
+from labkit.results.strategy_result import TIMING_ERROR
 
-TIME = Style("makespan", BLUE)
-BUSY = Style("workers busy", GREEN, "//")
-ROW_HEIGHT, LOW_ROW_HEIGHT = 0.78, 0.62  # inches: two lines of text, with and without a margin
-MOST_HIGH_ROWS = 6
-ACTIVITIES = {"busy": "workers busy", "holding tasks": "held tasks"}  # as headings
-HALF_LINE = 0.135  # inches between the middle of a row and each of its two lines
-COLUMN_WIDTHS = 1.0, 0.42, 0.18, 0.18  # shares: the time, workers busy, lost, done twice
+WINNER = "★"
+IDEAL_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (3, 1.5)), "linewidth": 2}
+MAX_TALL_ROWS = {
+    False: 5,
+    True: 4,
+}  # strategies with two lines of text each, in a full-size and a compact chart
+
+# All in inches
+ROW_HEIGHT = 0.8
+MIN_ROW_HEIGHT = 0.26
+NOTE_GAP = 0.07
+LABEL_LINE = 0.24
+COLUMN_GAP = 0.15
+MIN_BAR_LENGTH = 1.6  # for the longest bar; in a narrower column, the labels go above the bars
 
 
-def comparison(runs: Any, ideal: float | Sequence[float] | Mapping[str, float] | None = None) -> Chart:
-    """Draw a row for each strategy: its makespan, how busy its workers were, what was lost and what was done twice.
+def comparison(
+    runs: Any, ideal: float | Sequence[float] | Mapping[str, float] | None = None, *, compact: bool = False
+) -> Chart:
+    """Draw what a comparison is about: total time, waits per class or customer, tasks out of order, or lost tasks.
 
-    If tasks arrived over time, the makespan is mostly pauses; then it is how long a burst took, or how long tasks
-    waited. ``runs`` is what ``compare()`` returned, a list of runs, or a dictionary of runs by name. ``ideal`` is a
-    makespan in seconds to compare them with, one for all, one each, or by name; a comparison has its own: calculated,
-    no schedule can take less. UsageError for something else.
+    ``runs`` is what ``compare()`` returned, a list of runs, or a dictionary of runs by name. ``ideal`` is a total time
+    in seconds to compare them with: one for all, one each, or by name. A comparison has its own, which no schedule can
+    beat. A ``compact`` chart is smaller and has no title. Raises UsageError for anything else.
     """
-    measure = measure_of(getattr(runs, "results", ()))
-    rows = compared_runs(runs, ideal)
-    finished = [row for row in rows if row.time > 0]
-    if not finished:
-        return empty_chart("There is nothing to compare yet", "No task was finished in any of these runs.")
-    chart = Chart(title(finished, measure), sentence(rows, measure))
-    activity = " or ".join({row.activity for row in rows})
-    heads = [measure.column, ACTIVITIES.get(activity, "busy / held")]
-    if any(row.counts.lost or row.counts.done_twice for row in rows):
-        heads += ["lost", "done twice" if common_done_word(rows) == "done" else "twice"]
-    panels = chart.panels(1, len(heads), width_ratios=COLUMN_WIDTHS[: len(heads)])
-    names = [fit(row.name, NAME_WIDTH) for row in rows]
-    names = [lines[:2] if len(lines) <= 2 else [lines[0], f"{lines[1]} …"] for lines in names]
-    for panel, head in zip(panels, heads, strict=True):
-        panel.rows([""] * len(rows), 1.0)
-        panel.spines["left"].set_visible(False)
-        panel.head(head, HEAD_WIDTH if panel in panels[:2] else 0.9)
-    height = ROW_HEIGHT if len(rows) <= MOST_HIGH_ROWS else LOW_ROW_HEIGHT
-    longest = max(max(row.time, row.ideal or 0.0) for row in rows)
-    panels[0].rows(["\n".join(lines) for lines in names], longest)
-    _draw_times(panels[0], rows)
-    _draw_shares(panels[1], rows)
-    for panel, colour, field in zip(panels[2:], (VERMILLION, ORANGE), ("lost", "done_twice"), strict=False):
-        for row, run in enumerate(rows):
-            count = getattr(run.counts, field)
-            box = {"facecolor": colour, "edgecolor": "none", "pad": 6}
-            marked = {"bbox": box, "weight": "bold", "color": ink_on(colour)} if count else {"color": GREY}
-            panel.write(0.1, row, f"{count:,}", **marked)
-    ideals = {row.ideal for row in rows if row.ideal}
-    line = f" {seconds(min(ideals))}" if len(ideals) == 1 else ""
-    notes = [f"┆ ideal{line}."] if ideals else []
-    panels[0].foot("  ".join([*notes, *nothing_lost_text(rows)]))
-    return chart.arrange(height * len(rows))
+    results = as_comparison(runs)
+    ideals = _ideals(results, ideal)
+    if not any(result.makespan or result.lost or result.stranded for result in results):
+        return nothing_to_compare()
+    columns = columns_of(results.verdict, ideals)
+    chart = framed(results, results.headline, _sentence(results, columns), FROM_WORKERS, compact)
+    if faults := " ".join(fault_sentences(results.results)):
+        chart.footnote(shorten(faults, chart.get_figwidth() - 0.5), INK)
+    chart.key(_key(columns))
+    panels = chart.panels(1, len(columns), width_ratios=[column.weight for column in columns])
+    tall = len(results) <= MAX_TALL_ROWS[compact]
+    for panel in panels:
+        panel.rows([""] * len(results), 1.0)
+        # The real heading follows when the panel's width is known; this one reserves its line.
+        panel.head("Wg", fontsize=SMALL)
+    _name_rows(panels[0], results, TWO_LINES if tall else MIN_ROW_HEIGHT)
+    chart.arrange(ROW_HEIGHT * len(results), (TWO_LINES if tall else MIN_ROW_HEIGHT) * len(results))
+    cramped = any(
+        _bar_room(panel, column) < MIN_BAR_LENGTH for panel, column in zip(panels, columns, strict=True)
+    )
+    for panel, column in zip(panels, columns, strict=True):
+        panel.head(shorten(column.heading, panel.inches[0] + COLUMN_GAP, bold=True), fontsize=SMALL)
+        _draw_column(panel, column, labels_above=tall and cramped)
+    return chart
 
 
-def _draw_times(panel: Panel, rows: Sequence[ComparedRun]) -> None:
-    """Draw each run's time, with a label of one or two lines, and its ideal."""
-    fastest = min((row.time for row in rows if row.complete and row.time), default=None)
-    for number, row in enumerate(rows):
-        panel.barh(number, row.time, 0.62, **TIME.patch_style())
-        if row.ideal:
-            edges = [number - 0.5, number + 0.5]
-            panel.plot([row.ideal] * 2, edges, color=PAPER, linewidth=5, zorder=3)
-            panel.plot([row.ideal] * 2, edges, color=INK, linestyle=(0, (3, 1.5)), linewidth=2, zorder=4)
-        end, (first, *more) = max(row.time, row.ideal or 0.0), time_labels(row)
-        weight = "bold" if row.time == fastest else "normal"
-        panel.label(end, number, first, up=HALF_LINE * len(more), weight=weight)
-        for text in more:
-            panel.label(end, number, text, up=-HALF_LINE, color=GREY)
+def _ideals(results: Comparison, ideal: Any) -> list[float | None]:
+    """Return the ideal total time of each run; None if it has none, or if the run was faster, which disproves it."""
+    if ideal is None:
+        return [result.bound if result.bound_ratio else None for result in results]
+    if isinstance(ideal, Mapping):
+        ideal = [ideal.get(result.name) for result in results]
+    elif not isinstance(ideal, Sequence) or isinstance(ideal, str):
+        ideal = [ideal] * len(results)
+    if len(ideal) != len(results):
+        raise UsageError(
+            f"There are {len(results)} runs and {len(ideal)} ideals.",
+            do="Give one for all, or one each.",
+            field="ideal",
+        )
+    times = [None if time is None else checks.number("ideal", time, unit="seconds") for time in ideal]
+    return [
+        time if time and result.makespan >= time * (1 - TIMING_ERROR) else None
+        for time, result in zip(times, results, strict=True)
+    ]
 
 
-def _draw_shares(panel: Panel, rows: Sequence[ComparedRun]) -> None:
-    """Draw a small bar for each worker: uneven bars are uneven work."""
-    for number, row in enumerate(rows):
-        if not row.busy:
-            continue
-        panel.write(0, number - 0.24, value_range(row.busy, ".0%"))
-        each = 0.46 / len(row.busy)
-        style = {**BUSY.patch_style(), "linewidth": 0.8 if len(row.busy) <= 8 else 0}
-        style["hatch"] = BUSY.hatch if len(row.busy) <= 4 else ""
-        places = [number - 0.02 + each * worker for worker in range(len(row.busy))]
-        panel.barh(places, 1, each * 0.9, align="edge", facecolor=FAINT, linewidth=0)
-        panel.barh(places, row.busy, each * 0.9, align="edge", **style)
+def _sentence(results: Comparison, columns: Sequence[Column]) -> str:
+    """Return the verdict, and then every number in the chart."""
+    sentences = [results.text]
+    for column in columns:
+        values = [
+            f"{f'{cell.label} {cell.note}'.strip()} with {quoted(result.name)}"
+            for cell, result in zip(column.cells, results, strict=True)
+        ]
+        explanation = " (median / 95th percentile)" if MEDIAN in _styles([column]) else ""
+        sentences.append(f"{column.heading}{explanation}: {'; '.join(values)}.")
+    return " ".join(sentences)
+
+
+def _styles(columns: Sequence[Column]) -> list[Style]:
+    """Return the styles that need explaining, each once."""
+    styles = [style for column in columns for cell in column.cells for _, style in reversed(cell.bars)]
+    return [style for style in dict.fromkeys(styles) if style.label]
+
+
+def _key(columns: Sequence[Column]) -> list[Style | Artist]:
+    entries: list[Style | Artist] = [style for style in _styles(columns) if style is not DONE]
+    ideals = {time_text(cell.ideal) for column in columns for cell in column.cells if cell.ideal}
+    if ideals:
+        label = f"ideal: {min(ideals)} (calculated)" if len(ideals) == 1 else "ideal (calculated)"
+        entries.append(Line2D([], [], label=label, **IDEAL_LINE))
+    return entries
+
+
+def _name_rows(panel: Panel, results: Comparison, row_height: float) -> None:
+    """Write the strategies' names, and star the winners unless every strategy is one."""
+    names = row_names(results, row_height)
+    if len(results.winners) < len(results):
+        names = [
+            f"{WINNER} {name}" if results.verdict.is_winner(result) else name
+            for name, result in zip(names, results, strict=True)
+        ]
+    panel.name_rows(range(len(names)), names, linespacing=1.0)
+
+
+def _label_width(cell: Cell) -> float:
+    note = NOTE_GAP + width_of(cell.note) if cell.note else 0.0
+    return width_of(cell.label, bold=cell.best or cell.alarm) + note
+
+
+def _bar_room(panel: Panel, column: Column) -> float:
+    """Return the inches that are left for the longest bar if the labels follow the bars."""
+    labels = max((_label_width(cell) for cell in column.cells if not cell.never_finished), default=0.0)
+    return panel.inches[0] - labels - LABEL_GAP
+
+
+def _draw_column(panel: Panel, column: Column, labels_above: bool) -> None:
+    width, height = panel.inches
+    row_height = height / len(column.cells)
+    room = width - COLUMN_GAP if labels_above else max(_bar_room(panel, column), 0.1 * width)
+    limit = column.scale * width / room
+    panel.set_xlim(0, limit)
+    # From here on, heights are fractions of a row.
+    text_height = LABEL_LINE / row_height if labels_above else 0.0
+    thickness = min(0.66, 0.88 - text_height)
+    for row, cell in enumerate(column.cells):
+        middle = row + text_height / 2
+        end = _draw_bars(panel, cell, middle, thickness, limit)
+        if labels_above:
+            _write_label(panel, cell, 0.0, middle - (thickness + text_height) / 2)
+        else:
+            _write_label(panel, cell, end, middle)
+
+
+def _draw_bars(panel: Panel, cell: Cell, middle: float, thickness: float, limit: float) -> float:
+    """Draw a cell's bars, and return where its label may start."""
+    if cell.never_finished:
+        panel.barh(middle, limit, thickness, **{**NEVER_FINISHED.patch_style(), "linewidth": 0})
+        return 0.0
+    for length, style in cell.bars:
+        if length:
+            panel.barh(
+                middle, length, thickness, **{**style.patch_style(), "linewidth": 1 if style.edge else 0}
+            )
+    if cell.per_worker:
+        step = thickness / len(cell.per_worker)
+        tops = [middle - thickness / 2 + step * number for number in range(len(cell.per_worker))]
+        panel.barh(tops, cell.per_worker, step * 0.8, align="edge", facecolor=WORKER.colour, linewidth=0)
+    if cell.ideal:
+        edges = [middle - thickness * 0.62, middle + thickness * 0.62]
+        panel.plot([cell.ideal] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
+        panel.plot([cell.ideal] * 2, edges, zorder=4, **IDEAL_LINE)
+    return max([cell.ideal or 0.0, *cell.per_worker, *(length for length, _ in cell.bars)])
+
+
+def _write_label(panel: Panel, cell: Cell, x: float, y: float) -> None:
+    bold = cell.best or cell.alarm
+    ground = {"facecolor": PAPER, "edgecolor": "none", "pad": 1} if cell.never_finished else None
+    panel.label(
+        x, y, cell.label, weight="bold" if bold else "normal", color=ALARM if cell.alarm else INK, bbox=ground
+    )
+    if cell.note:
+        right = LABEL_GAP + width_of(cell.label, bold=bold) + NOTE_GAP
+        panel.write(x, y, cell.note, right=right, color=GREY)

@@ -8,8 +8,10 @@ from labkit.charts import loads_findings, loads_lanes, loads_text, loads_totals
 from labkit.charts.chart import PAD, Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM
+from labkit.charts.comparison_loads import comparison_loads
 from labkit.charts.text_metrics import FONT, SMALL, fit
 from labkit.loads.series import LoadSeries
+from labkit.results.comparison import Comparison
 
 MAX_LANES = 20  # workers in a run whose load is drawn over time
 TOO_MANY_WORKERS = (
@@ -24,13 +26,15 @@ NOT_SAMPLED = (
 def loads(runs: Any, *, compact: bool = False) -> Chart:
     """Draw how many unacknowledged messages each worker held over time, how many were ready, and each worker's totals.
 
-    ``runs`` is one run, or a list or dictionary of runs to draw on shared axes. All numbers come from RabbitMQ's
-    management API, which lags by a second or two, so a run should last at least five seconds. Periods for which the API
-    had no number are hatched. If a run is too short or the broker's statistics are too slow, the chart says so; without
-    any numbers over time, or with more than 20 workers, it shows the totals alone.
+    ``runs`` is a run, a comparison, or a list or dictionary of runs to draw on shared axes. All numbers come from
+    RabbitMQ's management API, which lags by a second or two, so a run should last at least five seconds. Periods for
+    which the API had no number are hatched. If a run is too short or the broker's statistics are too slow, the chart
+    says so; without any numbers over time, or with more than 20 workers, it shows the totals alone.
 
     A ``compact`` chart of load over time is smaller and has no title. Raises UsageError for anything that is not a run.
     """
+    if isinstance(runs, Comparison):
+        return comparison_loads(runs, compact=compact)
     given = chart_inputs(runs)
     if not any(run.loads.final for run in given):
         return empty_chart("There are no loads to show", _why_empty(given))

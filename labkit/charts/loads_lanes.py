@@ -150,7 +150,7 @@ def _draw_run(panel: Panel, run: ChartInput, series: LoadSeries, scale: _Scale) 
 
 
 def _draw_lane(panel: Panel, curve: Curve, baseline: int, style: Style, top: int, scale: _Scale) -> None:
-    times, values = _outline(curve.steps)
+    times, values = outline(curve.steps)
     heights = [baseline + LANE_FILL * value / top for value in values]
     panel.fill_between(times, baseline, heights, facecolor=style.colour, linewidth=0)
     width = 3 if scale.lane_height >= MIN_LABELED_LANE else 2
@@ -172,7 +172,7 @@ def _draw_lane(panel: Panel, curve: Curve, baseline: int, style: Style, top: int
         panel.write(curve.gone_at, baseline + LANE_FILL / 2, text, right=0.03, color=ALARM, weight="bold")
 
 
-def _outline(steps: Sequence[Step]) -> tuple[list[float], list[float]]:
+def outline(steps: Sequence[Step]) -> tuple[list[float], list[float]]:
     """Return the times and values of the steps' corners. NaN interrupts the line at each gap."""
     times: list[float] = []
     values: list[float] = []

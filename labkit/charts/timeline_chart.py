@@ -12,11 +12,13 @@ from labkit.charts import timeline_text
 from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Style, empty_chart
 from labkit.charts.chart_input import chart_inputs, run_names, with_names
 from labkit.charts.colours import GREY
+from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.timeline_rows import LOWEST_ROW, TimelineRows, worker_rows
 from labkit.charts.timeline_styles import CROSS, STYLES
 from labkit.ledger.evidence import Evidence
+from labkit.results.comparison import Comparison
 from labkit.results.task_popups import task_popups
 from labkit.words import seconds
 
@@ -32,9 +34,11 @@ SHORTEST_AXIS = 0.001  # seconds
 def timeline(runs: Any, *, compact: bool = False) -> Chart:
     """Draw a row for each worker, a bar for each task with its number, and what went wrong.
 
-    ``runs`` is one run or ledger, or several to be drawn below each other with one time axis. A ``compact`` chart is
-    smaller and has no title. Raises UsageError for anything that is not a run.
+    ``runs`` is one run or ledger, several to be drawn below each other with one time axis, or a comparison. A
+    ``compact`` chart is smaller and has no title. Raises UsageError for anything that is not a run.
     """
+    if isinstance(runs, Comparison):
+        return comparison_timeline(runs, compact=compact)
     given = chart_inputs(runs)
     histories = [RunHistory(run) for run in given]
     if not any(each.rows or each.downtimes for each in histories):

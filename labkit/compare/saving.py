@@ -1,4 +1,4 @@
-"""Save a comparison: its runs, its table and its chart."""
+"""Write a comparison to a folder: its runs, its table as CSV, and every chart as PNG and SVG."""
 
 from __future__ import annotations
 
@@ -8,24 +8,38 @@ from pathlib import Path
 
 from labkit.results.comparison import Comparison
 
+TABLE_FILE = "comparison.csv"
+# The file name of each chart, by its title in ``charts.comparison_charts``
+CHART_FILES = {
+    "Verdict": "comparison",
+    "Timeline": "timeline",
+    "Worker load": "worker-load",
+    "Tasks per worker": "tasks-per-worker",
+}
+CHART_FORMATS = ("png", "svg")
+MAX_NAME_LENGTH = 80  # characters of a strategy's name in a file name
+
 
 def save(comparison: Comparison, directory: str | Path) -> list[Path]:
-    """Write the runs, the table (CSV) and the chart into the directory, and return the files' paths."""
-    from labkit import charts  # imports matplotlib, which most callers do not need
+    """Write the runs, the table and the charts into the directory, and return the files' paths."""
+    from labkit import charts  # imports matplotlib, which most callers don't need
 
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
-    files = [directory / name for name in file_names(one.name for one in comparison)]
-    *runs, table, picture = files
-    for one, path in zip(comparison, runs, strict=True):
-        one.run.save(path)
-    comparison.to_csv(table)
-    charts.comparison(comparison).savefig(picture)
+    files = [directory / name for name in file_names(result.name for result in comparison)]
+    for result, path in zip(comparison, files, strict=False):
+        result.run.save(path)
+    comparison.to_csv(directory / TABLE_FILE)
+    for title, draw in charts.comparison_charts(comparison).items():
+        chart = draw()
+        for extension in CHART_FORMATS:
+            (directory / f"{CHART_FILES[title]}.{extension}").write_bytes(charts.to_bytes(chart, extension))
     return files
 
 
 def file_names(labels: Iterable[str]) -> list[str]:
     """Return the names of the files that ``save`` writes for strategies with these labels."""
-    runs = [re.sub(r"[^a-z0-9]+", "-", label.lower()).strip("-") or "run" for label in labels]
-    numbered = [f"{number}-{name}.jsonl" for number, name in enumerate(runs, start=1)]
-    return [*numbered, "comparison.csv", "comparison.png"]
+    stems = [re.sub(r"[^a-z0-9]+", "-", label.lower())[:MAX_NAME_LENGTH].strip("-") for label in labels]
+    runs = [f"{number}-{stem or 'run'}.jsonl" for number, stem in enumerate(stems, start=1)]
+    pictures = [f"{stem}.{extension}" for stem in CHART_FILES.values() for extension in CHART_FORMATS]
+    return [*runs, TABLE_FILE, *pictures]

@@ -1,0 +1,95 @@
+"""Give the charts of a comparison what they share: their input, their size, and the workload's name at the bottom."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from labkit.charts.chart import Chart, empty_chart
+from labkit.charts.chart_input import ChartInput, chart_inputs, value_range
+from labkit.charts.text_metrics import fit, names_in, shorten, width_of
+from labkit.results.circumstances import about_text, one_line
+from labkit.results.comparison import Comparison, Result
+from labkit.results.run import Run
+from labkit.words import plural
+
+COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
+FROM_WORKERS = "the workers' own records"
+FROM_API = "RabbitMQ's management API"
+
+# All in inches
+TEXT_LINE = 0.22  # the least room for a line of text
+TWO_LINES = 0.46
+WRAPPED_NAME_WIDTH = 1.9
+NAME_WIDTH = 2.6
+WORKLOAD_WIDTH = 4.2
+FOOTNOTE_MARGIN = 0.4
+
+
+def as_comparison(runs: Any) -> Comparison:
+    """Return a comparison, results, or one or more runs as a comparison; UsageError for anything else."""
+    if isinstance(runs, Comparison):
+        return runs
+    if isinstance(runs, list | tuple) and runs and all(isinstance(result, Result) for result in runs):
+        return Comparison(tuple(runs))
+    return Comparison(
+        tuple(
+            Result.from_run(Run(run.name or f"run {number}", run.ledger, run.loads, run.about))
+            for number, run in enumerate(chart_inputs(runs), start=1)
+        )
+    )
+
+
+def inputs_of(comparison: Comparison) -> list[ChartInput]:
+    """Return the runs under their strategies' names."""
+    return [
+        ChartInput(one_line(result.name), result.run.ledger, result.run.loads, result.run.about)
+        for result in comparison
+    ]
+
+
+def nothing_to_compare() -> Chart:
+    """Return the chart for a comparison in which nothing happened."""
+    return empty_chart("There is nothing to compare yet", "No task was finished in any of these runs.")
+
+
+def framed(comparison: Comparison, title: str, sentence: str, source: str, compact: bool) -> Chart:
+    """Return a chart whose last line names the workload and the source of the numbers."""
+    chart = Chart(
+        title, f"{sentence} Workload: {comparison.title}.", compact=compact, compact_size=COMPACT_SIZE
+    )
+    size = plural(max(result.total for result in comparison), "task")
+    teams = [result.workers for result in comparison]
+    team = plural(teams[0], "worker") if len(set(teams)) == 1 else f"{value_range(teams)} workers"
+    if name := shorten(about_text(comparison.results, "title"), WORKLOAD_WIDTH):
+        workloads = [f"{name} ({size}, {team})", f"{name} ({size})", name]
+    else:
+        workloads = [f"{size}, {team}"]
+    notes = [f"{workload} · Source: {source}" for workload in workloads]
+    room = chart.get_figwidth() - FOOTNOTE_MARGIN
+    chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))
+    return chart
+
+
+def row_names(comparison: Comparison, row_height: float) -> list[str]:
+    """Return the strategies' names for the left edge, on two lines if the rows are tall enough."""
+    names = [one_line(result.name) for result in comparison]
+    if row_height < TWO_LINES:
+        return names_in(names, NAME_WIDTH)
+    return wrapped_names(names, WRAPPED_NAME_WIDTH, NAME_WIDTH)
+
+
+def wrapped_names(names: Sequence[str], *widths: float, bold: bool = False) -> list[str]:
+    """Wrap the names into two lines of the first width that holds them all, or else shorten them to the last."""
+    for width in widths:
+        wrapped = [fit(name, width, bold=bold) for name in names]
+        if all(
+            len(lines) <= 2 and " ".join(lines) == name for lines, name in zip(wrapped, names, strict=True)
+        ):
+            return ["\n".join(lines) for lines in wrapped]
+    width = widths[-1]
+    shortened = []
+    for name, distinct in zip(names, names_in(names, 0.88 * width), strict=True):
+        lines = fit(name, width, bold=bold)
+        shortened.append("\n".join(lines) if len(lines) <= 2 and " ".join(lines) == name else distinct)
+    return shortened

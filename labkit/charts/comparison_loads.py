@@ -1,0 +1,262 @@
+"""Draw each worker's load for several strategies: a column for each strategy, with a lane for each worker."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from labkit.charts import loads_findings, loads_text
+from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
+from labkit.charts.chart_input import ChartInput, value_range, with_names
+from labkit.charts.colours import ALARM, BLUE, GREY, INK, OCHRE, ORANGE, PALE
+from labkit.charts.comparison_frame import (
+    FROM_API,
+    FROM_WORKERS,
+    TEXT_LINE,
+    framed,
+    inputs_of,
+    nothing_to_compare,
+    wrapped_names,
+)
+from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline
+from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
+from labkit.charts.timeline_styles import CROSS
+from labkit.loads.series import Curve, LoadSeries
+from labkit.results.circumstances import quoted
+from labkit.results.comparison import Comparison
+from labkit.results.measures import time_text
+from labkit.words import plural
+
+HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
+QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
+MAX_IN_ROW = 5  # strategies side by side
+EVEN_SPREAD = 0.1  # of a worker's fair share: counts that differ by no more are called even
+
+# All in inches
+LANE_HEIGHT = 0.62
+MIN_LANES_HEIGHT = 1.1  # of one strategy, however many workers it has
+NAME_WIDTH = 1.2
+COLUMN_GAP = 0.3
+
+
+class _Grid(NamedTuple):
+    """A panel for each strategy, in which lane ``n`` from the top reaches from ``n`` down to ``n + 1``."""
+
+    panels: list[Panel]
+    lanes: list[str]
+
+    @property
+    def has_text(self) -> bool:
+        """True if each lane has room for a line of text."""
+        return self.panels[0].inches[1] / len(self.lanes) >= TEXT_LINE - 0.02
+
+
+def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
+    """Draw how many unacknowledged tasks each worker held over time, as the management API reported it.
+
+    If the API saw too little of the runs, the chart says so, and shows each worker's total instead.
+    """
+    runs = inputs_of(comparison)
+    series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in runs]
+    if not any(map(loads_findings.is_drawable, series)):
+        return comparison_totals(comparison, compact=compact, caveat=_why_no_curves(runs, series))
+    descriptions = map(loads_findings.description, runs, series)
+    sentence = " ".join(with_names(runs, descriptions))
+    chart = framed(comparison, _load_title(runs, series), sentence, FROM_API, compact)
+    if caveat := _load_caveat(runs, series):
+        chart.footnote(caveat, ALARM)
+        chart.sentence += f" {caveat}"
+    chart.key([QUEUED, HELD, Style("no data yet", NO_DATA.colour, NO_DATA.hatch, NO_DATA.edge)])
+    workers = _workers(runs, [list(course.workers) for course in series])
+    grid = _grid(chart, runs, ["queue", *workers], time_axis=True)
+    duration = max(course.duration for course in series)
+    held_top = max(1, *map(_peak, series))
+    ready_top = max(1, *(course.ready.peak for course in series))
+    label_width = width_of(f"≤{max(held_top, ready_top):,}", bold=True) + LABEL_GAP if grid.has_text else 0.0
+    for panel, course in zip(grid.panels, series, strict=True):
+        width = panel.inches[0]
+        panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
+        panel.spines["bottom"].set_bounds(0, duration)
+        end = math.floor(duration)
+        panel.set_xticks([0, end], ["0", f"{end:,} s"])
+        _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, grid.has_text)
+        for lane, worker in enumerate(workers, start=1):
+            if worker in course.workers:
+                _draw_curve(panel, course.workers[worker], lane, HELD, held_top, duration, grid.has_text)
+    return chart
+
+
+def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: str = "") -> Chart:
+    """Draw how many tasks were delivered to each worker, by the management API's count if it has one."""
+    runs = inputs_of(comparison)
+    from_api = all(run.loads.final for run in runs)
+    counts = [_delivered(run, from_api) for run in runs]
+    workers = _workers(runs, [list(by_worker) for by_worker in counts])
+    if not workers:
+        return nothing_to_compare()
+    descriptions = [
+        ", ".join(
+            f"{name} got {'an unknown number' if count is None else count}" for name, count in row.items()
+        )
+        for row in counts
+    ]
+    sentence = " ".join(
+        [*with_names(runs, [f"{text or 'no workers'}." for text in descriptions]), caveat]
+    ).strip()
+    source = FROM_API if from_api else FROM_WORKERS
+    chart = framed(comparison, _totals_title(runs, counts), sentence, source, compact)
+    if caveat:
+        chart.footnote(caveat, ALARM)
+    chart.key([Style("tasks delivered to the worker, including redeliveries", BLUE)])
+    grid = _grid(chart, runs, workers, time_axis=False)
+    top = max([1, *(count or 0 for by_worker in counts for count in by_worker.values())])
+    label_width = width_of(f"{top:,}") + LABEL_GAP if grid.has_text else 0.0
+    for panel, by_worker in zip(grid.panels, counts, strict=True):
+        width = panel.inches[0]
+        panel.set_xlim(0, top * width / max(width - label_width, width / 2))
+        lanes = {lane + 0.5: by_worker[name] for lane, name in enumerate(workers) if name in by_worker}
+        panel.barh(list(lanes), [count or 0 for count in lanes.values()], 0.72, facecolor=BLUE, linewidth=0)
+        for middle, count in lanes.items() if grid.has_text else ():
+            panel.label(count or 0, middle, "?" if count is None else f"{count:,}")
+    return chart
+
+
+def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:
+    """Return each worker's deliveries; None if the API never reported on that worker."""
+    if from_api:
+        loads = loads_text.loads_of(run)
+        return {load.worker: None if loads_text.is_unknown(run, load) else load.delivered for load in loads}
+    records = run.ledger.worker_records()
+    workers = set(records) - run.ledger.left_before_first_task()
+    return {name: records[name].delivered for name in run.in_order(workers)}
+
+
+def _workers(runs: Sequence[ChartInput], names: Sequence[list[str]]) -> list[str]:
+    """Return the workers of all runs, each once."""
+    ordered = [run.in_order(workers) for run, workers in zip(runs, names, strict=True)]
+    return list(dict.fromkeys(name for workers in ordered for name in workers))
+
+
+def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str], time_axis: bool) -> _Grid:
+    """Lay out the chart with an empty, named panel for each run."""
+    rows = math.ceil(len(runs) / MAX_IN_ROW)
+    columns = math.ceil(len(runs) / rows)
+    panels = chart.panels(rows, columns)
+    labels = names_in(lanes, NAME_WIDTH)
+    width = (chart.get_figwidth() - max(map(width_of, labels)) - COLUMN_GAP) / columns - COLUMN_GAP
+    headings = wrapped_names([run.name for run in runs], width + LABEL_GAP, bold=rows == 1)
+    middles = [lane + 0.5 for lane in range(len(lanes))]
+    for unused in panels[len(runs) :]:
+        unused.remove()
+    del panels[len(runs) :]
+    for number, (panel, heading) in enumerate(zip(panels, headings, strict=True)):
+        panel.set(ylim=(len(lanes), 0), xticks=[], yticks=[])
+        weight = "bold" if rows == 1 else "normal"
+        style = {"fontsize": SMALL, "weight": weight, "color": INK, "family": FONT, "linespacing": 1.0}
+        panel.set_title(heading, loc="left", parse_math=False, pad=4, **style)
+        panel.spines["left"].set(visible=not time_axis, color=GREY)
+        panel.spines["bottom"].set_visible(time_axis)
+        if number % columns == 0:
+            panel.name_rows(middles, labels)
+        if time_axis:
+            # This tick reserves the line for the real ones.
+            panel.set_xticks([0], ["0"])
+            panel.tick_params(axis="x", pad=3, labelbottom=number + columns >= len(runs))
+    min_height = min(MIN_LANES_HEIGHT, TEXT_LINE * len(lanes))
+    chart.arrange(LANE_HEIGHT * len(lanes) * rows, min_height * rows)
+    grid = _Grid(panels, lanes)
+    if not grid.has_text:
+        step = math.ceil(TEXT_LINE * len(lanes) / panels[0].inches[1])
+        for panel in panels[::columns]:
+            panel.name_rows(middles[::step], labels[::step])
+    return grid
+
+
+def _draw_curve(
+    panel: Panel, curve: Curve, lane: int, style: Style, top: int, duration: float, has_text: bool
+) -> None:
+    baseline = lane + 1
+    times, values = outline(curve.steps)
+    heights = [baseline - LANE_FILL * value / top for value in values]
+    panel.hlines(baseline, 0, duration, PALE, linewidth=1, zorder=1)
+    panel.fill_between(times, baseline, heights, facecolor=style.colour, linewidth=0)
+    panel.plot(
+        times, heights, color=style.edge, linewidth=1.6, clip_on=False, zorder=3, solid_capstyle="butt"
+    )
+    gaps = [(start, end - start) for start, end in curve.gaps]
+    panel.broken_barh(gaps, (baseline - LANE_FILL, LANE_FILL), **{**NO_DATA.patch_style(), "linewidth": 0})
+    if curve.gone_at is not None:
+        panel.plot(curve.gone_at, lane + 0.55, markersize=11, zorder=5, **CROSS)
+    if has_text:
+        known = curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN
+        label = (f"≤{curve.peak:,}" if curve.peak else "0") if known else "?"
+        panel.label(duration, lane + 0.55, label, weight="bold" if style is HELD else "normal")
+
+
+def _peak(series: LoadSeries) -> int:
+    return max((curve.peak for curve in series.workers.values()), default=0)
+
+
+def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
+    """Return how many tasks a single worker held. Runs in which the API saw none held (auto-ack) have no say."""
+    peaks = [(_peak(course), run.name) for run, course in zip(runs, series, strict=True) if _peak(course)]
+    if not peaks:
+        return "No worker was holding a task whenever RabbitMQ reported"
+    low, low_name = min(peaks, key=lambda pair: pair[0])
+    high, high_name = max(peaks, key=lambda pair: pair[0])
+    if low == high:
+        return f"RabbitMQ never reported more than {plural(high, 'unacknowledged task')} at any worker"
+    return (
+        f"One worker held {high:,} tasks at once with {quoted(high_name)},"
+        f" but none held more than {low:,} with {quoted(low_name)}"
+    )
+
+
+def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | None]]) -> str:
+    """Return how unevenly the most uneven strategy spread the tasks."""
+    known = [[count for count in by_worker.values() if count is not None] for by_worker in counts]
+    candidates = [(run, numbers) for run, numbers in zip(runs, known, strict=True) if any(numbers)]
+    if not candidates:
+        return "RabbitMQ reported no deliveries"
+    if all(len(numbers) == 1 for _, numbers in candidates):
+        return f"A single worker got {value_range([numbers[0] for _, numbers in candidates])} of the tasks"
+    run, numbers = max(candidates, key=lambda pair: _spread(pair[1]))
+    if _spread(numbers) <= EVEN_SPREAD or max(numbers) - min(numbers) <= 1:
+        return "The workers got about equal numbers of tasks" + (
+            " with every strategy" if len(runs) > 1 else ""
+        )
+    most = plural(max(numbers), "task")
+    if max(numbers) == sum(numbers):
+        return f"With {quoted(run.name)}, one worker got all {most}"
+    return f"With {quoted(run.name)}, one worker got {most} and another got {min(numbers) or 'none'}"
+
+
+def _spread(counts: Sequence[int]) -> float:
+    """Return the difference between the largest and the smallest count, as a share of their mean."""
+    return (max(counts) - min(counts)) * len(counts) / sum(counts)
+
+
+def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
+    if not any(run.loads.samples for run in runs):
+        return "The management API wasn't sampled, so this shows totals instead of the load over time."
+    if any(run.loads.problem for run in runs):
+        return "The management API stopped answering, so this shows totals instead of the load over time."
+    if any(course.slow_statistics for course in series):
+        return "This broker's statistics refresh only every 5 s, too slowly for these runs. Showing totals."
+    longest = max(course.duration for course in series)
+    if longest >= loads_findings.MIN_RUN:
+        return "The management API reported too little about the workers, so this shows totals."
+    return "Too short for the API's one-second statistics (a run needs about 5 s), so this shows totals."
+
+
+def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
+    """Return why some of the curves show little; "" if the API could follow every run."""
+    if any(run.loads.problem for run in runs):
+        return "The management API stopped answering before the end."
+    if any(course.slow_statistics for course in series):
+        return "This broker's statistics refresh only every 5 s, so they miss a lot."
+    shortest = min(run.ledger.makespan() or course.duration for run, course in zip(runs, series, strict=True))
+    if shortest < loads_findings.MIN_RUN:
+        return f"The API's one-second statistics lag, and miss much of a run of only {time_text(shortest)}."
+    return ""

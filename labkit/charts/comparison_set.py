@@ -1,0 +1,30 @@
+"""``comparison_charts``: offer every chart of a comparison, to be drawn when it is needed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from labkit.charts.chart import Chart
+from labkit.charts.comparison_chart import comparison
+from labkit.charts.comparison_frame import as_comparison
+from labkit.charts.comparison_loads import comparison_loads, comparison_totals
+from labkit.charts.comparison_timeline import comparison_timeline
+
+
+def comparison_charts(results: Any, compact: bool = False) -> dict[str, Callable[[], Chart]]:
+    """Return a function that draws each chart: "Verdict", "Timeline", "Worker load" and "Tasks per worker".
+
+    ``results`` is what ``compare()`` returned, or a list or dictionary of runs. A ``compact`` chart has no title, and
+    fits 840 by 300 CSS pixels with up to four strategies. Raises UsageError for anything else.
+
+    >>> comparison_charts(results)["Timeline"]().savefig("timeline.svg")  # doctest: +SKIP
+    """
+    compared = as_comparison(results)
+    return {
+        "Verdict": partial(comparison, compared, compact=compact),
+        "Timeline": partial(comparison_timeline, compared, compact=compact),
+        "Worker load": partial(comparison_loads, compared, compact=compact),
+        "Tasks per worker": partial(comparison_totals, compared, compact=compact),
+    }

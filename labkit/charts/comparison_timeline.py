@@ -1,0 +1,250 @@
+"""Draw the timelines of all strategies on one time axis: a band for each strategy, with a row for each worker."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+from matplotlib.artist import Artist
+from matplotlib.collections import PolyCollection
+from matplotlib.lines import Line2D
+from matplotlib.ticker import MaxNLocator
+
+from labkit.charts import timeline_text
+from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
+from labkit.charts.chart_input import with_names
+from labkit.charts.colours import ALARM, BLUE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, VERMILLION, ink_on
+from labkit.charts.comparison_frame import (
+    FROM_WORKERS,
+    TEXT_LINE,
+    TWO_LINES,
+    framed,
+    inputs_of,
+    nothing_to_compare,
+    row_names,
+)
+from labkit.charts.run_history import RunHistory, style_of
+from labkit.charts.text_metrics import names_in, shorten, width_of
+from labkit.charts.timeline_rows import merge_neighbours
+from labkit.charts.timeline_styles import CROSS, STYLES
+from labkit.ledger import Span
+from labkit.results.circumstances import FaultRecord, faults_of, one_line
+from labkit.results.comparison import Comparison, Result
+from labkit.results.focus import class_name, class_of, key_of
+from labkit.results.measures import time_text
+from labkit.words import some
+
+IN_ORDER = Style("in order", BLUE)
+OVERTAKEN = Style("finished out of order", VERMILLION, "xx")
+FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
+BAND_FILL = 0.86  # the share of a strategy's band that its rows take
+ROW_FILL = 0.88
+MAX_COLOURS = 5  # classes or customers with a color of their own; the sixth color means trouble here
+MAX_SINGLE_BARS = 3000  # of one style; beyond this, neighbors are drawn as one
+MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
+MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
+
+# All in inches
+ROW_HEIGHT = 0.42
+MIN_BAND_HEIGHT = 0.26
+MIN_BAR_WIDTH = 0.015
+MIN_OUTLINED_BAR = 0.05
+WORKER_NAME_WIDTH = 1.0
+KEY_LABEL_WIDTH = 1.6
+
+
+class _Band(NamedTuple):
+    """One strategy's part of the chart. Its vertical middle is its ``number``, and it is 1 high."""
+
+    number: int
+    result: Result
+    history: RunHistory
+    rows: int  # the same in every band, so that rows are equally tall
+
+    def edges(self, worker: str) -> tuple[float, float]:
+        """Return the top and the bottom of a worker's bars."""
+        step = BAND_FILL / self.rows
+        middle = self.number - BAND_FILL / 2 + step * (self.history.workers.index(worker) + 0.5)
+        return middle - step * ROW_FILL / 2, middle + step * ROW_FILL / 2
+
+    @property
+    def end_label(self) -> str:
+        """Its total time, or else what is missing, so that a band that ends early doesn't read as a win."""
+        result = self.result
+        missing = result.total - result.done
+        if not missing:
+            return time_text(result.makespan)
+        if missing == result.run.counts.handed_over:
+            return f"{missing:,} unknown"
+        word = "lost" if missing == result.lost else "stranded" if missing == result.stranded else "not done"
+        return f"{missing:,} {word}"
+
+
+def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
+    """Draw which worker processed what and when, with bars colored by what the comparison is about."""
+    runs = inputs_of(comparison)
+    histories = [RunHistory(run) for run in runs]
+    if not any(history.spans for history in histories):
+        return nothing_to_compare()
+    rows = max(len(history.workers) for history in histories)
+    bands = [_Band(number, comparison[number], history, rows) for number, history in enumerate(histories)]
+    palette = _palette(comparison)
+    bars = [_by_style(band, comparison.focus, palette) for band in bands]
+    sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
+    chart = framed(comparison, comparison.headline, sentence, FROM_WORKERS, compact)
+    chart.key(_key(bands, [*palette.values(), *(style for styles in bars for style in styles)]))
+    (panel,) = chart.panels()
+    min_band = TWO_LINES if len(bands) <= MAX_TALL_BANDS[compact] else MIN_BAND_HEIGHT
+    panel.rows([""] * len(bands), 1.0)
+    panel.name_rows(range(len(bands)), row_names(comparison, min_band), linespacing=1.0)
+    panel.spines["bottom"].set_visible(True)
+    panel.spines["left"].set_visible(False)
+    # This tick reserves the line for the real ones, which depend on the panel's width.
+    panel.set_xticks([0], ["0 s"])
+    panel.tick_params(axis="x", pad=4)
+    chart.arrange(max(TWO_LINES, ROW_HEIGHT * rows) * len(bands), min_band * len(bands))
+    _draw(panel, bands, bars)
+    chart.playable_runs = runs
+    return chart
+
+
+def _palette(comparison: Comparison) -> dict[str, Style]:
+    """Return the style of each class or customer, in order of first appearance, as in the animated picture."""
+    if not comparison.verdict.groups:
+        return {}
+    label_of = comparison.verdict.groups[0].label_of
+    labels = dict.fromkeys(label_of(task) for result in comparison for task in result.task_measures.tasks)
+    named = [label for label in labels if label]
+    if comparison.focus == "class":
+        titles = [class_name(label) for label in named]
+    elif len(named) <= MAX_COLOURS:
+        titles = [one_line(label) for label in named]
+    else:
+        others, busiest = comparison.verdict.groups
+        styles = dict.fromkeys(busiest.labels, Style("busiest customer", SERIES[0]))
+        return styles | dict.fromkeys(others.labels, Style("other customers", SERIES[1]))
+    titles = names_in(titles[:MAX_COLOURS], KEY_LABEL_WIDTH)
+    styles = {
+        label: Style(title, colour) for label, title, colour in zip(named, titles, SERIES, strict=False)
+    }
+    return styles | {label: Style("others", MIDDLE) for label in labels if label not in styles}
+
+
+def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style, list[Span]]:
+    measures = band.result.task_measures
+    label_of = class_of if focus == "class" else key_of
+    labels = {task.id: label_of(task) for task in measures.tasks} if palette else {}
+    by_style: dict[Style, list[Span]] = {}
+    for span in band.history.spans:
+        if span.lane is None:
+            continue
+        style = STYLES[style_of(span)]
+        if span.how in ("finished", "acknowledged"):
+            if palette:
+                style = palette[labels[span.task_id]]
+            elif focus == "order":
+                style = OVERTAKEN if span.task_id in measures.out_of_order else IN_ORDER
+        by_style.setdefault(style, []).append(span)
+    return by_style
+
+
+def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist]:
+    entries: list[Style | Artist] = list(dict.fromkeys(styles))
+    if entries == [STYLES["finished"]]:
+        entries = [Style("a task in progress (one row per worker)", BLUE)]
+    faults = [fault for band in bands for fault in faults_of(band.result.run)]
+    crashes = [
+        f"{name} {band.history.crash_word(name)}" for band in bands for name, _ in band.history.crashes
+    ]
+    if crashes:
+        label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"
+        entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
+    if events := list(dict.fromkeys(fault.event for fault in faults if _has_line(fault))):
+        entries.append(Line2D([], [], label=shorten(some(events, 2), 5.0), **FAULT_LINE))
+    if any(band.history.downtimes for band in bands):
+        entries.append(Style("broker down", FAINT, BROKER_DOWN["hatch"], BROKER_DOWN["edgecolor"]))
+    return entries
+
+
+def _has_line(fault: FaultRecord) -> bool:
+    """Return True unless this kind of fault has a mark of its own."""
+    return fault.kind not in ("crash", "outage")
+
+
+def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]]) -> None:
+    width, height = panel.inches
+    row_height = height / len(bands) * BAND_FILL / bands[0].rows
+    has_text = row_height >= TEXT_LINE
+    workers = [name for band in bands for name in band.history.workers]
+    left = min(WORKER_NAME_WIDTH, max(map(width_of, workers))) + 2 * LABEL_GAP if has_text else 0.0
+    end = max(0.001, *(band.history.end for band in bands))
+    # The longest band and its label fill the width; a shorter one may have a longer label.
+    per_inch = max(
+        max(band.history.end, 0.001) / (width - left - LABEL_GAP - width_of(band.end_label, bold=True))
+        for band in bands
+    )
+    panel.set_xlim(-left * per_inch, (width - left) * per_inch)
+    ticks = [tick for tick in MaxNLocator(7, steps=[1, 2, 5, 10]).tick_values(0, end) if 0 <= tick <= end]
+    panel.set_xticks(ticks, [f"{tick:,g} s" for tick in ticks])
+    panel.spines["bottom"].set_bounds(0, end)
+    for band, by_style in zip(bands, bars, strict=True):
+        history = band.history
+        panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
+        for style, spans in by_style.items():
+            _draw_bars(panel, band, style, spans, per_inch)
+            if has_text and band.result.total <= MAX_NUMBERED:
+                _write_numbers(panel, band, style, spans, per_inch)
+        _draw_faults(panel, band, row_height)
+        colour = INK if band.result.complete else ALARM
+        panel.label(history.end, band.number, band.end_label, weight="bold", color=colour)
+        if has_text:
+            for worker, name in zip(
+                history.workers, names_in(history.workers, WORKER_NAME_WIDTH), strict=True
+            ):
+                panel.write(0, sum(band.edges(worker)) / 2, name, right=-LABEL_GAP, ha="right", color=GREY)
+
+
+def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
+    start = np.array([span.started for span in spans])
+    stop = np.maximum([span.ended for span in spans], start + MIN_BAR_WIDTH * per_inch)
+    edges = {worker: band.edges(worker) for worker in band.history.workers}
+    top, bottom = np.array([edges[span.worker] for span in spans]).T
+    typical_width = float(np.median(stop - start)) / per_inch
+    if len(spans) > MAX_SINGLE_BARS:
+        start, stop, first = merge_neighbours(start, stop, top, MIN_BAR_WIDTH * per_inch)
+        top = top[first]
+        bottom = bottom[first]
+    look = style.patch_style()
+    if typical_width < MIN_OUTLINED_BAR:
+        look.update(linewidth=0, hatch="")
+    corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
+    # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
+    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch
+    panel.add_collection(PolyCollection(list(corners), zorder=2.5 if on_top else 2, **look), autolim=False)
+
+
+def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
+    ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 0} if style.hatch else None
+    for span in spans:
+        label = band.history.ledger.label(span.task_id)
+        fits = width_of(label) + 0.06 <= (span.ended - span.started) / per_inch
+        if fits and span.lane == 0 and span.how != "crashed":
+            x = (span.started + span.ended) / 2
+            y = sum(band.edges(span.worker)) / 2
+            panel.write(x, y, label, ha="center", color=ink_on(style.colour), bbox=ground, zorder=4)
+
+
+def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
+    history = band.history
+    for start, stop in history.downtimes:
+        panel.barh(band.number, stop - start, BAND_FILL, left=start, zorder=1, **BROKER_DOWN)
+    size = min(17.0, max(11.0, row_height * 72))  # points
+    for worker, time in history.crashes:
+        if worker in history.workers:
+            panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
+    edges = [band.number - 0.5, band.number + 0.5]
+    for fault in faults_of(band.result.run):
+        if _has_line(fault) and fault.after <= history.end:
+            panel.plot([fault.after] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
+            panel.plot([fault.after] * 2, edges, zorder=3.5, **FAULT_LINE)

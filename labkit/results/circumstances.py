@@ -1,0 +1,175 @@
+"""Collect what a reader must know to trust a comparison: faults, the reason for running in turn, and doubts."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from labkit.ledger import Kind
+from labkit.results.run import Run, warning
+from labkit.results.strategy_result import Result
+from labkit.words import called, plain, plural, seconds, some
+
+MAX_NAME_LENGTH = 40  # characters of a strategy's name in a sentence
+MAX_FAULTS_NAMED = 5
+SAME_MOMENT = 0.25  # seconds: a run that ends this soon after a fault is due may have ended before it
+OUTAGES = ("restart broker", "kill broker")
+_PAST_TENSE = {
+    "crash": "{worker} crashed",
+    "pause": "{worker} was paused",
+    "resume": "{worker} resumed",
+    "slow down": "{worker} slowed down",
+    "speed up": "{worker} sped up",
+    "join": "{worker} joined",
+    "restart broker": "the broker was restarted",
+    "kill broker": "the broker was killed",
+    "outage": "the broker went down",
+}
+
+
+class FaultRecord(NamedTuple):
+    """A fault that really happened, ``after`` seconds into a run."""
+
+    what: str
+    worker: str
+    after: float
+
+    @property
+    def kind(self) -> str:
+        """What happened, with one word for every way in which the broker can go down."""
+        return "outage" if self.what in OUTAGES else self.what
+
+    @property
+    def event(self) -> str:
+        """What happened, as a clause: "worker-1 crashed"."""
+        template = _PAST_TENSE.get(self.what, "a fault happened")
+        return template.format(worker=called(self.worker) or "a worker")
+
+    def __str__(self) -> str:
+        return f"{self.event} after {self.after:.1f} s"
+
+
+def quoted(name: str) -> str:
+    """Return a strategy's name for a sentence. Without quotes, "no prefetch limit lost 3 tasks" would mislead."""
+    return f"“{called(one_line(name), MAX_NAME_LENGTH)}”"
+
+
+def names(results: Sequence[Result], most: int = 9) -> str:
+    """Return the strategies' names as a list in a sentence."""
+    return some([quoted(result.name) for result in results], most)
+
+
+def one_line(text: str) -> str:
+    """Return a user's text without line breaks and control characters."""
+    return plain(" ".join(text.split()))
+
+
+def about_text(results: Sequence[Result], field: str) -> str:
+    """Return the first string that the runs' ``about`` has in this field; "" if there is none."""
+    for result in results:
+        text = result.run.about.get(field)
+        if isinstance(text, str) and text.strip():
+            return one_line(text)
+    return ""
+
+
+def faults_of(run: Run) -> list[FaultRecord]:
+    """Return the faults that were injected into a run, and the crashes and outages that only its events show."""
+    faults = []
+    injected = run.about.get("faults")
+    for fault in injected if isinstance(injected, list) else ():
+        after = fault.get("after") if isinstance(fault, dict) else None
+        if isinstance(after, int | float) and math.isfinite(after):
+            faults.append(
+                FaultRecord(str(fault.get("what")), one_line(str(fault.get("worker") or "")), after)
+            )
+    kinds = {fault.kind for fault in faults}
+    begin = run.ledger.first_task_time() or 0.0
+    if "crash" not in kinds:
+        records = run.ledger.worker_records()
+        for event in run.ledger.events({Kind.CRASHED}):
+            # A foreign worker only disconnects; nobody knows whether it crashed.
+            if event.worker and event.time >= begin and not records[event.worker].foreign:
+                faults.append(FaultRecord("crash", one_line(event.worker), event.time - begin))
+    if "outage" not in kinds:
+        for down, up in run.ledger.downtimes():
+            if up > begin:
+                faults.append(FaultRecord("outage", "", max(0.0, down - begin)))
+    return sorted(faults, key=lambda fault: fault.after)
+
+
+def uneven_fault(results: Sequence[Result]) -> tuple[FaultRecord, list[Result]] | None:
+    """Return a fault that spared a run although it was still going, with the runs that it hit; None if there is none.
+
+    After such a fault, a difference between the runs says nothing about their strategies.
+    """
+    for fault, struck in _faults_with_victims(results):
+        for result in results:
+            spared = not any(result is victim for victim in struck)
+            if spared and result.makespan > fault.after + SAME_MOMENT:
+                return fault, struck
+    return None
+
+
+def _faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, list[Result]]]:
+    """Return each fault once, with the runs that it hit. The nth crash of one run matches the nth of another."""
+    faults: dict[tuple[str, int], tuple[FaultRecord, list[Result]]] = {}
+    for result in results:
+        seen = Counter[str]()
+        for fault in faults_of(result.run):
+            seen[fault.kind] += 1
+            _, struck = faults.setdefault((fault.kind, seen[fault.kind]), (fault, []))
+            struck.append(result)
+    return sorted(faults.values(), key=lambda pair: pair[0].after)
+
+
+def sentences(results: Sequence[Result]) -> Iterator[str]:
+    """Yield the circumstances of a comparison, a sentence each."""
+    yield from fault_sentences(results)
+    downtimes = [down for result in results if (down := result.run.ledger.downtime())]
+    if downtimes:
+        span = seconds(max(downtimes))
+        yield f"The broker was down for {span if seconds(min(downtimes)) == span else f'up to {span}'}."
+    for result in results:
+        if caveat := warning(result.run.counts):
+            yield f"{quoted(result.name)}: {caveat}"
+    if short := max((result.too_short for result in results if not _has_latency(result.run)), default=0):
+        yield (
+            f"{short:,} of {plural(results[0].total, 'task')} took less than 10 ms, so these times say more about"
+            " this machine than about the strategies. Use longer tasks."
+        )
+    speed_up = results[0].run.about.get("speed_up", 1)
+    if isinstance(speed_up, int | float) and speed_up > 0 and speed_up != 1:
+        yield f"Everything ran at {speed_up:g} times the real speed, so multiply these times by {speed_up:g}."
+    notes = [about_text(results, "in_turn")] if len(results) > 1 else []
+    for result in results:
+        run_notes = result.run.about.get("notes")
+        if isinstance(run_notes, list):
+            notes += [one_line(note) for note in run_notes if isinstance(note, str)]
+    for note in filter(None, dict.fromkeys(notes)):
+        yield note if note.endswith((".", "!", "?")) else f"{note}."
+
+
+def fault_sentences(results: Sequence[Result]) -> Iterator[str]:
+    """Yield which faults happened when, and in which runs."""
+    by_place: dict[str, list[str]] = {}
+    for fault, struck in _faults_with_victims(results):
+        if len(results) == 1:
+            place = "During the run"
+        elif len(struck) == len(results):
+            place = "In both runs" if len(results) == 2 else "In every run"
+        else:
+            place = f"With {names(struck)}"
+        by_place.setdefault(place, []).append(str(fault))
+    for place, faults in by_place.items():
+        yield f"{place}, {some(faults, MAX_FAULTS_NAMED)}."
+
+
+def _has_latency(run: Run) -> bool:
+    """Return True if the workers were behind a slow network, which then dominates the time of tiny tasks."""
+    workers = run.about.get("workers")
+    if not isinstance(workers, list):
+        return False
+    return any(isinstance(worker, dict) and worker.get("latency") for worker in workers)

@@ -1,0 +1,204 @@
+"""Define the rows of a comparison's table, and the columns of its CSV file."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from statistics import median
+from typing import NamedTuple
+
+from labkit.results.focus import Group, class_name, class_of, key_groups
+from labkit.results.measures import time_range, time_text
+from labkit.results.strategy_result import Result
+from labkit.results.task_measures import Waits
+from labkit.results.verdict import Verdict
+from labkit.words import natural
+
+MISSING = "–"
+MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others
+MAX_CLASS_COLUMNS = 50
+MAX_WORKERS_LISTED = 5
+Column = Callable[[Result], float | None]
+
+
+class Row(NamedTuple):
+    """A row of the table, with a text and a number for each strategy; None if a number would mislead."""
+
+    heading: str
+    meaning: str  # "" if the heading needs no explanation
+    texts: tuple[str, ...]
+    values: tuple[float | None, ...]
+
+
+class _Metric(NamedTuple):
+    """How to make a row. ``text`` is only called for a result that has a ``value``."""
+
+    heading: str
+    value: Column
+    text: Callable[[Result], str]
+    meaning: str = ""
+    missing: str = MISSING
+
+
+def rows(verdict: Verdict) -> list[Row]:
+    """Return the rows that say something about these results, starting with what the comparison is about."""
+    table = []
+    for metric in _metrics(verdict):
+        values = tuple(metric.value(result) for result in verdict.results)
+        texts = tuple(
+            metric.missing if value is None else metric.text(result)
+            for result, value in zip(verdict.results, values, strict=True)
+        )
+        table.append(Row(metric.heading, metric.meaning, texts, values))
+    return table
+
+
+def _metrics(verdict: Verdict) -> Iterator[_Metric]:
+    results = verdict.results
+    yield _Metric(
+        "done",
+        lambda result: result.done,
+        lambda result: f"{result.done:,} of {result.total:,}",
+        "tasks that were finished; for a worker whose work the lab can't see, tasks that were acknowledged",
+    )
+    yield _count("lost", lambda result: result.lost)
+    if verdict.focus == "safety" or any(result.stranded for result in results):
+        yield _count(
+            "stranded",
+            lambda result: result.stranded,
+            "tasks that were still in a queue, or unacknowledged at a worker, when the run ended",
+        )
+    if verdict.focus == "order":
+        yield _count(
+            "out of order",
+            lambda result: result.out_of_order,
+            "tasks that finished after a later task with the same key had finished",
+        )
+    for group in _groups(verdict):
+        yield from _wait_pair(f"wait, {group.name.removeprefix('the ')}", group.waits)
+    if any(result.bursts for result in results):
+        yield _Metric(
+            "time per burst",
+            lambda result: median(result.bursts) if result.bursts and result.complete else None,
+            lambda result: time_range(result.bursts),
+            "from the first task of a burst until its last task was finished, for the fastest and slowest burst",
+        )
+    yield _Metric(
+        "total time",
+        lambda result: result.makespan if result.complete else None,
+        lambda result: f"{result.makespan:.2f} s",
+        "from the first task until the last task was finished",
+        missing="incomplete",
+    )
+    if verdict.focus == "time" and any(result.bound_ratio for result in results):
+        yield _Metric(
+            "over the ideal",
+            lambda result: None if result.bound_ratio is None else result.bound_ratio - 1,
+            lambda result: f"{(result.bound_ratio or 1) - 1:.0%}",
+            "how much longer the run took than a calculated time that no schedule can beat",
+        )
+    if not verdict.groups:
+        yield from _wait_pair("wait", _all_waits)
+    if len({result.workers for result in results}) > 1:
+        yield _count("workers", lambda result: result.workers)
+    yield _Metric(
+        "tasks per worker",
+        lambda result: max(result.tasks_per_worker.values(), default=None),
+        _tasks_per_worker,
+        "how many tasks each worker finished",
+    )
+    yield _Metric(
+        "load balance",
+        lambda result: result.spread,
+        lambda result: f"{result.spread:.2f}",
+        "1 if all workers were equally busy, 0.5 if one of two did everything (Jain's fairness index)",
+    )
+    yield _count("redelivered", lambda result: result.redelivered)
+    yield _count(
+        "done twice",
+        lambda result: result.done_twice,
+        "tasks that were finished or acknowledged more than once",
+    )
+    yield _Metric(
+        "throughput",
+        lambda result: result.throughput if result.complete else None,
+        lambda result: f"{result.throughput:,.{0 if result.throughput >= 100 else 1}f}/s",
+        "tasks finished per second",
+    )
+
+
+def _count(heading: str, count: Callable[[Result], int], meaning: str = "") -> _Metric:
+    return _Metric(heading, count, lambda result: f"{count(result):,}", meaning)
+
+
+def _groups(verdict: Verdict) -> list[Group]:
+    labels = [label for group in verdict.groups for label in sorted(group.labels)]
+    if verdict.focus == "class" and len(labels) <= MAX_CLASS_ROWS:
+        return [Group(class_name(label), class_of, frozenset([label])) for label in labels]
+    return verdict.groups
+
+
+def _wait_pair(heading: str, waits_of: Callable[[Result], Waits]) -> Iterator[_Metric]:
+    meaning = "of these tasks were started within this time after being published"
+    yield _Metric(
+        f"median {heading}",
+        partial(_wait, waits_of, "median"),
+        lambda result: time_text(waits_of(result).median),
+        f"half {meaning}",
+    )
+    yield _Metric(
+        f"95% {heading}",
+        partial(_wait, waits_of, "p95"),
+        lambda result: time_text(waits_of(result).p95),
+        f"95% {meaning}",
+    )
+
+
+def _wait(waits_of: Callable[[Result], Waits], field: str, result: Result) -> float | None:
+    waits = waits_of(result)
+    return float(getattr(waits, field)) if waits.count else None
+
+
+def _all_waits(result: Result) -> Waits:
+    measures = result.task_measures
+    return Waits(result.waiting_median, result.waiting_95, measures.waits(measures.tasks).count)
+
+
+def _tasks_per_worker(result: Result) -> str:
+    by_worker = result.tasks_per_worker
+    counts = [by_worker[name] for name in sorted(by_worker, key=natural)]
+    if len(counts) <= MAX_WORKERS_LISTED:
+        return "/".join(map(str, counts))
+    return f"{counts[0]:,} each" if min(counts) == max(counts) else f"{min(counts):,} to {max(counts):,}"
+
+
+def csv_columns(verdict: Verdict) -> dict[str, Column]:
+    """Return the columns of the CSV file by name. Scripts rely on the names and order of the first fifteen."""
+    columns: dict[str, Column] = {
+        "done": lambda result: result.done,
+        "published": lambda result: result.published,
+        "workers": lambda result: result.workers,
+        "makespan_seconds": lambda result: result.makespan,
+        "ratio_to_greedy": lambda result: result.ratio,
+        "ratio_to_lower_bound": lambda result: result.bound_ratio,
+        "burst_median_seconds": lambda result: median(result.bursts) if result.bursts else None,
+        "waiting_median_seconds": lambda result: result.waiting_median,
+        "waiting_95_percent_seconds": lambda result: result.waiting_95,
+        "spread_jain": lambda result: result.spread,
+        "redelivered": lambda result: result.redelivered,
+        "done_twice": lambda result: result.done_twice,
+        "lost": lambda result: result.lost,
+        "throughput_tasks_per_second": lambda result: result.throughput,
+        "stranded": lambda result: result.stranded,
+        "out_of_order": lambda result: result.out_of_order if result.waits_by_key else None,
+        "winner": lambda result: int(verdict.is_winner(result)),
+    }
+    labels = list(dict.fromkeys(label for result in verdict.results for label in result.waits_by_class))
+    groups = {
+        f"class_{label}": Group("", class_of, frozenset([label])) for label in labels[:MAX_CLASS_COLUMNS]
+    }
+    groups.update(zip(("other_keys", "busiest_key"), key_groups(verdict.results), strict=False))
+    for prefix, group in groups.items():
+        columns[f"{prefix}_waiting_median_seconds"] = partial(_wait, group.waits, "median")
+        columns[f"{prefix}_waiting_95_percent_seconds"] = partial(_wait, group.waits, "p95")
+    return columns

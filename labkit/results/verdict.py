@@ -1,0 +1,79 @@
+"""Rank the strategies of a comparison: find the winners, or the trade-off that keeps there from being one."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from labkit.results.circumstances import uneven_fault
+from labkit.results.focus import focus_of, groups_of
+from labkit.results.measures import Measure, measures_of
+from labkit.results.strategy_result import Result
+
+
+class TradeOff(NamedTuple):
+    """The ``leader`` beats the ``rival`` on ``gain``, and loses to it on ``cost``."""
+
+    leader: Result
+    rival: Result
+    gain: Measure
+    cost: Measure
+
+
+class Verdict:
+    """The ranking of some results. Only strategies that finished every task take part in it."""
+
+    def __init__(self, results: Sequence[Result]) -> None:
+        self.results = list(results)
+        self.focus = focus_of(results)
+        self.groups = groups_of(results, self.focus)
+        self.measures = measures_of(results, self.focus)
+        self.complete = [result for result in results if result.complete and result.total]
+        self.incomplete = [result for result in results if not result.complete]
+        self.uneven_fault = uneven_fault(results)
+        self.winners: list[Result] = []
+        self.trade_off: TradeOff | None = None
+        if self.complete and not self.uneven_fault:
+            self._rank()
+
+    @property
+    def deciding(self) -> Measure | None:
+        """The most important measure on which the complete results differ; None if they tie on all of them."""
+        for measure in self.measures if self.complete else ():
+            if len(measure.leaders(self.complete)) < len(self.complete):
+                return measure
+        return None
+
+    def is_winner(self, result: Result) -> bool:
+        """Return True if this result is among the winners."""
+        return any(result is winner for winner in self.winners)
+
+    def _rank(self) -> None:
+        self.winners = [result for result in self.complete if not self._is_beaten(result)]
+        if self.winners:
+            return
+        leaders = self.complete
+        for measure in self.measures:
+            leaders = measure.leaders(leaders)
+        # Ties aren't transitive, so the leaders may not differ from their rivals by enough to state a trade-off.
+        for leader in [*leaders, *self.complete]:
+            self.trade_off = self._trade_off_of(leader)
+            if self.trade_off:
+                return
+        self.winners = leaders
+
+    def _is_beaten(self, result: Result) -> bool:
+        return any(measure.beats(other, result) for measure in self.measures for other in self.complete)
+
+    def _trade_off_of(self, leader: Result) -> TradeOff | None:
+        """Return what the leader gains and pays, against the rival over which it gains most."""
+        for position, gain in enumerate(self.measures):
+            for cost in reversed(self.measures[position + 1 :]):
+                rivals = [
+                    rival
+                    for rival in cost.leaders(self.complete)
+                    if gain.beats(leader, rival) and cost.beats(rival, leader)
+                ]
+                if rivals:
+                    return TradeOff(leader, max(rivals, key=gain.value), gain, cost)
+        return None

@@ -1,0 +1,136 @@
+"""Simulate comparisons without a broker, so that every time in them is exact."""
+
+import random
+from dataclasses import replace
+from itertools import accumulate
+
+from labkit.ledger import Kind, Ledger
+from labkit.loads import Load, Loads, Sample
+from labkit.loads.loads import Depth
+from labkit.management.api_objects import FRESH_AGE
+from labkit.results.comparison import Comparison, Result
+from labkit.results.run import Run
+from labkit.tasks import Task
+
+API_LAG = 1.5  # seconds before the simulated management API has numbers
+
+
+def workload(*specs):
+    """Return tasks from their seconds of work, or from dictionaries of a Task's fields."""
+    fields = [spec if isinstance(spec, dict) else {"cost": spec} for spec in specs]
+    return [Task(f"t-{number}", b"", **spec) for number, spec in enumerate(fields, start=1)]
+
+
+def simulated(name, tasks, workers=4, *, assign=None, prefer=None, lost=0, stranded=0, about=None):
+    """Return the result of workers that each take the next task when they are free.
+
+    ``assign(index, task)`` pins a task to a worker's index in advance, and ``prefer(task)`` is its priority. The last
+    tasks are ``lost``, and the ones before them ``stranded``.
+    """
+    names = [f"worker-{number + 1}" for number in range(workers)] if isinstance(workers, int) else workers
+    arrivals = dict(zip(tasks, accumulate(task.delay for task in tasks), strict=True))
+    pinned = {task: assign(index, task) for index, task in enumerate(tasks)} if assign else {}
+    events = [(0.0, Kind.CONNECTED, None, worker, "manual") for worker in names]
+    events += [(time, Kind.PUBLISHED, task.id, None, None) for task, time in arrivals.items()]
+    events += [(arrivals[task], Kind.LOST, task.id, None, None) for task in tasks[len(tasks) - lost :]]
+    pending = tasks[: len(tasks) - lost - stranded]
+    free = [0.0] * len(names)
+    holdings = []
+    while pending:
+        start, _, _, worker, task = min(
+            (max(free[worker], arrivals[task]), -prefer(task) if prefer else 0, index, worker, task)
+            for index, task in enumerate(pending)
+            for worker in ([pinned[task]] if assign else range(len(names)))
+        )
+        pending.remove(task)
+        end = free[worker] = start + task.cost
+        delivered = arrivals[task] if assign else start
+        holdings.append((names[worker], arrivals[task], delivered, end))
+        steps = {Kind.DELIVERED: delivered, Kind.STARTED: start, Kind.FINISHED: end, Kind.ACKNOWLEDGED: end}
+        events += [(time, kind, task.id, names[worker], None) for kind, time in steps.items()]
+    ledger = Ledger.from_events(sorted(events, key=lambda event: event[0]))
+    ledger.add(tasks)
+    return Result.from_run(Run(name, ledger, _sampled(names, holdings, max(free)), dict(about or {})))
+
+
+def _sampled(names, holdings, end):
+    """Return what the management API would have reported every half second."""
+    samples = []
+    for time in (step / 2 for step in range(int(2 * end) + 2)):
+        held = [worker for worker, _, delivered, done in holdings if delivered <= time < done]
+        ready = sum(arrived <= time < delivered for _, arrived, delivered, _ in holdings)
+        late = time < API_LAG
+        loads = tuple(Load(name, unacknowledged=0 if late else held.count(name), late=late) for name in names)
+        samples.append(
+            Sample(time, loads, ready, len(held), api_depth=None if late else Depth(ready, len(held)))
+        )
+    totals = {name: sum(worker == name for worker, *_ in holdings) for name in names}
+    final = {name: Load(name, total, total) for name, total in totals.items()}
+    return Loads(final, samples, statistics_age=FRESH_AGE)
+
+
+def took(*times, **changes):
+    """Return a comparison of the strategies "a", "b" and so on, which took these seconds for six tasks."""
+    results = [simulated(name, workload(*[1.0] * 6), 3) for name in "abcdefghi"[: len(times)]]
+    return Comparison(
+        tuple(replace(result, makespan=time, **changes) for result, time in zip(results, times, strict=True))
+    )
+
+
+def uneven():
+    tasks = workload(*[2.0, 0.4] * 8)
+    about = {"title": "Uneven tasks"}
+    round_robin = simulated("round-robin", tasks, assign=lambda index, task: index % 4, about=about)
+    return Comparison((round_robin, simulated("prefetch 1", tasks, about=about)))
+
+
+def short_behind_long(short="short", long="long"):
+    tasks = workload(
+        *[{"cost": 1.0, "task_class": long}] * 12, *[{"cost": 0.02, "task_class": short, "delay": 0.05}] * 60
+    )
+    about = {"title": "Short tasks behind long ones"}
+
+    def reserved(index, task):
+        return 3 if task.task_class == short else index % 3
+
+    return Comparison(
+        (
+            simulated("prefetch 1", tasks, about=about),
+            simulated("priority queue", tasks, prefer=lambda task: task.task_class == short, about=about),
+            simulated("reserved workers", tasks, assign=reserved, about=about),
+        )
+    )
+
+
+def flood(small=("bakery", "florist")):
+    others = [{"cost": 0.1, "key": small[number % len(small)], "delay": 0.1} for number in range(20)]
+    tasks = workload(*[{"cost": 0.2, "key": "megacorp"}] * 50, *others)
+    about = {"title": "One customer floods the queue"}
+    fair = simulated("queue per customer", tasks, prefer=lambda task: task.key != "megacorp", about=about)
+    return Comparison((simulated("prefetch 1", tasks, about=about), fair))
+
+
+def order():
+    dice = random.Random(1)
+    specs = [{"cost": dice.uniform(0.02, 0.2), "key": str(max(0, dice.randint(-3, 11)))} for _ in range(60)]
+    tasks = workload(*specs)
+    about = {"title": "Order per account"}
+    return Comparison(
+        (
+            simulated("prefetch 1", tasks, about=about),
+            simulated("single active consumer", tasks, assign=lambda index, task: 0, about=about),
+            simulated("queue per worker", tasks, assign=lambda index, task: int(task.key) % 4, about=about),
+        )
+    )
+
+
+def crash():
+    tasks = workload(*[1.0] * 24)
+    about = {"title": "A worker crashes", "faults": [{"what": "crash", "worker": "worker-1", "after": 1.0}]}
+    return Comparison(
+        (
+            simulated("auto-ack", tasks, lost=10, about=about),
+            simulated("prefetch 1", tasks, about=about),
+            simulated("queue per worker", tasks, stranded=5, about=about),
+        )
+    )
