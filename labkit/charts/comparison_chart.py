@@ -161,7 +161,10 @@ def _draw_column(panel: Panel, column: Column, labels_above: bool) -> None:
     for row, cell in enumerate(column.cells):
         middle = row + text_height / 2
         end = _draw_bars(panel, cell, middle, thickness, limit)
-        if labels_above:
+        if labels_above and not end and not cell.never_finished:
+            # Without a bar below it, a raised label would seem to belong to the previous row.
+            _write_label(panel, cell, 0.0, row)
+        elif labels_above:
             _write_label(panel, cell, 0.0, middle - (thickness + text_height) / 2)
         else:
             _write_label(panel, cell, end, middle)

@@ -100,11 +100,10 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     if verdict.focus == "order":
         detail = [_tasks_per_worker(results)] if has_room else []
         return [*leading, _out_of_order(verdict), total_time, *detail]
-    timing = next(measure for measure in verdict.measures if measure is not DUPLICATES)
-    if timing is TOTAL_TIME:
-        columns = [*leading, _times(verdict, TOTAL_TIME, TIME, 1.0 if leading else 2.0, ideals)]
-    else:
-        columns = [*leading, _times(verdict, timing, TIME), total_time]
+    timings = [measure for measure in verdict.measures[1:] if measure is not TOTAL_TIME]
+    weight = 1.0 if leading or timings else 2.0
+    columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals)]
+    columns += [_times(verdict, measure, TIME, 1.15) for measure in timings if len(leading) < 2]
     return [*columns, _busy(results)] if len(columns) < MAX_COLUMNS else columns
 
 

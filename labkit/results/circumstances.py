@@ -135,7 +135,7 @@ def sentences(results: Sequence[Result]) -> Iterator[str]:
     for result in results:
         if caveat := warning(result.run.counts):
             yield f"{quoted(result.name)}: {caveat}"
-    if short := max((result.too_short for result in results if not _has_latency(result.run)), default=0):
+    if short := max((result.too_short for result in results), default=0):
         yield (
             f"{short:,} of {plural(results[0].total, 'task')} took less than 10 ms, so these times say more about"
             " this machine than about the strategies. Use longer tasks."
@@ -165,11 +165,3 @@ def fault_sentences(results: Sequence[Result]) -> Iterator[str]:
         by_place.setdefault(place, []).append(str(fault))
     for place, faults in by_place.items():
         yield f"{place}, {some(faults, MAX_FAULTS_NAMED)}."
-
-
-def _has_latency(run: Run) -> bool:
-    """Return True if the workers were behind a slow network, which then dominates the time of tiny tasks."""
-    workers = run.about.get("workers")
-    if not isinstance(workers, list):
-        return False
-    return any(isinstance(worker, dict) and worker.get("latency") for worker in workers)

@@ -127,8 +127,8 @@ def measures_of(results: Sequence[Result], focus: str) -> list[Measure]:
         return [median_wait(groups[0]), p95_wait(groups[0]), TOTAL_TIME]
     if focus == "order":
         return [OUT_OF_ORDER, TOTAL_TIME]
-    measures: list[Measure] = [DUPLICATES] if focus == "safety" else []
-    # If tasks arrive over time, the total time is mostly pauses, and much the same for every strategy.
+    measures: list[Measure] = [DUPLICATES, TOTAL_TIME] if focus == "safety" else [TOTAL_TIME]
+    # If tasks arrive over time, the total time may be mostly pauses, and the same for every strategy.
     if any(result.arrives for result in results):
         measures.append(BURST_TIME if all(result.bursts for result in results) else WAIT_95)
-    return [*measures, TOTAL_TIME]
+    return measures

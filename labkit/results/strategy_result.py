@@ -119,9 +119,11 @@ class Result:
     def bound_ratio(self) -> float | None:
         """The makespan divided by the lower bound.
 
-        None for tasks without cost, or if not all were done. None as well if the run took less than the bound: then a
-        worker became faster during the run, and the bound is wrong.
+        None for tasks without cost, after a fault, or if not all were done. None as well if the run took less than the
+        bound: then a worker became faster during the run, and the bound is wrong.
         """
+        if self.run.about.get("faults"):  # the bound assumes that the team never changes
+            return None
         if not self.bound or not self.complete or self.makespan < self.bound * (1 - TIMING_ERROR):
             return None
         return max(1.0, self.makespan / self.bound)

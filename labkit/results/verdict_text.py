@@ -93,9 +93,9 @@ def _shortfall(result: Result) -> str:
 def _single(verdict: Verdict) -> Iterator[str]:
     """Yield the numbers of the only strategy that finished every task."""
     result = verdict.complete[0]
-    measure = verdict.measures[0]
-    if measure not in (TOTAL_TIME, DUPLICATES):
-        yield f"{quoted(result.name)} {measure.clause(result)}, and {TOTAL_TIME.clause(result)} overall"
+    details = [measure for measure in verdict.measures if measure not in (TOTAL_TIME, DUPLICATES)]
+    if details:
+        yield f"{quoted(result.name)} {details[0].clause(result)}, and {TOTAL_TIME.clause(result)} overall"
     else:
         yield f"{quoted(result.name)} finished {plural(result.total, 'task')} in {TOTAL_TIME.text(result)}"
 
@@ -128,19 +128,19 @@ def _ranking(verdict: Verdict) -> Iterator[str]:
     if measure is TOTAL_TIME:
         if measure.value(worst) >= MIN_RATIO * measure.value(best) > 0:
             yield f"That's {measure.value(worst) / measure.value(best):.1f} times as long"
-    elif not isinstance(measure, Count):
-        yield f"That's compared with {quoted(worst.name)}"
+    elif not isinstance(measure, Count) and len(verdict.complete) > len(verdict.winners) + 1:
+        yield f"The {measure.text(worst)} was with {quoted(worst.name)}"
     if len(verdict.winners) > MAX_IN_HEADLINE:
         yield f"The tie is between {names(verdict.winners)}"
     if first not in (measure, DUPLICATES):
         yield _capitalized(_all_alike(first, verdict.complete, everyone))
-    if measure is not TOTAL_TIME:
-        yield from _runners_up(verdict, measure, best)
-        yield from _side_effect(verdict, best, worst)
+    yield from _runners_up(verdict, measure, best)
+    yield from _side_effect(verdict, best, worst)
 
 
 def _tie(verdict: Verdict, everyone: str) -> str:
-    measure = next(measure for measure in verdict.measures if measure is not DUPLICATES)
+    # If tasks arrive over time, their waits say more than a total time that is mostly pauses.
+    measure = verdict.measures[-1] if verdict.focus in ("time", "safety") else verdict.measures[0]
     alike = _all_alike(measure, verdict.complete, everyone)
     if verdict.focus == "safety" and not verdict.incomplete:
         return f"It's a tie: nothing was lost, and {alike}"
@@ -198,13 +198,14 @@ def _cost(measure: Measure, worse: Result, better: Result) -> str:
 
 
 def _runners_up(verdict: Verdict, measure: Measure, best: Result) -> Iterator[str]:
-    """Yield the strategies that matched the best one on this measure, but took longer."""
+    """Yield the strategies that matched the best one on this measure, but lost to it on another."""
     for result in verdict.complete:
-        if not _differ(measure, result, best) and TOTAL_TIME.beats(best, result):
-            matched = "did about as well"
+        lost_on = [other for other in reversed(verdict.measures) if other.beats(best, result)]
+        if lost_on and not _differ(measure, result, best):
+            matched = "was about as fast" if measure is TOTAL_TIME else "did about as well"
             if isinstance(measure, Count) and not measure.value(result):
                 matched = f"also {measure.if_none}"
-            yield f"{quoted(result.name)} {matched}, but {TOTAL_TIME.clause(result)}"
+            yield f"{quoted(result.name)} {matched}, but {lost_on[0].clause(result)}"
 
 
 def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[str]:
@@ -213,9 +214,8 @@ def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[s
         return
     measure = median_wait(verdict.groups[1])
     if measure.beats(baseline, best):
-        yield (
-            f"With {quoted(best.name)}, {measure.noun} rose from {measure.text(baseline)} to {measure.text(best)}"
-        )
+        also = "also " if verdict.trade_off else ""
+        yield f"{quoted(best.name)} {also}{_cost(measure, best, baseline)}"
 
 
 def _subject(results: Sequence[Result]) -> str:

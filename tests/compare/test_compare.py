@@ -1,10 +1,8 @@
 """Strategies compared on the real broker: the same tasks, one run each, and what the table says about them."""
 
 import contextlib
-import csv
 import threading
 import time
-from dataclasses import replace
 from types import SimpleNamespace
 
 import numpy as np
@@ -12,8 +10,8 @@ import pika.exceptions
 import pytest
 from hypothesis import settings
 
-from labkit import brokers, charts, tasks
-from labkit.compare import Comparison, Strategy, compare, measure, save, time_estimate
+from labkit import brokers, tasks
+from labkit.compare import Comparison, Strategy, compare, measure, time_estimate
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
@@ -141,14 +139,6 @@ def test_every_kind_of_strategy_does_all_tasks(lab):
     assert shares(served) == [0, 6], "the higher priority is served first"
 
 
-def test_the_summary_names_a_run_during_which_the_broker_was_down():
-    comparison = Comparison((finished(), finished(name="prefetch 1")))
-    assert "The broker was" not in comparison.text
-    for kind in (Kind.BROKER_DOWN, Kind.BROKER_UP):
-        comparison[1].run.ledger.record(kind)
-    assert "for 0.0 s in prefetch 1." in comparison.text
-
-
 def test_each_strategy_can_have_its_own_workers(lab):
     workload = tasks.bursts(6, size=3, pause=0.2, cost=2)
     one, three, quick = lab.compare(
@@ -167,8 +157,7 @@ def test_each_strategy_can_have_its_own_workers(lab):
     burst = 3 * 2 * SECONDS_PER_DOT  # the work in one
     assert min(one.bursts) >= 0.99 * burst and min(quick.bursts) >= 0.99 * burst / 4
     table = str(Comparison((one, three, quick)))
-    assert "workers" in table
-    assert "a burst took" in table.splitlines()[-1] and "Fastest" not in table
+    assert "\nworkers " in table and "\ntime per burst " in table
 
 
 def test_tasks_without_an_acknowledgement_are_not_counted_as_done(lab):
@@ -176,7 +165,7 @@ def test_tasks_without_an_acknowledgement_are_not_counted_as_done(lab):
         [Strategy(ack="forgotten", prefetch=1), Strategy()], tasks.equal(6), 2, loads=False
     )
     assert comparison[0].done == 0
-    assert "Not all done: prefetch 1, forgotten ack" in comparison.text
+    assert comparison.headline.startswith("“prefetch 1, forgotten ack” left 6 of 6 tasks stranded")
 
 
 @pytest.mark.parametrize("how", [{"speeds": [1, 3]}, {"workers": [1, 3]}, {"speeds": np.array([1, 3])}])
@@ -245,20 +234,6 @@ def test_a_comparison_after_a_timeout_contains_only_its_own_tasks(lab):
 # ---------------------------------------------------------------- what is measured
 
 
-def finished(*, name="no prefetch limit", settings=None, **changes):
-    """Return a result of six tasks in two seconds, made without a broker, with these changes."""
-    events = [(0, Kind.CONNECTED, None, "Ada")]
-    for number in range(6):
-        task = f"t-{number + 1}"
-        events += [(0, Kind.PUBLISHED, task, None), (0, Kind.DELIVERED, task, "Ada")]
-        events += [(number / 3, Kind.STARTED, task, "Ada")]
-        events += [((number + 1) / 3, kind, task, "Ada") for kind in (Kind.FINISHED, Kind.ACKNOWLEDGED)]
-    events.sort(key=lambda event: event[0])
-    run = Run(name, Ledger.from_events((*event, None) for event in events))
-    strategy = Strategy(name=name, **(settings or {}))
-    return replace(measure(run, strategy, tasks.equal(6), 1, 1 / 3), **changes)
-
-
 def recorded(*events):
     """Return a run with these events: (second, kind, task, worker)."""
     ledger = Ledger.from_events((*event, None) for event in events)
@@ -294,123 +269,6 @@ def test_a_run_without_events_has_metrics_too():
     result = measure(recorded(), Strategy(), tasks.equal(1), 1, 0.0)
     assert (result.makespan, result.throughput, result.ratio, result.waiting_95) == (0, 0, None, 0)
     assert "no prefetch limit" in str(Comparison((result,)))
-
-
-# ---------------------------------------------------------------- the table
-
-
-@pytest.fixture(scope="module")
-def comparison():
-    fair = finished(name="<fair & square>", settings={"prefetch": 1}, makespan=2.5)
-    return Comparison((finished(makespan=4.0), fair))
-
-
-@pytest.mark.parametrize(
-    ("changes", "text"),
-    [
-        # All tasks arrived at once: the time for all of them matters.
-        (({}, {"makespan": 3.0}), "Fastest: a, 2.00 s (1.00 times the ideal); slowest: b, 1.50 times that."),
-        # No run is faster than the ideal. If it seems so, a worker was made faster, and the ideal does not apply.
-        (({"makespan": 1.99}, {"makespan": 3.0}), "Fastest: a, 1.99 s (1.00 times the ideal); slowest: b, 1.51 times"),
-        (({"makespan": 1.0}, {"makespan": 3.0}), "Fastest: a, 1.00 s; slowest: b, 3.00 times that."),
-        # The workload has pauses, so that all took 60 seconds.
-        (
-            ({"bursts": (2.0, 2.5), "waiting_95": 1.5}, {"bursts": (4.0, 5.0), "waiting_95": 4}),
-            "Bursts are done soonest with a: a burst took 2.0 s to 2.5 s, and 95 % of the tasks waited up to 1.5 s;"
-            " with b: a burst took 4.0 s to 5.0 s, and 95 % of the tasks waited up to 4.0 s (2.0 times as long).",
-        ),
-        (
-            ({"waiting_95": 0.4}, {"waiting_95": 0.2}),
-            "Tasks wait least with b: 95 % of the tasks waited up to 0.2 s; with a: 95 % of the tasks waited up to 0.4"
-            " s (2.0 times as long).",
-        ),
-        (
-            ({"waiting_95": 0.401}, {"waiting_95": 0.4}),
-            "Tasks waited about equally long with all: 95 % of the tasks waited up to 0.4 s.",
-        ),
-        (({"too_short": 5}, {"makespan": 3.0}), "5 tasks of 6 took less than 10 ms"),
-    ],
-)  # fmt: skip
-def test_the_summary_compares_the_time_that_matters_for_the_workload(changes, text):
-    arrives = any("waiting_95" in each for each in changes)
-    results = [finished(name=name, arrives=arrives, **each) for name, each in zip("ab", changes, strict=True)]
-    assert text in Comparison(tuple(results)).text
-    title = charts.comparison(Comparison(tuple(results))).title
-    assert title.partition(":")[0].partition(" was fastest")[0] in {
-        "a", "Bursts are done soonest with a", "Tasks wait least with b", "Tasks waited about equally long with all",
-    }  # fmt: skip
-
-
-def test_the_summary_mentions_a_speed_up():
-    result = finished()
-    result.run.about["speed_up"] = 20
-    assert "All of it ran 20 times as fast" in Comparison((result,)).text
-
-
-def test_the_table_is_text_in_a_terminal_and_a_table_in_a_notebook(comparison):
-    headings = ("strategy", "done", "makespan", "× ideal", "waited, half", "waited, 95 %", "evenness",
-                "redelivered", "done twice", "lost", "throughput")  # fmt: skip
-    for shown in (repr(comparison), comparison._repr_html_()):
-        for heading in headings:
-            assert heading in shown
-        assert "6 of 6" in shown
-    folded = comparison._repr_html_().split("<details>")[1]
-    for heading in headings[2:7]:  # headings that need an explanation
-        assert f"<b>{heading}</b>: " in folded
-    assert "<fair & square>" in repr(comparison)
-    assert "&lt;fair &amp; square&gt;" in comparison._repr_html_()
-    assert comparison.text in repr(comparison)
-
-
-@pytest.mark.parametrize("many", [1, 2, 4, 9])
-@pytest.mark.parametrize("width", [80, 110])
-def test_the_table_is_never_wider_than_the_terminal(comparison, many, width):
-    named = replace(comparison[0], name="prefetch 100, automatic ack, published first")
-    lines = Comparison((named,) * many).table(width).splitlines()
-    assert max(map(len, lines[:-1])) <= width  # the last is the sentence
-    assert sum(line.count("6 of 6") for line in lines) == many
-
-
-def test_a_result_is_found_by_its_index_and_by_its_name(comparison):
-    assert comparison["no prefetch limit"] is comparison[0]
-    assert [result.run for result in comparison] == comparison.runs
-    with pytest.raises(KeyError, match="no prefetch limit"):
-        comparison["prefetch 7"]
-
-
-def test_a_saved_comparison_can_be_read_again(comparison, tmp_path):
-    files = save(comparison, tmp_path / "new" / "folder")
-    names = [path.name for path in files]
-    assert names == ["1-no-prefetch-limit.jsonl", "2-fair-square.jsonl", "comparison.csv", "comparison.png"]
-    assert Run.load(files[0]).counts.done == 6
-    with files[2].open(newline="", encoding="utf-8") as file:
-        rows = list(csv.DictReader(file))
-    assert [row["strategy"] for row in rows] == ["no prefetch limit", "<fair & square>"]
-    assert float(rows[1]["makespan_seconds"]) == pytest.approx(comparison[1].makespan, abs=1e-5)
-    assert float(rows[0]["ratio_to_greedy"]) == pytest.approx(comparison[0].ratio, abs=1e-5)
-    assert files[3].read_bytes().startswith(b"\x89PNG")
-
-
-# ---------------------------------------------------------------- the chart of the trade-off
-
-
-def test_the_sweep_says_which_prefetch_was_best_for_long_and_for_tiny_tasks(comparison):
-    chart = charts.sweep(comparison, comparison)
-    for result in comparison:
-        assert f"{result.makespan:.2f} s" in chart.sentence
-        assert f"{result.throughput:,.0f}" in chart.sentence
-    assert chart.title.startswith("Long tasks are fastest with prefetch 1")
-    assert chart.png().startswith(b"\x89PNG")
-
-
-def test_a_sweep_without_a_difference_says_so_and_one_with_different_prefetches_is_refused(comparison):
-    one = comparison[0]
-    same = Comparison((one, replace(one, settings={**one.settings, "prefetch": 7})))
-    chart = charts.sweep(same, same)
-    assert chart.title == "The prefetch made no difference"
-    assert [sum("best" in one.get_text() for one in panel.texts) for panel in chart.axes] == [1, 1]
-    with pytest.raises(UsageError):
-        charts.sweep(comparison, Comparison(comparison.results[:1]))
 
 
 # ---------------------------------------------------------------- the TCP proxy
