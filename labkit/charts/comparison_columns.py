@@ -25,7 +25,6 @@ from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.focus import Group
 from labkit.results.measures import (
     BURST_TIME,
-    DUPLICATES,
     OUT_OF_ORDER,
     TOTAL_TIME,
     WAIT_95,
