@@ -7,6 +7,7 @@
 ``other_clients``  consumers written with other Python clients
 ``counter``        counts and times a consumer's messages
 ``dispatch``       prefetch 1 compared with the greedy schedule
+``race``           racing strategies compared with running them in turn
 ``live_view``      throughput with and without the live view
 ``picture``        how smoothly a browser draws the live view
 ``cluster``        throughput and failover of a cluster

@@ -16,7 +16,7 @@ import psutil
 from tabulate import tabulate
 
 from labkit import __version__
-from labkit.bench import clients, cluster, consumers, dispatch, live_view, overhead, picture, startup
+from labkit.bench import clients, cluster, consumers, dispatch, live_view, overhead, picture, race, startup
 from labkit.bench.costs import Setting, in_turns, publishing
 from labkit.bench.results import Section
 from labkit.brokers import Broker
@@ -206,6 +206,7 @@ TABLES: dict[str, tuple[str, Callable[[Lab, float, int], Table]]] = {
 WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "clients": ("The speed of the lab's worker divided by that of other Python clients", clients.measure),
     "dispatch": ("Prefetch 1 compared with the greedy schedule", dispatch.measure),
+    "race": ("Racing strategies compared with running them in turn", race.measure),
     "live": ("Throughput with the live view divided by throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
     "cluster": ("A three-node cluster: throughput, and killing the leader's node", cluster.measure),

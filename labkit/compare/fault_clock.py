@@ -17,6 +17,13 @@ from labkit.log import logger
 START_POLL_INTERVAL = 0.002  # seconds
 
 
+def nothing_running() -> UsageError:
+    """Return the error for a fault that comes before the first task or after the last."""
+    return UsageError(
+        "No strategy is running right now.", do="Inject the fault while tasks are being processed."
+    )
+
+
 def check_broker_fault(lab: HasLanes, what: str) -> None:
     """Raise NotOurBrokerError if this fault hits a broker that the lab doesn't control."""
     if what in BROKER_FAULTS and not lab.broker.can_restart:
@@ -57,9 +64,7 @@ class FaultClock:
         """Start a fault now. Raises UsageError if it is invalid, or if there is nothing for it to hit."""
         lanes = [lane for lane in self._lanes if lane.has_work_left()]
         if self._started_at is None or not lanes:
-            raise UsageError(
-                "No strategy is running right now.", do="Inject the fault while tasks are being processed."
-            )
+            raise nothing_running()
         fault = Fault(what, worker, round(time.monotonic() - self._started_at, 1))
         if problem := fault.problem():
             raise checks.refused("The fault", what, problem)

@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.clients.producer import Route
 from labkit.clients.worker import State, Worker
-from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault
+from labkit.compare.faults import BROKER_FAULTS, JOIN, WORKER_FAULTS, Fault
 from labkit.compare.labs import has_lanes
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.measurement import measure
@@ -86,12 +86,24 @@ class Lane:
             "notes": self._notes,
             "faults": [
                 {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
-                for fault in self.faults
+                for fault in self._faults_that_hit(run)
             ],
         }
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = measure(run, self.strategy, plan.tasks, self._speeds, plan.pace)
+
+    def _faults_that_hit(self, run: Run) -> list[Fault]:
+        """Return its faults, those of the broker with the time at which the broker really went down."""
+        start = run.ledger.first_task_time() or 0.0
+        outages = [went_down - start for went_down, _ in run.ledger.downtimes()]
+        faults = []
+        for fault in self.faults:
+            if fault.what not in BROKER_FAULTS:
+                faults.append(fault)
+            elif outages:  # otherwise the run ended first: a kill waits until the queues are on disk
+                faults.append(Fault(fault.what, after=round(outages.pop(0), 1)))
+        return faults
 
     def delete_extra_queues(self) -> None:
         """Delete what a turn has left in the lab itself, except the queue that every comparison reuses."""

@@ -7,11 +7,11 @@ import threading
 import time
 from collections.abc import Sequence
 
-from labkit.compare.fault_clock import FaultClock
+from labkit.compare.fault_clock import FaultClock, nothing_running
 from labkit.compare.labs import HasLanes, HasWorkers, has_lanes
 from labkit.compare.lane import Lane
 from labkit.compare.planning import ComparisonPlan
-from labkit.errors import CancelledError, UsageError
+from labkit.errors import CancelledError
 from labkit.results.strategy_result import Result
 from labkit.setup.progress import waiting
 
@@ -82,9 +82,7 @@ class Race:
         Raises UsageError if it is invalid, or if nothing is running.
         """
         if (clock := self._clock) is None:
-            raise UsageError(
-                "No strategy is running right now.", do="Inject the fault while tasks are being processed."
-            )
+            raise nothing_running()
         clock.inject(what, worker)
 
     def cancel(self) -> None:

@@ -57,6 +57,12 @@ def test_the_dispatch_section_measures_every_workload(bench):
     assert all(result.keys() == MEASURE_KEYS and result["value"] > 0 for result in found)
 
 
+def test_the_race_section_compares_a_race_with_turns(bench):
+    duration, total_time, wait = bench("race")["found"]
+    assert duration["value"] > 0 and duration["limit"] == 1.7
+    assert total_time["limit"] == wait["limit"] == 3
+
+
 def test_the_live_section_compares_runs_with_and_without_the_view(bench):
     ratio, frames, cpu = bench("live")["found"]
     assert ratio.keys() == RATIO_KEYS

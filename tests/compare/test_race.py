@@ -1,0 +1,195 @@
+"""Strategies race on the real broker, and faults hit all of them."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from waiting import FOREVER, PATIENCE, until
+
+from labkit import tasks
+from labkit.compare import Fault, RaceObserver, Strategy
+from labkit.errors import CancelledError, UsageError, WaitTimeoutError
+from labkit.ledger import Kind
+
+SECONDS_PER_DOT = 0.02  # in the shared lab
+STUCK = SECONDS_PER_DOT / FOREVER  # the speed of a worker that never finishes its first task
+
+
+class Referee(RaceObserver):
+    """Runs a comparison in the background, and lets the test look at it."""
+
+    def __init__(self):
+        self.race = None
+        self.calls = []
+        self._executor = ThreadPoolExecutor(1)
+
+    def race_begins(self, race):
+        self.race = race
+        self.calls.append("race begins")
+
+    def lane_begins(self, lane):
+        self.calls.append(f"{lane.number} begins")
+
+    def lane_ends(self, lane):
+        self.calls.append(f"{lane.number} ends")
+
+    def race_ends(self, race):
+        self.calls.append("race ends")
+
+    def start(self, lab, strategies, workload, **settings):
+        settings = {"loads": False, "say": lambda _: None, **settings}
+        self._future = self._executor.submit(lab.compare, strategies, workload, observers=[self], **settings)
+        until(lambda: self.race or self._future.done(), "the race to begin")
+
+    def until_stuck(self, lanes=slice(None)):
+        """Wait until worker-1 is working in each of these lanes, and all tasks are confirmed."""
+
+        def is_stuck(lane):
+            if not lane.running:
+                return False
+            confirmed = len(list(lane.lab.ledger.events({Kind.CONFIRMED})))
+            return lane.lab.active[0].current and confirmed == len(self.race.tasks)
+
+        until(lambda: all(map(is_stuck, self.race.lanes[lanes])), "worker-1 to be working")
+
+    def until_delivered(self, lane, worker, count):
+        ledger = self.race.lanes[lane].lab.ledger
+        until(lambda: len(ledger.delivered_to(worker)) >= count, f"{worker} to get {count} tasks")
+
+    def results(self):
+        return self._future.result(PATIENCE)
+
+    def close(self):
+        if self.race is not None and not self._future.done():
+            self.race.cancel()
+        self._executor.shutdown()
+
+
+@pytest.fixture
+def referee(lab):
+    referee = Referee()
+    yield referee
+    referee.close()
+
+
+def with_keys(count):
+    return tasks.workload(tasks.timed(1, key=f"account-{number}") for number in range(count))
+
+
+def test_strategies_run_at_the_same_time_and_one_crash_hits_all_of_them(lab, referee):
+    strategies = ["round-robin,ack=automatic", "round-robin", "single-active-consumer", "queue-per-worker"]
+    referee.start(lab, strategies, with_keys(12), speeds=[STUCK, 1])
+    referee.until_stuck()  # in turn, the first strategy would never let the second begin
+    referee.until_delivered(0, "worker-1", 6)
+    referee.until_delivered(1, "worker-1", 6)
+    assert len(lab.management.queues()) == 5
+    referee.race.inject("crash", "worker-1")
+    automatic, manual, single, hashed = results = referee.results()
+    for result in results:
+        assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["worker-1"]
+        assert result.run.about["faults"] == automatic.run.about["faults"]
+        assert result.run.about["in_turn"] == ""
+    assert (automatic.done, automatic.lost) == (6, 6)
+    assert (manual.done, manual.redelivered) == (12, 6)
+    assert len(single.run.ledger.delivered_to("worker-2")) == single.done == 12
+    assert hashed.run.counts.waiting == 12 - hashed.done > 0, "nobody else consumes from worker-1's queue"
+    assert lab.management.queues() == []
+
+
+@pytest.mark.parametrize("in_turn", [False, True])
+def test_a_scheduled_crash_hits_every_strategy(lab, in_turn):
+    results = lab.compare(
+        ["round-robin", "prefetch"],
+        tasks.equal(4),
+        speeds=[STUCK, 1],
+        names=["Ada", "Ben"],
+        faults=[Fault("crash", "worker-1", after=0.2)],
+        in_turn=in_turn,
+        loads=False,
+        say=lambda _: None,
+    )
+    for result in results:
+        assert result.done == 4
+        assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["Ada"]
+        assert [fault["text"] for fault in result.run.about["faults"]] == ["Ada crashes after 0.2 s"]
+
+
+def test_a_fault_that_is_due_after_the_end_is_not_reported(lab):
+    faults = [Fault("crash", "worker-1", after=FOREVER)]
+    results = lab.compare(["round-robin", "prefetch"], tasks.equal(2), faults=faults, loads=False)
+    assert [result.run.about["faults"] for result in results] == [[], []]
+
+
+def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, referee):
+    referee.start(lab, ["round-robin", "prefetch", "queue-per-worker"], with_keys(6), speeds=[STUCK])
+    referee.until_stuck()
+    referee.until_delivered(0, "worker-1", 6)
+    referee.race.inject("join")
+    referee.until_delivered(1, "worker-2", 5)
+    until(lambda: all(lane.faults for lane in referee.race.lanes), "the worker to join everywhere")
+    assert referee.race.lanes[0].lab.ledger.delivered_to("worker-2") == []
+    referee.race.inject("crash", "worker-1")
+    unlimited, limited, hashed = referee.results()
+    assert (unlimited.done, limited.done, hashed.done) == (6, 6, 0)
+    assert "the new worker had no queue" in " ".join(hashed.run.about["notes"])
+
+
+def test_each_lane_gets_its_own_loads_from_the_management_api(lab):
+    results = lab.compare(["round-robin", "single-active-consumer", "polling"], tasks.equal(6), 2)
+    for result in results:
+        counted = {name: load.acknowledged for name, load in result.run.loads.final.items()}
+        for name in result.run.workers:
+            assert counted.get(name, 0) == len(result.run.ledger.delivered_to(name))
+
+
+def test_in_turn_one_strategy_ends_before_the_next_begins_and_the_verdict_says_why(lab, referee):
+    referee.start(lab, ["round-robin", "prefetch"], tasks.equal(4, cost=0))
+    results = referee.results()
+    assert referee.calls == ["race begins", "1 begins", "1 ends", "2 begins", "2 ends", "race ends"]
+    assert "one after another because tasks without any work" in results.text
+
+
+@pytest.mark.parametrize("in_turn", [False, True])
+def test_a_cancelled_race_leaves_the_lab_usable(lab, referee, in_turn):
+    referee.start(lab, ["round-robin", "prefetch"], tasks.equal(4), speeds=[STUCK], in_turn=in_turn)
+    referee.until_stuck(slice(1))
+    referee.race.cancel()
+    with pytest.raises(CancelledError):
+        referee.results()
+    assert referee.calls[-1] == "race ends"
+    with pytest.raises(UsageError, match="No strategy is running"):
+        referee.race.inject("crash", "worker-1")
+    assert [result.done for result in lab.compare(["round-robin", "prefetch"], [1, 1], loads=False)] == [2, 2]
+
+
+def test_the_error_of_one_lane_ends_the_race(lab):
+    class Refused(Strategy):
+        def queue_arguments(self, queue):
+            return {"x-max-length": "many"}
+
+    before = threading.active_count()
+    with pytest.raises(Exception, match="x-max-length") as caught:
+        lab.compare(["prefetch", Refused()], tasks.equal(4), speeds=[STUCK], say=lambda _: None)
+    assert not isinstance(caught.value, CancelledError | WaitTimeoutError)
+    assert lab.management.queues() == []
+    until(lambda: threading.active_count() <= before, "the workers to stop")
+
+
+def test_a_fault_for_a_worker_that_is_not_running_is_refused(lab, referee):
+    referee.start(lab, ["round-robin", "prefetch"], tasks.equal(2), speeds=[STUCK])
+    referee.until_stuck()
+    with pytest.raises(UsageError, match="worker-7 isn't running"):
+        referee.race.inject("crash", "worker-7")
+    with pytest.raises(UsageError, match="explode"):
+        referee.race.inject("explode", "worker-1")
+
+
+@pytest.mark.night
+def test_a_broker_restart_hits_every_lane_and_loses_nothing(lab):
+    if not lab.broker.can_restart:
+        pytest.skip("This broker can't be restarted.")
+    faults = [Fault("restart broker", after=0.2)]
+    for result in lab.compare(["prefetch", "priority-queue"], [25, 50] * 15, faults=faults, loads=False):
+        assert result.run.ledger.downtime() > 0
+        assert [fault["what"] for fault in result.run.about["faults"]] == ["restart broker"]
+        assert (result.done, result.lost) == (30, 0)
