@@ -94,7 +94,7 @@ def bench_of(lesson="bad-input-2", **settings):
 
 BY_THE_LAB = {
     "strategies that are no list": (lambda b: b.lab.compare(True, tasks.equal(1)), UsageError, "strategies"),
-    "a comparison of no tasks": (lambda b: b.lab.compare([Strategy()], [1, 2]), UsageError, "workload"),
+    "a comparison of no tasks": (lambda b: b.lab.compare([Strategy()], ["a", "b"]), UsageError, "workload"),
     "a lesson without a name": (bench_of(None), UsageError, "lesson"),
     "a lesson with a name too long": (bench_of(LONG), UsageError, "255"),
     "a negative time per dot": (bench_of(seconds_per_dot=-1), UsageError, "seconds_per_dot"),

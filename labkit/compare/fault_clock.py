@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -12,6 +11,7 @@ from labkit.compare.faults import BROKER_FAULTS, WORKER_FAULTS, Fault
 from labkit.compare.labs import HasLanes
 from labkit.compare.lane import Lane
 from labkit.errors import LabError, NotOurBrokerError, UsageError
+from labkit.ledger import Kind
 from labkit.log import logger
 
 START_POLL_INTERVAL = 0.002  # seconds
@@ -40,7 +40,6 @@ class FaultClock:
         self._lab = lab
         self._lanes = lanes
         self._scheduled = scheduled
-        self._started_at: float | None = None  # monotonic
         self._over = threading.Event()
         self._lock = threading.Lock()
         self._threads: list[threading.Thread] = []
@@ -63,9 +62,10 @@ class FaultClock:
     def inject(self, what: str, worker: str | None) -> None:
         """Start a fault now. Raises UsageError if it is invalid, or if there is nothing for it to hit."""
         lanes = [lane for lane in self._lanes if lane.has_work_left()]
-        if self._started_at is None or not lanes:
+        elapsed = self._elapsed()
+        if elapsed is None or not lanes:
             raise nothing_running()
-        fault = Fault(what, worker, round(time.monotonic() - self._started_at, 1))
+        fault = Fault(what, worker, round(elapsed, 1))
         if problem := fault.problem():
             raise checks.refused("The fault", what, problem)
         check_broker_fault(self._lab, what)
@@ -76,26 +76,24 @@ class FaultClock:
         self._hit(fault)
 
     def _follow_schedule(self) -> None:
-        while (age := self._seconds_since_start()) is None:
-            if self._over.wait(START_POLL_INTERVAL):
-                return
-        self._started_at = time.monotonic() - age
         for fault in self._scheduled:
-            if self._over.wait(self._started_at + fault.after - time.monotonic()):
+            while (elapsed := self._elapsed()) is None:
+                if self._over.wait(START_POLL_INTERVAL):
+                    return
+            if self._over.wait(fault.after - elapsed):
                 return
             self._hit(fault)
 
-    def _seconds_since_start(self) -> float | None:
-        """Return the time since the first task, or None before all lanes have started."""
-        ages = []
+    def _elapsed(self) -> float | None:
+        """Return the seconds since the first task in any lane, or None until every lane has had one."""
+        times = []
         for lane in self._lanes:
-            ledger = lane.lab.ledger
-            first = ledger.first_task_time() if lane.running else None
-            if first is None:
+            if lane.ledger is None or (first_task := lane.ledger.first_task_time()) is None:
                 return None
-            # Tasks that were published first have been waiting for the start.
-            ages.append(0.0 if lane.strategy.publish_first else ledger.now() - first)
-        return max(ages)
+            if lane.strategy.publish_first:  # its tasks have been waiting for the workers
+                first_task = next((event.time for event in lane.ledger.events({Kind.CONNECTED})), first_task)
+            times.append(lane.ledger.now() - first_task)
+        return max(times)
 
     def _hit(self, fault: Fault) -> None:
         lanes = [lane for lane in self._lanes if lane.has_work_left()]

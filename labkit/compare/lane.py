@@ -13,6 +13,9 @@ from labkit.compare.labs import has_lanes
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, Entry
+from labkit.errors import BrokerError
+from labkit.ledger import Ledger
+from labkit.log import ignoring
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
@@ -32,6 +35,7 @@ class Lane:
         self.strategy = entry.strategy
         self.lab: Any = None  # a Lab, or a stand-in for one
         self.result: Result | None = None
+        self.ledger: Ledger | None = None  # set at the start; the lab's own is replaced when the run ends
         self.running = False  # True from the start until its workers have stopped
         self.faults: list[Fault] = []  # those that really happened
         self._entry = entry
@@ -62,6 +66,7 @@ class Lane:
             self._start_team()
         else:
             self._publish(wait=False)
+        self.ledger = self.lab.ledger if has_lanes(self.lab) else None
         self.running = True
 
     def finish(self) -> Run:
@@ -105,9 +110,13 @@ class Lane:
                 faults.append(Fault(fault.what, after=round(outages.pop(0), 1)))
         return faults
 
-    def delete_extra_queues(self) -> None:
-        """Delete what a turn has left in the lab itself, except the queue that every comparison reuses."""
-        if has_lanes(self.lab):
+    def end_turn(self) -> None:
+        """Clean up after a turn in the lab itself. The queue that every comparison reuses stays."""
+        if not has_lanes(self.lab):
+            return
+        with ignoring(BrokerError):  # the lab deletes its queues when it closes
+            if self.result is None:
+                self.lab.begin()
             for queue in self._queues.values():
                 if queue != QUEUE:
                     self.lab.delete(queue)
@@ -192,9 +201,9 @@ class Lane:
 
     def has_work_left(self) -> bool:
         """Return True if it has started, and some of its tasks have yet to be published or processed."""
-        if not self.running:
+        if self.ledger is None or not self.running:
             return False
-        counts = self.lab.ledger.counts()
+        counts = self.ledger.counts()
         return bool(counts.published < len(self._plan.tasks) or counts.waiting or counts.in_flight)
 
     def inject(self, fault: Fault) -> None:

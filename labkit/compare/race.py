@@ -99,9 +99,11 @@ class Race:
     def _run_in_turn(self) -> None:
         for lane in self.lanes:
             lane.lab = self._lab
-            with self._fault_clock([lane]):
-                self._run_lane(lane)
-            lane.delete_extra_queues()
+            try:
+                with self._fault_clock([lane]):
+                    self._run_lane(lane)
+            finally:
+                lane.end_turn()
 
     def _run_together(self, lab: HasLanes) -> None:
         with contextlib.ExitStack() as cleanup:
@@ -141,7 +143,7 @@ class Race:
             self.cancel()
 
     def _run_lane(self, lane: Lane) -> None:
-        self._raise_if_cancelled(lane)
+        self._raise_if_cancelled()
         for observer in self._observers:
             observer.lane_begins(lane)
         lane.prepare()
@@ -149,19 +151,17 @@ class Race:
             self._start_line.wait()
         except threading.BrokenBarrierError:
             self._cancelled.set()
-        self._raise_if_cancelled(lane)
+        self._raise_if_cancelled()
         lane.start()
-        self._raise_if_cancelled(lane)
+        self._raise_if_cancelled()
         run = lane.finish()
-        self._raise_if_cancelled(lane)
+        self._raise_if_cancelled()
         lane.record_result(run)
         for observer in self._observers:
             observer.lane_ends(lane)
 
-    def _raise_if_cancelled(self, lane: Lane) -> None:
+    def _raise_if_cancelled(self) -> None:
         if self._cancelled.is_set():
-            if has_lanes(lane.lab):
-                lane.lab.begin()  # stops its workers
             raise CancelledError(STOPPED)
 
     def _fault_clock(self, lanes: Sequence[Lane]) -> contextlib.AbstractContextManager[object]:

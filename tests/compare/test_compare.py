@@ -64,7 +64,7 @@ def test_a_strategy_is_parsed_from_a_string(text, strategy):
 
 @pytest.mark.parametrize(
     "text",
-    ["prefetch", "prefetch=-1", "prefetch=x", "prefetch=70000", "ack=never", "queue_type=stream", "speed=3",
+    ["ack", "prefetch=-1", "prefetch=x", "prefetch=70000", "ack=never", "queue_type=stream", "speed=3",
      "confirms=maybe", "publish_first=2", "priorities=high", "1", "workers=two", "workers=0", "speeds=1/fast",
      "workers="],
 )  # fmt: skip
@@ -206,7 +206,7 @@ def test_with_latency_each_window_of_prefetched_tasks_costs_a_round_trip(lab):
         ([Strategy()], [1], {"workers": 3, "speeds": [1, 2]}),
         ([Strategy()], [1], {"workers": True}),
         ([Strategy()], [1], {"repeat": True}),
-        (["prefetch=1"], [1], {}),
+        ([1], [1], {}),
         ([Strategy()], [], {}),
         ([Strategy()], [1], {"workers": 0}),
         ([Strategy()], [1], {"repeat": 0}),

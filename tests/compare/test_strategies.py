@@ -1,7 +1,6 @@
 """Each ready-made strategy on the real broker: who gets which task, and in which order."""
 
 import zlib
-from dataclasses import replace
 
 import pytest
 
@@ -84,11 +83,8 @@ def test_a_priority_queue_delivers_urgent_tasks_first(lab):
 
 def test_a_priority_queue_does_not_reorder_tasks_that_a_worker_already_holds(lab):
     workload = long_then_short()
-    workload[4] = replace(workload[4], delay=0.05)
     finished = run(lab, "priority-queue,prefetch=none", workload, workers=1)
-    delivered = finished.ledger.delivered_to("Ada")
-    assert [task.id for task in started(finished)] == delivered
-    assert delivered[0] == workload[0].id
+    assert started(finished) == workload
 
 
 def test_priorities_on_a_quorum_queue_work_or_are_refused_by_name(lab):
