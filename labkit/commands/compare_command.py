@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.commands import arguments
-from labkit.commands.reading_options import add_reading, add_speeds, parse_reading, parse_speeds
+from labkit.commands.reading_options import add_reading, add_speeds, parse_speeds, read_workload
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
 from labkit.setup.progress import say
@@ -57,7 +57,7 @@ def run(args: argparse.Namespace) -> int:
     strategies = [Strategy.parse(text) for text in args.strategy or ("default", "prefetch=1")]
     workload: Sequence[tasks.Task]
     if Path(args.workload).is_file() or "." in args.workload.partition(":")[0]:
-        workload = recorded = tasks.read(args.workload, **parse_reading(args))
+        workload = recorded = read_workload(args.workload, args)
         say(f"{recorded.understood}.")
     else:
         workload = tasks.from_text(args.workload)

@@ -16,7 +16,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labkit.commands import arguments
-from labkit.commands.reading_options import add_reading, add_speeds, parse_reading, parse_speeds
+from labkit.commands.reading_options import (
+    add_reading,
+    add_speeds,
+    parse_reading,
+    parse_speeds,
+    read_workload,
+)
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
 
@@ -58,14 +64,13 @@ def run(args: argparse.Namespace) -> int:
     """Read the file, print the plan, and check it on the broker."""
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
-    from labkit import tasks
     from labkit.plan import plan, report
 
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
     reading = parse_reading(args)
     if args.save:
         arguments.create_folder(args.save, SAVED_FILES)
-    workload = tasks.read(args.file, **reading)
+    workload = read_workload(args.file, args)
     say(workload.understood + ".")
     result = plan(
         workload,

@@ -3,8 +3,13 @@
 from __future__ import annotations
 
 import argparse
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labkit.errors import UsageError
+
+if TYPE_CHECKING:
+    from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = {
     "arrival": "when a task arrived",
@@ -12,7 +17,16 @@ COLUMNS = {
     "start": "when the work began, instead of --took",
     "end": "and when it ended",
 }
-READING_OPTIONS = (*COLUMNS, "unit", "dates", "decimal", "sheet")  # of tasks.read
+READING_OPTIONS = (
+    *COLUMNS,
+    "unit",
+    "dates",
+    "decimal",
+    "sheet",
+    "key",
+    "task_class",
+    "priority",
+)  # of tasks.read
 
 
 def add_reading(parser: argparse.ArgumentParser) -> None:
@@ -20,6 +34,14 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
     reading = parser.add_argument_group("how to read the file with the tasks, if that is ambiguous")
     for name, explanation in COLUMNS.items():
         reading.add_argument(f"--{name}", default="", metavar="COLUMN", help=explanation)
+    for option, name, explanation in (
+        ("--key", "key", "the customer or account that a task belongs to"),
+        ("--class", "task_class", "a task's class, such as short or long"),
+        ("--priority", "priority", "a task's priority: numbers, or words such as high and low"),
+    ):
+        reading.add_argument(
+            option, dest=name, default="", metavar="COLUMN", help=f"{explanation} (none: ignore it)"
+        )
     units = "of plain numbers: s, ms, us, ns, min or h; of 1:23: m:ss or h:mm"
     reading.add_argument("--unit", default="", metavar="U", help=units)
     orders = ("day-first", "month-first", "year-first")
@@ -31,6 +53,16 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
 def parse_reading(args: argparse.Namespace) -> dict[str, str]:
     """Return the options that were given, as arguments of ``tasks.read``."""
     return {name: value for name in READING_OPTIONS if (value := getattr(args, name))}
+
+
+def read_workload(path: str | Path, args: argparse.Namespace) -> RecordedWorkload:
+    """Return the workload in the file. If it can't be read as it is, the UsageError names command-line options."""
+    from labkit import tasks
+
+    try:
+        return tasks.read(path, **parse_reading(args))
+    except tasks.ReadingError as error:
+        raise UsageError(error.what, do=error.on_command_line) from error
 
 
 def add_speeds(parser: argparse._ActionsContainer, what: str) -> None:

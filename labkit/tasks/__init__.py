@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.task import (
     JOB_COST,
     JSON,
@@ -58,7 +59,7 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
 
 
 __all__ = [
-    "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "Recipe", "Task", "alternating", "arithmetic",
-    "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing", "job", "random", "read", "recipe",
-    "steady", "timed", "workload",
+    "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "ReadingError", "Recipe", "Task", "alternating",
+    "arithmetic", "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing", "job", "random", "read",
+    "recipe", "steady", "timed", "workload",
 ]  # fmt: skip

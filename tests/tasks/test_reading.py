@@ -307,9 +307,12 @@ UNCLEAR = {
 @pytest.mark.parametrize("what", UNCLEAR)
 def test_the_error_for_an_ambiguous_file_names_the_option_that_decides(tmp_path, what):
     content, option, decision = UNCLEAR[what]
-    with pytest.raises(UsageError) as error:
+    with pytest.raises(tasks.ReadingError) as error:
         read(tmp_path, content)
-    assert option in error.value.do
+    assert option in error.value.on_command_line
+    assert f'pass {option.lstrip("-")}="' in error.value.do
+    assert "--" not in error.value.what + error.value.do + error.value.in_file
+    assert "=" not in error.value.in_file
     assert len(read(tmp_path, content, **decision)) == 2
 
 
@@ -412,7 +415,7 @@ def test_a_file_is_read_as_it_was_written_or_the_error_names_the_option_that_dec
     try:
         found = tasks.read(path)
     except UsageError as error:
-        option = next(name for name in options if f"--{name}" in error.do)
+        option = next(name for name in options if f"{name}=" in error.do)
         found = tasks.read(path, **options)
         assert option
     rows.sort()

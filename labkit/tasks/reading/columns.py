@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
 import pandas as pd
 
 from labkit.errors import UsageError
 from labkit.tasks.reading import values
+from labkit.tasks.reading.attributes import is_attribute
+from labkit.tasks.reading.reading_error import ReadingError
 from labkit.words import some
 
 DAY = 86_400.0  # seconds
@@ -25,21 +27,24 @@ END = (
     "finished", "finish", "ended", "end", "completed", "complete", "completion", "succeeded", "done", "stopped", "stop",
 )  # fmt: skip
 TOOK = (
-    "took", "realtime", "runtime", "duration", "elapsed", "taken",
+    "took", "realtime", "runtimes?", "durations?", "elapsed", "taken",
     "(?:processing|execution|exec|service|work|running|handling|talk)(?:time|length|duration)",
     "requesttime", "responsetime", "latency", "seconds",
 )  # fmt: skip
 BESIDE = "(?:job|task|call|run|message|date|timestamp|time|dttm|dt|at|on|when|gmt|utc)*"
 SHORT_UNITS = ("s", "ms", "us", "ns")  # a column called "seconds" has durations, one called "hour" has not
 COUNTS = ("id", "nr", "no", "number", "count", "size", "index")
+ID_COLUMN = re.compile(r"(?:job|task|row|run|call|message)(?:id|nr|no|number)")
+EARLIEST = 946_684_800.0  # the year 2000, in seconds since 1970
 
 
 @dataclass(frozen=True)
 class Columns:
     """The columns that are read: ``arrival``, and either ``took`` or both ``start`` and ``end``.
 
-    If ``arrival`` has only the time of day, ``day`` is the column with the date. If the numbers in ``took`` have no
-    unit, ``start`` and ``end`` tell it. ``step`` is a column with ids such as "17.batch", for a part of the job 17.
+    Without ``arrival``, all tasks arrive at once. If it has only the time of day, ``day`` is the column with the date.
+    If the numbers in ``took`` have no unit, ``start`` and ``end`` tell it. ``step`` is a column with ids such as
+    "17.batch", for a part of the job 17.
     """
 
     arrival: str = ""
@@ -81,15 +86,23 @@ def is_known(name: object) -> bool:
     return bool(find([str(name)], *ARRIVAL, *TIMESTAMP, *START, *END, *TOOK))
 
 
-def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str) -> Columns:
+def is_duration(name: str) -> bool:
+    """Return True if this is a usual name for the column with the durations."""
+    return bool(find([name], *TOOK))
+
+
+def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str, reserved: Collection[str] = ()) -> Columns:
     """Return the columns of this table to read, among them the ``chosen`` ones; ``unit`` is that of the durations.
 
-    UsageError with the options to use if the names do not tell.
+    ``reserved`` columns hold something other than times. Raise ReadingError if the names don't tell which to read.
     """
     names = [str(name) for name in sample]
     for name in chosen.names:
         if name not in names:
             raise UsageError(f"There is no column {name!r}.", do=f"Use one of {some(names, 12)}.")
+    all_names = names
+    names = [name for name in names if name not in reserved or name in chosen.names]
+    sample = sample[names]
     arrival = chosen.arrival or find(names, *ARRIVAL)
     if arrival == "received" and "sent" in names and sample["sent"].notna().all():
         arrival = "sent"  # of Celery: a worker receives a task only after it has waited in the queue
@@ -100,13 +113,17 @@ def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str) -> Columns:
     if not arrival or not (took or (start and end)):
         arrival, took = _guess_by_content(sample, arrival, took)
     if not took and not (start and end):
-        raise _unnamed(names, "how long a task took", "--took COLUMN, or two with --start and --end", "took")
-    if not arrival:
-        raise _unnamed(names, "when a task arrived", "--arrival COLUMN", "arrived")
+        raise _unnamed(all_names, "how long a task took", "took", "duration")
+    if arrival == took and not chosen.arrival:
+        arrival = ""
+    # Dates that were left unread would turn a day's traffic into one burst.
+    if not arrival and any(_holds(sample[name]) for name in names if name != took):
+        raise _unnamed(all_names, "when a task arrived", "arrival", "arrived")
     day = ""
-    if _holds(sample[arrival]) == "clock":
+    arrivals_hold = _holds(sample[arrival]) if arrival else ""
+    if arrivals_hold == "clock":
         day = next((name for name in names if _holds(sample[name]) == "day"), "")
-    elif _holds(sample[arrival]) == "day":
+    elif arrivals_hold == "day":
         clocks = [name for name in names if name != took and _holds(sample[name]) == "clock"]
         if clock := find(clocks, *ARRIVAL, *START, "time", "clock"):
             arrival, day = clock, arrival
@@ -117,10 +134,11 @@ def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str) -> Columns:
     return Columns(arrival, took, start if end else "", end if start else "", day, next(steps, ""))
 
 
-def _unnamed(names: list[str], what: str, option: str, word: str) -> UsageError:
-    return UsageError(
-        f"No column name says {what}: there are {some([repr(name) for name in names], 12)}.",
-        do=f"Name it with {option}; or call it {word!r} in the file.",
+def _unnamed(names: list[str], what: str, option: str, word: str) -> ReadingError:
+    return ReadingError(
+        f"No column name says {what}; the table has {some([repr(name) for name in names], 12)}.",
+        in_file=f"Give that column the header {word!r}.",
+        options=[f"{option}=COLUMN"],
     )
 
 
@@ -137,13 +155,62 @@ def _holds(column: pd.Series) -> str:
 
 
 def _guess_by_content(sample: pd.DataFrame, arrival: str, took: str) -> tuple[str, str]:
-    """Complete the columns by their values: the arrival is the only one with dates, or the first one of two."""
-    names = [str(name) for name in sample if values.texts(sample[name]).notna().any()]
-    others = [name for name in names if name not in (arrival, took)]
-    dates = [name for name in others if _holds(sample[name]) in ("day", "moment")]
+    """Complete the columns by their values.
+
+    The arrival is the only column with dates, or the first one of two. A single column of times holds the durations.
+    """
+    filled = [str(name) for name in sample if values.texts(sample[name]).notna().any()]
+    unknown = [name for name in filled if name not in (arrival, took) and not is_attribute(name)]
+    dates = [name for name in unknown if _holds(sample[name]) in ("day", "moment")]
     if not arrival and len(dates) == 1:
         arrival = dates[0]
-        others.remove(arrival)
-    if len(others) + bool(arrival) + bool(took) != 2 or any(_split(name)[0] in COUNTS for name in others):
+        unknown.remove(arrival)
+    has_header = not all(re.fullmatch(r"column \d+|\d+", name) for name in filled)
+    candidates = [
+        name
+        for name in unknown
+        if _has_times(sample[name]) and not _is_count(name, sample[name], has_header and not arrival)
+    ]
+    known = bool(arrival) + bool(took)
+    # Beside a key and a duration, unsorted numbers are more likely a size or a count of retries than arrivals.
+    if took and len(filled) > 2:
+        candidates = [name for name in candidates if _is_sorted(sample[name])]
+    if known + len(candidates) == 2 and (candidates == unknown or not has_header):
+        return arrival or candidates.pop(0), took or candidates.pop()
+    if took or known + len(candidates) != 1:
         return arrival, took
-    return arrival or others.pop(0), took or others.pop()
+    if arrival and _split(arrival)[0] == "time" and _could_be_durations(sample[arrival], True):
+        return "", arrival
+    if candidates and not find(candidates, *END) and _could_be_durations(sample[candidates[0]], False):
+        return "", candidates[0]
+    return arrival, took
+
+
+def _is_sorted(column: pd.Series) -> bool:
+    numbers = pd.to_numeric(values.texts(column).dropna().str.replace(",", "."), errors="coerce")
+    return numbers.is_monotonic_increasing
+
+
+def _has_times(column: pd.Series) -> bool:
+    """Return True if most of the filled cells look like numbers, dates or durations, as opposed to names."""
+    filled = values.texts(column).dropna()
+    return bool(len(filled) and (filled.str.fullmatch(values.VALUE).mean() >= 0.5 or _holds(column)))
+
+
+def _is_count(name: str, column: pd.Series, may_number_rows: bool) -> bool:
+    """Return True if the column holds IDs, sizes or row numbers, and so no times."""
+    word, unit = _split(name)
+    if word in COUNTS or ID_COLUMN.fullmatch(word):
+        return True
+    if not may_number_rows or unit or not re.fullmatch(r"column1|unnamed0|task|job|row|n|", word):
+        return False
+    numbers = pd.to_numeric(column, errors="coerce").dropna()
+    return bool(len(numbers) > 1 and numbers.iloc[0] in (0, 1) and (numbers.diff().iloc[1:] == 1).all())
+
+
+def _could_be_durations(column: pd.Series, is_named_as_time: bool) -> bool:
+    """Return True unless the column holds dates or timestamps; "09:00:03" under "time" is a time of day."""
+    if values.are_numbers(column):
+        return not pd.to_numeric(column, errors="coerce").median() >= EARLIEST
+    content = _holds(column)
+    return not content or (content == "clock" and not is_named_as_time)

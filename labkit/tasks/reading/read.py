@@ -1,38 +1,44 @@
-"""Read a workload from a file: each row is a task, with when it arrived and how long it took."""
+"""Read a workload from a file: each row is a task, with how long it took and, usually, when it arrived."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
 
 from labkit import checks
 from labkit.errors import UsageError
 from labkit.tasks.reading import saved_run
-from labkit.tasks.reading.columns import DAY, START, Columns, find, find_columns, unit_of
+from labkit.tasks.reading.attributes import find_attribute_columns, read_attributes
+from labkit.tasks.reading.columns import DAY, EARLIEST, START, Columns, find, find_columns, unit_of
+from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
 from labkit.tasks.reading.table import open_table
-from labkit.tasks.reading.values import CLOCKS, UNITS, are_numbers, moments, parse_columns
+from labkit.tasks.reading.values import CLOCKS, MAX_FOOTER_ROWS, UNITS, are_numbers, moments, parse_columns
 from labkit.tasks.task import MAX_COUNT
-from labkit.words import plural
+from labkit.words import listed, plural
 
 UNIT_NAMES = {
     "h": "hours", "min": "minutes", "s": "seconds", "ms": "milliseconds", "us": "microseconds", "ns": "nanoseconds",
 }  # fmt: skip
-EARLIEST, LATEST = 946_684_800.0, 4_102_444_800.0  # 2000 and 2100, in seconds since 1970
+LATEST = 4_102_444_800.0  # the year 2100, in seconds since 1970
 SHEET_1970, SHEET_2100 = 25_569, 73_051  # in a spreadsheet's days
 MANY_WORKERS = 100  # busy on average, with tasks of LONG seconds: then the unit may be another one
 LONG = 100.0
 SIMILAR = 1.5  # times: that much a duration may differ from the time between start and end
+SUMMARY_ROW = r"(?i)\s*(?:(?:grand )?total|sum|average|mean|median|min|max|count):?\s*"
 
 
 @checks.known_settings()
 def read(
-    source: str | Path | pd.DataFrame | Sequence[Mapping[str, Any]],
+    source: str | Path | pd.DataFrame | pd.Series | Sequence[Mapping[str, Any]] | Sequence[float],
     *,
     arrival: str = "",
     took: str = "",
@@ -42,44 +48,79 @@ def read(
     dates: str = "",
     decimal: str = "",
     sheet: str | None = None,
+    key: str = "",
+    task_class: str = "",
+    priority: str = "",
 ) -> RecordedWorkload:
     """Return the workload in a file, a DataFrame or a list of records.
 
     ``arrival`` names the column with the time at which a task arrived, ``took`` the one with the duration of the work;
     or ``start`` and ``end`` name two columns whose difference is the duration. Without them the columns are found by
     their usual names. ``unit`` is that of plain numbers ("s", "ms", …), ``dates`` is "day-first" or "month-first",
-    ``decimal`` is "," or ".". Unfinished tasks are left out. UsageError if the source is not a table of tasks, or can
-    be read in two ways.
+    ``decimal`` is "," or ".". Unfinished tasks are left out. If there are only durations, all tasks arrive at once.
+
+    ``key``, ``task_class`` and ``priority`` name the columns with those attributes, which are also found by their usual
+    names; "none" ignores such a column. Raise ReadingError if an option is needed to read the source, and UsageError if
+    it isn't a table of tasks.
     """
     decimal = {",": "comma", ".": "point"}.get(decimal, decimal)
     checks.one_of("unit", unit, ("", *UNITS, *CLOCKS))
     checks.one_of("dates", dates, ("", "day-first", "month-first", "year-first"))
     checks.one_of("decimal", decimal, ("", "point", "comma"))
+    named = {"key": key, "task_class": task_class, "priority": priority}
+    for attribute, name in named.items():
+        if not isinstance(name, str):
+            raise checks.refused(attribute, name, 'Give the name of a column, or "none".')
     if isinstance(source, str | Path):
         source = Path(source).expanduser()
         if saved_run.is_saved_run(source):
-            return saved_run.workload(source)
-    table = open_table(source, sheet)
-    used = find_columns(table.sample, Columns(arrival, took, start, end), unit)
-    rows = table.load(used.names)
+            return saved_run.workload(source, named)
+    table = open_table(source, sheet, decimal)
+    names = [str(name) for name in table.sample]
+    used = find_columns(table.sample, Columns(arrival, took, start, end), unit, named.values())
+    attribute_columns = find_attribute_columns(names, named, used.names)
+    # Without arrivals, only the first column tells a row of totals from a task.
+    other_columns = [*attribute_columns.values(), *([] if used.arrival else names[:1])]
+    loaded = table.load(list(dict.fromkeys([*used.names, *other_columns])))
+    rows = loaded[used.names]
     if len(rows) > MAX_COUNT:
         raise UsageError(
             f"There are more than {MAX_COUNT:,} rows.",
             do="Take a part of them, for example a month: the busiest weeks decide how many workers you need.",
         )
-    if used.step:
-        rows = rows[~rows.pop(used.step).astype("str").str.contains(".", regex=False)]
-    rows = rows[(rows.notna() & (rows != "")).any(axis=1)]
+    is_task = _find_tasks(loaded, used, names[0])
+    rows = rows.loc[is_task, [name for name in used.names if name != used.step]]
     if rows.empty:
         raise UsageError("There is no row below the header.", do="Export the tasks again.")
-    chosen = {f"--dates {dates}", f"--decimal {decimal}", f"--unit {unit}"}
+    chosen = {f"dates={dates}", f"decimal={decimal}", f"unit={unit}"}
     columns = parse_columns(rows, used.took, table.local or bool(decimal), chosen)
     counted = {}  # by column with numbers for moments: their unit
     for name in [name for name in columns if name != used.took and are_numbers(rows[name])]:
         columns[name], counted[name] = _count_from_1970(name, columns[name], unit)
-    return _workload(
-        used, columns, counted, unit, took_has_unit=not (used.took and are_numbers(rows[used.took]))
+    took_has_unit = not (used.took and are_numbers(rows[used.took]))
+    workload, order = _workload(used, columns, counted, unit, took_has_unit=took_has_unit)
+    attributes = read_attributes(loaded.iloc[np.flatnonzero(is_task)[order]], attribute_columns, named)
+    clauses = [workload.understood, table.assumed, *attributes.understood]
+    return replace(
+        workload,
+        understood="; ".join(filter(None, clauses)),
+        keys=attributes.keys,
+        classes=attributes.classes,
+        priorities=attributes.priorities,
     )
+
+
+def _find_tasks(rows: pd.DataFrame, used: Columns, first_column: str) -> npt.NDArray[np.bool_]:
+    """Return for each row whether it is a task, as opposed to an empty row, a step of a job, or a total."""
+    cells = rows[[name for name in used.names if name != used.step]] if used.arrival else rows
+    is_task = (cells.notna() & (cells != "")).any(axis=1).to_numpy(bool, copy=True)
+    if used.step:
+        is_task &= ~rows[used.step].astype("str").str.contains(".", regex=False).to_numpy(bool)
+    if not used.arrival:
+        for place in np.flatnonzero(is_task)[-MAX_FOOTER_ROWS:]:
+            if re.fullmatch(SUMMARY_ROW, str(rows[first_column].iloc[place])):
+                is_task[place] = False
+    return is_task
 
 
 def _workload(
@@ -89,9 +130,9 @@ def _workload(
     unit: str,
     *,
     took_has_unit: bool,
-) -> RecordedWorkload:
-    """Return the tasks in these columns, with a sentence that says what was understood."""
-    arrived = columns[used.arrival]
+) -> tuple[RecordedWorkload, npt.NDArray[np.intp]]:
+    """Return the tasks in these columns, with a sentence that says what was understood, and the row of each task."""
+    arrived = columns[used.arrival] if used.arrival else np.zeros(len(columns[used.took]))
     if used.day:
         arrived = arrived + columns[used.day]
     elif used.arrival not in counted and (np.abs(np.diff(arrived)) > DAY / 2)[arrived[1:] < DAY].any():
@@ -116,21 +157,31 @@ def _workload(
     order = np.argsort(arrived, kind="stable")
     order = order[~np.isnan(arrived[order]) & (seconds[order] >= 0)]
     if not len(order):
-        raise UsageError(
-            f"No row has both an arrival ({used.arrival!r}) and a duration.",
-            do="Name the columns with --arrival and --took.",
+        needed = (
+            f"both an arrival ({used.arrival!r}) and a duration"
+            if used.arrival
+            else "a duration of 0 or more"
+        )
+        raise ReadingError(
+            f"No row has {needed}.",
+            in_file="Export tasks that have finished.",
+            options=["arrival=COLUMN", "took=COLUMN"],
         )
     arrived_at = arrived[order]
     first, last = float(arrived_at[0]), float(arrived_at[-1])
     source = f"`{used.day}` and `{used.arrival}`" if used.day else f"`{used.arrival}`"
     if not used.day and find([used.arrival], *START):
         source += " (when the work began)"
-    sentences = [f"{plural(len(order), 'task')} in {_span_in_words(last - first)}"]
-    sentences.append(f"arrival from {source}, duration from {text}")
+    if used.arrival:
+        sentences = [f"{plural(len(order), 'task')} in {_span_in_words(last - first)}"]
+        sentences.append(f"arrival from {source}, duration from {text}")
+    else:
+        sentences = [f"{plural(len(order), 'task')} arriving at once, because there are no arrival times"]
+        sentences.append(f"duration from {text}")
     for left_out, what in (
-        (np.isnan(seconds) & ~np.isnan(arrived), "unfinished"),
+        (np.isnan(seconds) & ~np.isnan(arrived), "unfinished" if used.arrival else "without a duration"),
         (np.isnan(arrived) & ~np.isnan(seconds), "without an arrival"),
-        (seconds < 0, "that ended before they began"),
+        (seconds < 0, "that ended before they began" if used.arrival else "with a negative duration"),
     ):
         sentences += [f"{left_out.sum():,} {what} left out"] * bool(left_out.any())
     began = None
@@ -140,7 +191,7 @@ def _workload(
         if last > first and not (arrived_at % DAY).any():
             sentences.append(f"`{used.arrival}` is always midnight, so the tasks of a day arrive at once")
         sentences.append(f"the first one on {began:%Y-%m-%d at %H:%M}")
-    return RecordedWorkload(arrived_at - first, seconds[order], began, "; ".join(sentences))
+    return RecordedWorkload(arrived_at - first, seconds[order], began, "; ".join(sentences)), order
 
 
 def _spread(arrived: Seconds) -> Seconds:
@@ -190,9 +241,10 @@ def _infer_unit(
         reason = f"in seconds they would keep {busy:,.0f} workers busy"
     else:
         return "s"
-    raise UsageError(
+    raise ReadingError(
         f"The durations in {used.took!r} have no unit, and {reason}.",
-        do=f"Name it with --unit ms, --unit s or another one of {', '.join(UNITS)}.",
+        in_file=f"Add the unit ({listed(list(UNITS), 'or')}) to the column's name, as in '{used.took}_ms'.",
+        options=["unit=ms", "unit=s"],
     )
 
 

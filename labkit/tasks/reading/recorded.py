@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -13,7 +12,7 @@ import numpy.typing as npt
 
 from labkit import checks
 from labkit.errors import UsageError
-from labkit.tasks.task import JSON, MAX_COST, Task, fresh_id
+from labkit.tasks.task import MAX_COST, Task, timed
 
 SECONDS_PER_DOT = 0.1  # the default of ``Lab``
 Seconds = npt.NDArray[np.float64]
@@ -24,7 +23,8 @@ class RecordedWorkload(Sequence[Task]):
     """A sequence of tasks in the order of their arrival. Each ``Task`` is created when it is accessed.
 
     ``arrivals`` are in seconds after the first one; ``seconds`` is how long the work on each took. ``began`` is when
-    the first one arrived, if the file has dates; ``understood`` says what was read from which columns.
+    the first one arrived, if the file has dates; ``understood`` says what was read from which columns. ``keys``,
+    ``classes`` and ``priorities`` have a value for each task, or are None.
     """
 
     arrivals: Seconds
@@ -32,6 +32,9 @@ class RecordedWorkload(Sequence[Task]):
     began: datetime | None = None
     understood: str = ""
     speed_up: float = 1.0
+    keys: npt.NDArray[np.object_] | None = None
+    classes: npt.NDArray[np.object_] | None = None
+    priorities: npt.NDArray[np.uint8] | None = None
 
     def faster(self, times: float) -> RecordedWorkload:
         """Return the workload ``times`` as fast, pauses and work alike: ``faster(20)`` turns a minute into 3 s."""
@@ -43,7 +46,15 @@ class RecordedWorkload(Sequence[Task]):
     def between(self, first: int, last: int) -> RecordedWorkload:
         """Return the tasks from index ``first`` to before ``last`` as a workload."""
         arrivals = self.arrivals[first:last]
-        return replace(self, arrivals=arrivals - arrivals[0], seconds=self.seconds[first:last], began=None)
+        return replace(
+            self,
+            arrivals=arrivals - arrivals[0],
+            seconds=self.seconds[first:last],
+            began=None,
+            keys=None if self.keys is None else self.keys[first:last],
+            classes=None if self.classes is None else self.classes[first:last],
+            priorities=None if self.priorities is None else self.priorities[first:last],
+        )
 
     def __len__(self) -> int:
         return len(self.arrivals)
@@ -51,29 +62,32 @@ class RecordedWorkload(Sequence[Task]):
     def __getitem__(self, index: Any) -> Any:
         if isinstance(index, slice):
             return [self[each] for each in range(*index.indices(len(self)))]
-        index = range(len(self))[index]
-        delay = self.arrivals[index] - self.arrivals[index - 1] if index else 0.0
-        return self._task(float(self.seconds[index]), float(delay))
+        return self._task(range(len(self))[index], SECONDS_PER_DOT)
 
     def __iter__(self) -> Iterator[Task]:
         return self.tasks()
 
     def tasks(self, seconds_per_dot: float = SECONDS_PER_DOT) -> Iterator[Task]:
         """Yield the tasks for a lab in which a dot takes ``seconds_per_dot``."""
-        before = 0.0
-        for arrival, seconds in zip(self.arrivals.tolist(), self.seconds.tolist(), strict=True):
-            yield self._task(seconds, arrival - before, seconds_per_dot)
-            before = arrival
+        for index in range(len(self)):
+            yield self._task(index, seconds_per_dot)
 
-    def _task(self, seconds: float, delay: float, seconds_per_dot: float = SECONDS_PER_DOT) -> Task:
+    def _task(self, index: int, seconds_per_dot: float) -> Task:
+        seconds = self.seconds.item(index)
         cost = seconds / seconds_per_dot
         if cost > MAX_COST:
             raise UsageError(
-                f"A task of {seconds:,.0f} s is too long to be played.", do="Use workload.faster(100)."
+                f"A task of {seconds:,.0f} s is too long to replay.",
+                do="Check the unit of the durations, or speed up the workload.",
             )
-        cost = round(cost, 6)
-        body = json.dumps({"task": "dots", "cost": cost}).encode()
-        return Task(fresh_id(), body, cost, "dots", JSON, delay)
+        delay = self.arrivals.item(index) - self.arrivals.item(index - 1) if index else 0.0
+        return timed(
+            round(cost, 6),
+            key="" if self.keys is None else self.keys[index],
+            task_class="" if self.classes is None else self.classes[index],
+            priority=0 if self.priorities is None else self.priorities.item(index),
+            delay=delay,
+        )
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}: {self.understood or f'{len(self):,} tasks'}>"

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 
 from labkit.errors import SavedRunError, UsageError
+from labkit.tasks.reading.attributes import find_attribute_columns, read_attributes
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.words import plural
 
 LATEST = 3e10  # seconds since 1970: the year 2920
+ATTRIBUTE_FIELDS = ("key", "class", "priority")  # of a task's line
 
 
 def is_saved_run(path: Path) -> bool:
@@ -24,15 +28,17 @@ def is_saved_run(path: Path) -> bool:
         return False
 
 
-def workload(path: Path) -> RecordedWorkload:
+def workload(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
     """Return the run's tasks. Work began when a task was delivered and the worker had acknowledged the previous one.
 
-    ``labkit.ledger.ledger_file`` describes the format. SavedRunError if the file is damaged.
+    ``named`` says from which field to read each attribute, as for a table. ``labkit.ledger.ledger_file`` describes the
+    format. SavedRunError if the file is damaged.
     """
     arrived: dict[str, float] = {}
     begun: dict[tuple[str, str], float] = {}  # by worker and task
     free: dict[str, float] = {}  # by worker: when it acknowledged its latest task
     seconds: dict[str, float] = {}
+    saved_attributes: dict[str, list[object]] = {}  # by task, for those that have any
     started_at, events, expected, number = 0.0, 0, -1, 0
     try:
         with path.open(encoding="utf-8") as file:
@@ -52,12 +58,15 @@ def workload(path: Path) -> RecordedWorkload:
                     started_at = _time(entry["started_at"])
                 elif "events" in entry:
                     expected = entry["events"]
+                elif "task" in entry and any(entry.get(name) for name in ATTRIBUTE_FIELDS):
+                    saved_attributes[entry["task"]] = [entry.get(name) for name in ATTRIBUTE_FIELDS]
     except (OSError, ValueError, TypeError, LookupError, RecursionError, OverflowError) as error:
         what = f"{path.name} is damaged at line {number}: {error}."
         raise SavedRunError(what, do="Save the run again, or use another file.") from error
     if expected != events:
         raise SavedRunError(f"{path.name} ends too early: events are missing.", do="Save the run again.")
-    tasks = sorted((at, seconds[task]) for task, at in arrived.items() if task in seconds)
+    task_ids = sorted((task for task in arrived if task in seconds), key=arrived.__getitem__)
+    tasks = [(arrived[task], seconds[task]) for task in task_ids]
     if not tasks:
         raise UsageError(f"No task in {path.name} was both published and done.", do="Save a longer run.")
     times = np.array(tasks)
@@ -65,7 +74,22 @@ def workload(path: Path) -> RecordedWorkload:
     text = f"{plural(len(tasks), 'task')} of a saved run; the work is what lies between delivery and acknowledgement"
     if left := len(arrived) - len(tasks):
         text += f"; {left:,} unfinished left out"
-    return RecordedWorkload(times[:, 0] - times[0, 0], times[:, 1], began, text)
+    empty = [None] * len(ATTRIBUTE_FIELDS)
+    rows = pd.DataFrame(
+        [saved_attributes.get(task, empty) for task in task_ids], None, list(ATTRIBUTE_FIELDS), object
+    )
+    columns = find_attribute_columns(list(ATTRIBUTE_FIELDS), named, taken=())
+    filled = {attribute: name for attribute, name in columns.items() if any(rows[name].dropna())}
+    attributes = read_attributes(rows, filled, chosen={"key": "key", "task_class": "class"})
+    return RecordedWorkload(
+        times[:, 0] - times[0, 0],
+        times[:, 1],
+        began,
+        "; ".join([text, *attributes.understood]),
+        keys=attributes.keys,
+        classes=attributes.classes,
+        priorities=attributes.priorities,
+    )
 
 
 def _time(value: str | float) -> float:

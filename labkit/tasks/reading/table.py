@@ -15,7 +15,7 @@ import re
 import zipfile
 import zlib
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
@@ -23,9 +23,11 @@ from typing import IO, Any
 import pandas as pd
 from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
+from labkit import checks
 from labkit.errors import UsageError
-from labkit.tasks.reading.columns import is_known, unit_of
-from labkit.tasks.reading.values import EMPTY
+from labkit.tasks.reading.columns import is_duration, is_known, unit_of
+from labkit.tasks.reading.decimal_commas import NUMBER_WITH_COMMA, is_one_column
+from labkit.tasks.reading.values import EMPTY, VALUE
 from labkit.tasks.task import MAX_COUNT
 
 OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open}
@@ -33,7 +35,6 @@ SHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
 UNREADABLE = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.BadZipFile, RecursionError)
 SAMPLE_BYTES, SAMPLE_ROWS = 256 * 1024, 60  # from which encoding, separator, header and columns are inferred
 CHUNK_ROWS = 100_000  # parsed at a time, so that the other columns take no memory
-VALUE = re.compile(r"[+-]?[.,]?\d.*|.*\d:\d\d.*|P[T\d].*", re.DOTALL)  # a number, a date or a duration
 
 
 @dataclass
@@ -41,30 +42,37 @@ class Table:
     """The first rows of a table, and a function that returns some of its columns as a whole.
 
     The index is the number of each row in the file. In a ``local`` table, one for people, "1.234" may be a thousand.
+    ``assumed`` is a clause for the user if the layout of the table had to be guessed.
     """
 
     sample: pd.DataFrame
     load: Callable[[list[str]], pd.DataFrame]
     local: bool = True
+    assumed: str = ""
 
 
-def open_table(source: Any, sheet: str | None) -> Table:
-    """Return the table in a source. UsageError with the reason if it has none."""
+def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
+    """Return the table in a source; ``decimal`` is "point" or "comma" if known. UsageError if there is no table."""
+    if isinstance(source, pd.Series):
+        source = source.to_frame("duration" if source.name is None else source.name)
     if isinstance(source, pd.DataFrame):
         frame = source.rename(columns=lambda name: str(name).strip())
         return Table(frame.head(SAMPLE_ROWS), frame.__getitem__)
     if not isinstance(source, Path):
+        if not isinstance(source, Iterable):
+            raise checks.refused("source", source, "Give a file's path, a DataFrame, or a list of records.")
         return _from_records(list(source))
     if source.suffix.lower() in SHEETS:
         return _from_sheet(source, sheet)
     with opened(source) as file:
         head = file.read(SAMPLE_BYTES)
     encoding = _encoding(head)
-    text = head.decode(encoding, errors="ignore").lstrip()
+    beginning = head.decode(encoding, errors="ignore")
+    text = beginning.lstrip()
     if not text:
         raise UsageError(f"{source.name} is empty.", do="Export the tasks again.")
     if text[0] not in "[{":
-        return _from_csv(source, encoding, text.splitlines(keepends=True))
+        return _from_csv(source, encoding, list(io.StringIO(beginning, newline=None)), decimal)
     if re.match(r"\{.*\},?\s*[\r\n]\s*\{", text):  # an object in each line
         return _from_json_lines(source, encoding)
     with opened(source) as file:
@@ -106,8 +114,8 @@ def _encoding(head: bytes) -> str:
 # --- text with separators --------------------------------------------------------------------
 
 
-def _from_csv(path: Path, encoding: str, lines: list[str]) -> Table:
-    named = re.match(r"sep=(.)[\r\n]", lines[0])
+def _from_csv(path: Path, encoding: str, lines: list[str], decimal: str) -> Table:
+    named = re.match(r"\s*sep=(.)\n", "".join(lines[:SAMPLE_ROWS]))
     csv.field_size_limit(SAMPLE_BYTES)
     heads = {
         each: list(itertools.islice(csv.reader(lines, delimiter=each, skipinitialspace=True), SAMPLE_ROWS))
@@ -115,17 +123,25 @@ def _from_csv(path: Path, encoding: str, lines: list[str]) -> Table:
     }
     spaced = [line.split() for line in lines[:SAMPLE_ROWS]]
     separator = max(heads, key=lambda each: _regularity(heads[each]))
-    if not _regularity(heads[separator]) and sum(map(is_known, find_header(spaced)[1])) > 1:
-        separator, heads = r"\s+", {r"\s+": spaced}  # columns of a fixed width
+    if separator == "," and not named:
+        separator = _separator_beside_decimal_commas(heads) or separator
+    if not _regularity(heads[separator]) and _has_fixed_width(spaced):
+        separator, heads = r"\s+", {r"\s+": spaced}
+    assumed = ""
+    if separator == "," and not named:
+        has_one_column, assumed = is_one_column(lines, decimal)
+        if has_one_column:
+            separator = ";"
     first, names = find_header(heads[separator])
     options: dict[str, Any] = {
         "sep": separator, "header": None, "names": names, "index_col": False, "dtype": "str", "keep_default_na": False,
-        "encoding": encoding, "encoding_errors": "replace", "skipinitialspace": True, "skip_blank_lines": False,
+        "skipinitialspace": True, "skip_blank_lines": False,
     }  # fmt: skip
 
     def load(columns: list[str], rows: int = MAX_COUNT + 1) -> pd.DataFrame:
-        with opened(path) as file:
-            chunks = pd.read_csv(file, skiprows=first, nrows=rows, chunksize=CHUNK_ROWS, **options)
+        # pandas miscounts the rows to skip if lines end in a bare carriage return, so Python translates them.
+        with opened(path) as file, io.TextIOWrapper(file, encoding, errors="replace") as text:
+            chunks = pd.read_csv(text, skiprows=first, nrows=rows, chunksize=CHUNK_ROWS, **options)
             table = pd.concat([chunk[columns] for chunk in chunks])
         return table.set_axis(table.index + first + 1)
 
@@ -134,7 +150,24 @@ def _from_csv(path: Path, encoding: str, lines: list[str]) -> Table:
             what = f"Row {number} of {path.name} has {len(row)} values, and there are {len(names)} columns."
             raise UsageError(what, do=f"Put quotes around a value that contains {separator!r}.")
     # Programs separate by commas, "|" and spaces, and people's spreadsheets by what their numbers leave free.
-    return Table(load(names, SAMPLE_ROWS), load, separator in ";\t")
+    return Table(load(names, SAMPLE_ROWS), load, separator in ";\t", assumed)
+
+
+def _has_fixed_width(rows: list[list[str]]) -> bool:
+    """Return True if these lines, split at spaces, are a table, and not one column with a header of several words."""
+    first, names = find_header(rows)
+    return sum(map(is_known, names)) > 1 and any(len(row) > 1 for row in rows[first:])
+
+
+def _separator_beside_decimal_commas(heads: Mapping[str, list[list[str]]]) -> str:
+    """Return the semicolon or tab that splits all rows alike, as in "0,5;acme"; "" if a comma isn't in a number."""
+    for separator in ";\t":
+        cells = [cell for row in heads[separator] for cell in row if "," in cell]
+        if _regularity(heads[separator]) > 1 and all(
+            NUMBER_WITH_COMMA.fullmatch(cell.strip()) for cell in cells
+        ):
+            return separator
+    return ""
 
 
 def _regularity(rows: list[list[str]]) -> float:
@@ -154,8 +187,17 @@ def find_header(rows: Sequence[Sequence[Any]]) -> tuple[int, list[str]]:
     usual = Counter(filter(None, map(len, filled))).most_common(1)
     wide = max(2, usual[0][0] / 2) if usual and usual[0][0] > 1 else 1
     values = [sum(map(bool, map(VALUE.fullmatch, row))) for row in filled]
-    until = next((at for at, count in enumerate(values) if count >= min(2, wide)), len(rows))
+    # A table of durations alone has one value in each row, and so has a title with a date above its header.
+    usual_values = Counter(filter(None, values)).most_common(1)
+    needed = min(2, wide, usual_values[0][0] if usual_values else 2)
+    below_titles = 0
+    if needed == 1:
+        headers = (at for at, row in enumerate(filled) if not values[at] and any(map(is_duration, row)))
+        below_titles = next(headers, 0)
+    until = next((at for at in range(below_titles, len(rows)) if values[at] >= needed), len(rows))
     heads = [at for at in range(until) if len(filled[at]) >= wide]
+    if not heads and until and len(texts[until - 1]) == 2 and not texts[until - 1][0] and filled[until - 1]:
+        heads = [until - 1]  # pandas writes no name above its index
     if not heads:
         return until, [f"column {number}" for number, _ in enumerate([*texts, [""]][until], 1)]
     head = max(heads, key=lambda at: (sum(map(is_known, filled[at])), at))
@@ -198,9 +240,11 @@ def _from_sheet(path: Path, name: str | None) -> Table:
 
 
 def _from_records(records: list[Any]) -> Table:
-    """Return a table of dictionaries; nested fields are named with dots."""
+    """Return a table of dictionaries, whose nested fields are named with dots, or of a list of durations."""
+    if records and all(checks.is_number(record) for record in records):
+        return open_table(pd.DataFrame({"duration": records}), None)
     if not all(isinstance(one, dict) for one in records[:SAMPLE_ROWS]):
-        raise UsageError("These are no records.", do="Give a list of objects, one for each task.")
+        raise UsageError("The list doesn't contain tasks.", do="Give a record or a duration for each task.")
     return Table(
         pd.json_normalize(records[:SAMPLE_ROWS]), lambda columns: _fields(records, columns), local=False
     )

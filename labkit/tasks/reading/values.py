@@ -12,9 +12,9 @@ import numpy.typing as npt
 import pandas as pd
 from pandas.tseries.api import guess_datetime_format
 
-from labkit.errors import UsageError
+from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import Seconds
-from labkit.words import called, listed
+from labkit.words import called
 
 UNITS = {"h": 3600.0, "min": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9}  # seconds
 UNIT_WORDS = {
@@ -28,6 +28,7 @@ UNIT_WORDS = {
 CLOCKS = ("m:ss", "h:mm")  # what "1:23" can mean
 EMPTY = r"[-–?]?|none|null|nan|nat|n/?a|\\n|\(null\)|unknown|(?:0000-00-00|0001-01-01).*"
 NUMBER = r"[+-]?(?:\d[\d.,]*|[.,]\d+)(?:e[+-]?\d+)?"
+VALUE = re.compile(r"[+-]?[.,]?\d.*|.*\d:\d\d.*|P[T\d].*", re.DOTALL)  # a number, a date or a duration
 SPACES = r"[\s\u00a0\u202f']"  # thousands separators, too
 NO_THOUSANDS = r"(?<![\d,])0\d*,|\d{4},|\.\d*,|,(?!\d{3}(?!\d))"  # a comma that cannot separate thousands
 FIRST_YEAR = -2.2e9  # 1900, in seconds since 1970: programs write an empty date as one of the year 1
@@ -42,10 +43,13 @@ DATE_SPELLINGS = {  # what pandas does not parse: as it does
     r"(?i)\s*([ap])\.?m\.?$": r" \1M",
     r"(\s\d?\d:\d\d)(?= [apAP]M)": r"\1:00",
 }
-QUESTIONS = {  # by the option that decides
-    "--decimal": "a fraction or thousands",
-    "--dates": "dates with the day, the month or the year first",
-    "--unit": "minutes and seconds, or hours and minutes",
+QUESTIONS = {  # by the option that decides: the possible readings, and how to settle the question in the file
+    "decimal": (
+        "a fraction or thousands",
+        "Save the numbers without thousands separators and with four decimals.",
+    ),
+    "dates": ("dates with the day, the month or the year first", "Write the dates as YYYY-MM-DD."),
+    "unit": ("minutes and seconds, or hours and minutes", "Write the durations as HH:MM:SS."),
 }
 # The option that chooses a way ("" if there is only one), and a function that parses the column in this way.
 Ways = dict[str, Callable[[], "pd.Series[float]"]]
@@ -67,9 +71,10 @@ def parse_columns(columns: pd.DataFrame, took: str, local: bool, chosen: set[str
         unread = {way: _find_unread(cells, seconds) for way, seconds in found.items()}
         if all(map(len, unread.values())):
             row = max(rows[0] for rows in unread.values())
-            raise UsageError(
+            raise ReadingError(
                 f"Row {cells.index[row]:,} has {called(str(cells.iloc[row]), 40)!r} in the column {name!r}.",
-                do="Correct that row, or name other columns with --arrival and --took.",
+                in_file="Correct that row.",
+                options=["took=COLUMN" if name == took else "arrival=COLUMN"],
             )
         read[name] = {way: seconds for way, seconds in found.items() if not len(unread[way])}
     for one, other in itertools.permutations(read.values(), 2):
@@ -78,9 +83,11 @@ def parse_columns(columns: pd.DataFrame, took: str, local: bool, chosen: set[str
     for name, (first, *others) in ((name, found.values()) for name, found in read.items()):
         if len(rows := np.flatnonzero(sum(np.nan_to_num(np.abs(other - first)) for other in others))):
             text, options = columns[name].iloc[rows[0]], sorted(read[name])
-            raise UsageError(
-                f"{text!r} in the column {name!r} can be read as {QUESTIONS[options[0].partition(' ')[0]]}.",
-                do=f"Decide it with {listed(options, 'or')}.",
+            readings, in_file = QUESTIONS[options[0].partition("=")[0]]
+            raise ReadingError(
+                f"{text!r} in the column {name!r} can be read as {readings}.",
+                in_file=in_file,
+                options=options,
             )
     return {name: next(iter(found.values())) for name, found in read.items()}
 
@@ -133,8 +140,8 @@ def _by_decimal_sign(text: pd.Series, local: bool, parse: Callable[[pd.Series], 
         return parse(cells.mask(wrong).str.replace(",", "", regex=False))
 
     return {
-        "--decimal point": lambda: with_point(text),
-        "--decimal comma": lambda: with_point(text.str.translate(str.maketrans(".,", ",."))),
+        "decimal=point": lambda: with_point(text),
+        "decimal=comma": lambda: with_point(text.str.translate(str.maketrans(".,", ",."))),
     }
 
 
@@ -147,9 +154,9 @@ def durations(column: pd.Series, local: bool) -> Ways:
     if not text.str.fullmatch(r"\d+:\d\d", na=False).any():
         return _by_decimal_sign(text, local, _parse_durations)
     short = text.str.fullmatch(r"\d+:\d\d(\.\d+)?", na=False)
-    ways: Ways = {"--unit m:ss": lambda: _parse_durations(text.mask(short, "0:" + text))}
+    ways: Ways = {"unit=m:ss": lambda: _parse_durations(text.mask(short, "0:" + text))}
     if short.sum() == text.notna().sum():
-        ways["--unit h:mm"] = lambda: _parse_durations(text + ":00")
+        ways["unit=h:mm"] = lambda: _parse_durations(text + ":00")
     return ways
 
 
@@ -177,9 +184,9 @@ def moments(column: pd.Series, local: bool = False) -> Ways:
 
     if not rest.str.match(r"\d\d?([/-])\d\d?\1").any():
         return {"": lambda: parse(True)}
-    ways: Ways = {"--dates day-first": lambda: parse(True), "--dates month-first": lambda: parse(False)}
+    ways: Ways = {"dates=day-first": lambda: parse(True), "dates=month-first": lambda: parse(False)}
     if rest.str.match(r"\d\d([/-])\d\d\1\d\d(?!\d)").any():
-        ways["--dates year-first"] = lambda: moments("20" + column)[""]()
+        ways["dates=year-first"] = lambda: moments("20" + column)[""]()
     return ways
 
 

@@ -1,0 +1,124 @@
+"""Tasks that are read from a table or a saved run carry their key, class and priority."""
+
+import json
+
+import pandas as pd
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from labkit import tasks
+from labkit.errors import UsageError
+
+
+def attributes(workload):
+    return [(task.key, task.task_class, task.priority) for task in workload]
+
+
+def with_column(name, values):
+    return [{"arrived": at, "took": 1, name: value} for at, value in enumerate(values)]
+
+
+@pytest.mark.parametrize(
+    "header", ["key,class,priority", "Customer ID,Job Type,Prio", "tenantName,kind,task_priority"]
+)
+def test_attributes_stay_with_their_task_when_rows_are_sorted_and_left_out(tmp_path, header):
+    path = tmp_path / "jobs.csv"
+    path.write_text(f"arrived,took,{header}\n9,1,007,long,5\n5,,gone,long,9\n\n0,2,acme,short,1\n7,3,,,\n")
+    workload = tasks.read(path)
+    assert attributes(workload) == [("acme", "short", 1), ("", "", 0), ("007", "long", 5)]
+    assert attributes(workload.faster(2).between(1, 3)) == attributes(workload)[1:]
+    key, task_class, priority = header.split(",")
+    assert workload.understood.endswith(
+        f"2 keys from `{key}`; 2 classes from `{task_class}`; priority from `{priority}` (higher numbers first)"
+    )
+
+
+def test_frames_and_nested_records_have_attributes_too():
+    frame = pd.DataFrame(
+        {"took": [1, 2, 3], "account": [17, None, 17], "type": pd.Categorical(["a", "b", "a"])}
+    )
+    assert attributes(tasks.read(frame)) == [("17", "a", 0), ("", "b", 0), ("17", "a", 0)]
+    assert attributes(tasks.read(with_column("customer", [{"id": 4}, None]))) == [("4", "", 0), ("", "", 0)]
+
+
+def test_columns_can_be_named_or_ignored():
+    records = [{"took": 1, "customer": "acme", "shop": 3, "type": "mail", "rank": 7}]
+    workload = tasks.read(records, key="shop", task_class="none", priority="rank")
+    assert attributes(workload) == [("3", "", 7)]
+    with pytest.raises(UsageError, match="no column 'store'"):
+        tasks.read(records, key="store")
+    with pytest.raises(UsageError, match="'customer' has 'acme', which can't be ranked"):
+        tasks.read(records, priority="customer")
+
+
+@pytest.mark.parametrize(
+    ("values", "priorities"),
+    [
+        (["High", "low", "", "URGENT", "medium"], [3, 1, 2, 4, 2]),
+        (["1 - Critical", "4 - Low"], [4, 1]),
+        (["P1", "P3", "P2", None], [3, 1, 2, 0]),
+        ([0, 255, None], [0, 255, 0]),
+        ([-10, 0, 4294901759], [0, 1, 2]),
+        (["0,5", "1,5"], [0, 1]),
+    ],
+)
+def test_priorities_may_be_words_levels_or_any_numbers(values, priorities):
+    assert tasks.read(with_column("priority", values)).priorities.tolist() == priorities
+
+
+def test_more_priorities_than_amqp_has_keep_their_order():
+    priorities = tasks.read(with_column("priority", range(1000))).priorities.tolist()
+    assert priorities == sorted(priorities)
+    assert (priorities[0], priorities[-1]) == (0, 255)
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "said"),
+    [
+        ("priority", ["high", "whenever"], "`priority` ignored because 'whenever' can't be ranked"),
+        ("key", [f"JOB-{number}" for number in range(30)], "`key` ignored because no value in it repeats"),
+        ("type", [None, "null"], "`type` ignored because it is empty"),
+    ],
+)
+def test_a_column_that_makes_no_sense_is_ignored_with_a_note(name, values, said):
+    workload = tasks.read(with_column(name, values))
+    assert workload.understood.endswith(said)
+    assert set(attributes(workload)) == {("", "", 0)}
+
+
+def test_long_keys_are_shortened_and_stay_different():
+    first, second, third = tasks.read(with_column("key", ["é" * 300 + end for end in "aba"]))
+    assert first.key == third.key != second.key
+
+
+json_values = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.floats() | st.text() | st.just("\ud800"),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.sampled_from(["id", "x"]), inner),
+    max_leaves=3,
+)
+
+
+@settings(max_examples=60, derandomize=True, deadline=None)
+@given(
+    name=st.sampled_from(["customer", "type", "priority"]),
+    values=st.lists(json_values, min_size=1, max_size=4),
+)
+def test_no_value_in_such_a_column_keeps_a_file_from_being_read(tmp_path_factory, name, values):
+    path = tmp_path_factory.mktemp("any") / "jobs.json"
+    path.write_text(json.dumps(with_column(name, values)))
+    workload = tasks.read(path)
+    assert workload.arrivals.tolist() == list(range(len(values)))
+    assert len(tasks.workload(workload)) == len(values)
+    workload.understood.encode()
+
+
+def test_a_saved_run_keeps_the_attributes_of_its_tasks(lab, tmp_path):
+    workload = tasks.workload([tasks.timed(0, key="acme", task_class="short", priority=3), tasks.timed(0)])
+    queue = lab.queue("attributes")
+    lab.workers(1, queue)
+    lab.publish(queue, workload)
+    path = tmp_path / "run.jsonl"
+    lab.finish().save(path)
+    assert attributes(tasks.read(path)) == attributes(workload)
+    assert attributes(tasks.read(path, key="none"))[0] == ("", "short", 3)
