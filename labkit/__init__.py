@@ -19,7 +19,7 @@ Each part imports only from those above it:
 ``alerts``             alerts on the broker's metrics
 ``results``            finished runs, comparisons, and tables of them
 ``charts``             one function for each chart
-``compare``            strategies on the same tasks
+``compare``            dispatch strategies and scenarios, and the race between them
 ``strategy``           the module from which notebooks of the first release import ``Strategy``
 ``plan``               which prefetch, and how many workers, a workload of the user's needs
 ``lab``                the façade that notebooks use: ``Lab``

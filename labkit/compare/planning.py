@@ -221,7 +221,7 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
     """Return the faults in the order they happen. "worker-2" also means the second worker if it has another name."""
     if isinstance(faults, Fault):
         faults = [faults]
-    given = list(faults) if isinstance(faults, Iterable) else [None]
+    given = list(faults) if isinstance(faults, Iterable) else [faults]
     if not all(isinstance(fault, Fault) for fault in given):
         raise checks.refused(
             "faults", faults, 'Give a list, for example [Fault("crash", "worker-1", after=1)].'
