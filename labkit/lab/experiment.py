@@ -139,7 +139,7 @@ class Experiment:
             yield
         finally:
             if self.abandoned:
-                self.stop()
+                self._stop_parts()
                 self.raise_if_ended()
 
     def _parameters(self, name: str, latency: float, polled_queue: str) -> pika.ConnectionParameters:
@@ -272,6 +272,11 @@ class Experiment:
     def stop(self) -> None:
         """Stop everything that takes part, then run the ``at_end`` callbacks. No error skips a step."""
         self.stopped = True
+        # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
+        self._taps.record_in(Ledger(self._session.message_ids))
+        self._stop_parts()
+
+    def _stop_parts(self) -> None:
         # An ExitStack runs these in reverse order.
         with contextlib.ExitStack() as cleanup:
             for proxy in self._latency_proxies.values():
@@ -283,8 +288,6 @@ class Experiment:
 
     def _stop_clients(self) -> None:
         """Stop all workers, producers and programs; a worker in a long task crashes after ``STOP_TIMEOUT``."""
-        # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
-        self._taps.record_in(Ledger(self._session.message_ids))
         threads: list[Producer | Worker] = [*self.producers, *self.workers]
         for thread in threads:
             thread.stop(timeout=None)

@@ -71,8 +71,7 @@ def _probe(session: LabSession, queues: Sequence[str], keys: Sequence[str]) -> d
     def record(queue: str, _channel: BlockingChannel, delivery: Basic.Deliver, *_: object) -> None:
         queue_of[str(delivery.routing_key)] = queue
 
-    # A connection of its own, because ``process_data_events`` raises the errors of a connection's earlier channels.
-    with session.channel("probe") as channel:
+    with session.channel("probe", reuse=False) as channel:
 
         def all_arrived() -> bool:
             channel.connection.process_data_events(RECEIVE_TIME)

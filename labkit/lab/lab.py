@@ -161,7 +161,7 @@ class Lab:
 
     def channel(self, name: str = "lab") -> contextlib.AbstractContextManager[BlockingChannel]:
         """Open a channel on a connection of its own, as a context manager. pika's errors become the lab's."""
-        return self._session.channel(name)
+        return self._session.channel(name, reuse=not self.lane_name)
 
     @abandon_if_interrupted
     def restart_broker(self, timeout: float | None = None) -> float:
@@ -641,6 +641,8 @@ class Lab:
         callback, the other steps still run, and the error is raised afterward.
         """
         open_labs.discard(self)
+        if self.lane_name:
+            self.cancel()  # its own thread must not start anything more
         # An ExitStack runs these in reverse order.
         with contextlib.ExitStack() as cleanup:
             cleanup.callback(self._release_broker)

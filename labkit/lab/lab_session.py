@@ -78,10 +78,14 @@ class LabSession:
         return self.broker.parameters(name, **more)
 
     @contextlib.contextmanager
-    def channel(self, name: str = "lab") -> Iterator[BlockingChannel]:
-        """Open a channel on a connection of its own, and close both at the end. pika's errors become the lab's."""
+    def channel(self, name: str = "lab", *, reuse: bool = True) -> Iterator[BlockingChannel]:
+        """Open a channel, and close it at the end. pika's errors become the lab's.
+
+        Without ``reuse`` it always has a connection of its own. Code that consumes needs that, because pika's
+        ``process_data_events`` raises the errors of a connection's earlier channels.
+        """
         parameters = None  # those of a cluster cost a request to each node
-        reusable = self._reusable_connections()
+        reusable = self._reusable_connections() if reuse else None
         connection = reusable.pop(name, None) if reusable else None
         channel = None
         try:
@@ -98,19 +102,18 @@ class LabSession:
                 connection = None
             raise
         finally:
-            if connection is not None:
-                self._release(name, connection, channel)
+            if reusable is None or connection is None:
+                close_quietly(connection)
+            else:
+                close_quietly(channel)
+                self._keep(name, connection)
 
     def _reusable_connections(self) -> dict[str, pika.BlockingConnection] | None:
         """Return the idle connections by name; None if connections aren't kept at the moment."""
         return getattr(self._thread, "connections", None)
 
-    def _release(
-        self, name: str, connection: pika.BlockingConnection, channel: BlockingChannel | None
-    ) -> None:
-        """Close the channel, and either keep the connection for the next one or close it too."""
-        if self._reusable_connections() is not None:
-            close_quietly(channel)
+    def _keep(self, name: str, connection: pika.BlockingConnection) -> None:
+        """Keep the connection for the next channel, or close it if it isn't needed."""
         reusable = self._reusable_connections()
         if reusable is None or reusable.setdefault(name, connection) is not connection:
             close_quietly(connection)
