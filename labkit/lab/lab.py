@@ -585,8 +585,10 @@ class Lab:
 
     @property
     def active(self) -> list[Worker]:
-        """All workers of the present experiment, the dead ones too."""
-        return self._experiment.workers
+        """All workers of the present experiment, the dead ones too; while it has none, those of the lanes in order."""
+        if self._experiment.workers or self.lane_name:
+            return self._experiment.workers
+        return [worker for lane in self._lanes for worker in lane.active]
 
     @property
     def programs(self) -> dict[str, Program]:

@@ -127,6 +127,16 @@ def test_queues_and_connections_are_named_after_the_lane_and_go_with_it(lab):
     )
 
 
+def test_a_lab_without_workers_lists_those_of_its_lanes(lab):
+    first, first_worker = start_endless_work(lab, "one")
+    _, second_worker = start_endless_work(lab, "two")
+    assert lab.active == [first_worker, second_worker]
+    assert first.active == [first_worker]
+    assert lab.lane("empty").active == []
+    own_workers = lab.workers(1, lab.queue("jobs"), loads=False)
+    assert lab.active == own_workers
+
+
 @pytest.mark.parametrize("ending", ["cancel", "begin", "abandon", "close"])
 def test_the_lab_ends_its_lanes(broker, ending):
     with Lab("lanes-ending", broker=broker, progress=False) as lab, ThreadPoolExecutor(2) as threads:
