@@ -56,6 +56,7 @@ def _widget_class() -> Any:
         # As JSON strings: ipywidgets and ipykernel would go through every item of any other type, for each frame.
         scene = traitlets.Unicode().tag(sync=True)
         faults = traitlets.Unicode("{}").tag(sync=True)
+        options = traitlets.Unicode("{}").tag(sync=True)  # see ``configure`` in picture.js
 
     return LiveView
 
@@ -64,12 +65,13 @@ class EmbeddedView:
     """The picture as a ``widget`` to put inside another one; it shows ``caption`` until something is drawn.
 
     ``press(fault, target)`` is called when a fault button is pressed. The ``ledger`` has the history of a task that is
-    clicked.
+    clicked; in a race, ``lane_ledgers`` has one for each lane.
     """
 
     def __init__(self, caption: str = "") -> None:
         self.widget = _widget_class()()
         self.ledger = Ledger()
+        self.lane_ledgers: Sequence[Ledger] = ()
         self.press: Callable[[str, str], object] = lambda fault, name: None
         self._reel = Reel()
         self._cue: dict[str, Any] | None = None
@@ -82,7 +84,9 @@ class EmbeddedView:
         if "fault" in message:
             self.press(message["fault"], message["target"])
         elif "task" in message:
-            self.widget.send({"history": history(self.ledger, message["task"])})
+            lane = message.get("lane", -1)
+            ledger = self.lane_ledgers[lane] if lane in range(len(self.lane_ledgers)) else self.ledger
+            self.widget.send({"history": history(ledger, message["task"])})
         else:
             self.widget.send({"scenes": self._reel.to_json(), "cue": self._cue})
 
@@ -136,6 +140,7 @@ class TerminalView:
     """Text that is redrawn in place; a pipe or a file gets only the last picture."""
 
     ledger = Ledger()
+    lane_ledgers: Sequence[Ledger] = ()
     press: object = None  # there are no buttons
 
     def __init__(self) -> None:

@@ -153,7 +153,8 @@ class Buttons:
 
     def __init__(self, lab: Lab, faults: Iterable[str] | None = None) -> None:
         self._lab = lab
-        self._faults = {name: FAULTS[name] for name in offered(lab, faults)}
+        self.offered = offered(lab, faults)
+        self._faults = {name: FAULTS[name] for name in self.offered}
         self._result = ""
         self._presses = 0
         self.targets: dict[str, Target] = {}

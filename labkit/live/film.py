@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import math
 import secrets
+from collections.abc import Sequence
 
 from labkit.live.scene import Scene
 
@@ -11,6 +13,15 @@ LEAD_IN = 0.3  # seconds of film before the first task
 LINGER = 1.7  # seconds of film after the last change, in which the tasks reach their places
 MAX_SILENCE = 3.0  # seconds without a new scene after which the browser stops a running clock
 MAX_SCENES = 900  # that are kept; a longer film is thinned out
+SCENES_PER_SECOND = 12  # at most, in a recording; the browser animates what happens in between
+
+
+def ticks(times: Sequence[float], max_scenes: int = MAX_SCENES) -> list[float]:
+    """Return the moments at which to record scenes: the next point on a regular grid after each of these times."""
+    per_second: float = SCENES_PER_SECOND
+    while len(points := {math.ceil(at * per_second) for at in times}) >= max_scenes:
+        per_second /= 2
+    return sorted(point / per_second for point in points)
 
 
 class Film:
@@ -20,6 +31,7 @@ class Film:
         self._id = secrets.token_hex(4)
         self._take = 0  # the number of the experiment
         self._last: Scene | None = None
+        self._take_began = 0.0  # in seconds of film
         self._changed = 0.0  # when the totals last changed, in seconds of film
 
     def stamp(self, scene: Scene) -> Scene:
@@ -29,7 +41,7 @@ class Film:
             t = 0.0
         elif last["final"]:
             self._take += 1
-            t = last["until"]
+            t = self._take_began = last["until"]
         elif not last["published"] and not last["running"]:
             t = last["until"] if scene["published"] or scene["running"] else last["t"]
         else:
@@ -46,6 +58,14 @@ class Film:
             until = max(t + LEAD_IN if scene["final"] else t, self._changed + LINGER)
         else:
             until = t + LEAD_IN
+        return self._place(scene, t, until)
+
+    def replace_take(self, scene: Scene, seconds: float) -> Scene:
+        """Return a final scene that holds a recording of the whole current experiment, and takes its place."""
+        self.stamp(scene)
+        return self._place(scene, self._take_began, self._take_began + seconds)
+
+    def _place(self, scene: Scene, t: float, until: float) -> Scene:
         self._last = {
             **scene,
             "film": self._id,
@@ -58,7 +78,7 @@ class Film:
 
 def _progress(scene: Scene) -> object:
     """Return something that changes whenever a task moves."""
-    return scene["say"], [worker["acks"] + worker["nacks"] for worker in scene["workers"]]
+    return scene["say"], [worker["acks"] + worker["nacks"] for worker in scene.get("workers", ())]
 
 
 class Reel:

@@ -5,21 +5,23 @@ from __future__ import annotations
 import base64
 import gzip
 import html
-import math
+import json
 import secrets
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+from labkit import checks
 from labkit.errors import SetupError
 from labkit.live import front_end
-from labkit.live.film import MAX_SCENES, Film, Reel
+from labkit.live.film import Film, Reel, ticks
 from labkit.live.histories import all_histories
 from labkit.live.played_run import PlayedRun
+from labkit.live.race_film import Runs, as_runs, lane_film, recorded_race
 from labkit.live.scene import Scene
 from labkit.live.scene_text import still
 from labkit.results.run import Run
 
-SCENES_PER_SECOND = 12  # at most; the browser animates what happens in between
+MIN_HEIGHT = 150  # CSS pixels
 PAGE = """<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta name="color-scheme" content="light dark"><title>{title}</title>
@@ -28,12 +30,17 @@ PAGE = """<!DOCTYPE html>
 """
 
 
-def reel_html(reel: Reel, last: Scene) -> str:
-    """Return HTML that rests on the ``last`` scene of the reel and can replay it."""
-    packed = base64.b64encode(gzip.compress(reel.to_json().encode(), compresslevel=6)).decode()
+def _pack(text: str) -> str:
+    return base64.b64encode(gzip.compress(text.encode(), compresslevel=6)).decode()
+
+
+def reel_html(reel: Reel, last: Scene, height: int | None = None) -> str:
+    """Return HTML that rests on the ``last`` scene of the reel and can replay it; a race may have a ``height``."""
+    packed = _pack(reel.to_json())
+    sized = "" if height is None else f' data-height="{height}"'
     name = f"film-{secrets.token_hex(4)}"
     return (
-        f'<div class="lk-film" data-film="{name}"><style>{front_end.style()}</style>{still(last)}</div>'
+        f'<div class="lk-film" data-film="{name}"{sized}><style>{front_end.style()}</style>{still(last)}</div>'
         f'<script type="module">{front_end.script("page.js")}\nplayFilm("{name}", "{packed}");</script>'
     )
 
@@ -46,16 +53,36 @@ def player_html(scenes: Sequence[Scene]) -> str:
     return reel_html(reel, scenes[-1])
 
 
+def race_html(runs: Runs, height: int | None = None) -> str:
+    """Return HTML that replays these runs side by side, on one clock, without a kernel or a network.
+
+    ``runs`` is a comparison, or a list of runs or of their files. ``height`` is in CSS pixels; by default it follows
+    from the width and the number of runs. Raises UsageError if there is no run or one has no events, and SavedRunError
+    for a file that is not a run.
+    """
+    height = valid_height(height)
+    scene = Film().replace_take(*recorded_race(runs))
+    reel = Reel()
+    reel.add(scene)
+    return reel_html(reel, scene, height)
+
+
+def race_films(runs: Runs) -> list[str]:
+    """Return a compressed film of each run, for ``playRace`` in ``front/page.js``. Raises what ``race_html`` does."""
+    return [_pack(json.dumps(lane_film(run), separators=(",", ":"))) for run in as_runs(runs)]
+
+
+def valid_height(height: int | None) -> int | None:
+    """Return the height of a race's picture in CSS pixels. Raises UsageError if it is too small or no number."""
+    return None if height is None else checks.whole("height", height, MIN_HEIGHT)
+
+
 def scenes_of(run: Run) -> list[Scene]:
     """Return the run as a film, with a scene for each moment with events. Raises UsageError if it has no events."""
     played = PlayedRun(run)
-    times = [*played.times, *played.observed_times()]
-    per_second: float = SCENES_PER_SECOND
-    while len(ticks := {math.ceil(at * per_second) for at in times}) >= MAX_SCENES:
-        per_second /= 2
     film = Film()
     scenes = []
-    for moment in sorted(tick / per_second for tick in ticks):
+    for moment in ticks([*played.times, *played.observed_times()]):
         if moment < played.length:
             played.seek(moment)
             scenes.append(film.stamp(played.picture().scene()))
@@ -64,14 +91,18 @@ def scenes_of(run: Run) -> list[Scene]:
     return [*scenes, film.stamp({**last.scene(), "histories": all_histories(last.state)})]
 
 
-def export(run: Run | str | Path, path: str | Path) -> Path:
+def export(run: Run | str | Path | Runs, path: str | Path) -> Path:
     """Write a run, or a saved one by its file's name, to an HTML file that plays it; return the path.
 
-    The file needs no kernel, no broker and no network. Raises SavedRunError for a file that is not a run, UsageError
-    for a run without events, and SetupError if the file cannot be written.
+    A comparison or a list of runs is played as a race. The file needs no kernel, no broker and no network.
+    Raises SavedRunError for a file that is not a run, UsageError for a run without events, and
+    SetupError if the file cannot be written.
     """
-    run = run if isinstance(run, Run) else Run.load(run)
-    page = PAGE.format(title=html.escape(run.name or "A run"), player=player_html(scenes_of(run)))
+    if isinstance(run, Iterable) and not isinstance(run, str | bytes):
+        page = PAGE.format(title="A comparison of dispatch strategies", player=race_html(run))
+    else:
+        run = run if isinstance(run, Run) else Run.load(run)
+        page = PAGE.format(title=html.escape(run.name or "A run"), player=player_html(scenes_of(run)))
     path = Path(path)
     try:
         path.write_text(page, encoding="utf-8")

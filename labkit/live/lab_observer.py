@@ -8,7 +8,6 @@ import threading
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
-from labkit.ledger.routing import MAX_TASKS, Subscription
 from labkit.live.observations import QueueSettings, Report, observations_of
 from labkit.log import ignoring
 from labkit.management.topology import Topology
@@ -31,7 +30,6 @@ class LabObserver:
         self._seen = observations_of(self.ledger)
         self._seen.seconds_per_dot = lab.seconds_per_dot
         self.answers = 0  # how often the broker has told it something
-        self._producers_read = 0
         self._tasks_read = 0
         self._queues_asked = 0
         self._restarts_checked = 0
@@ -57,16 +55,12 @@ class LabObserver:
             for verb, body in REPORT.findall(output, len(before)):
                 seen.reports.append(Report(now, name, "sent" if verb == "sent" else "started", body))
 
-    def read_clients(self) -> None:
-        """Record the queues of the lab's own producers and workers; a tap records those of its clients."""
+    def read_queues(self) -> None:
+        """Record the queues that are in use, in the order of their first use."""
         routing = self.ledger.routing
-        for producer in self._experiment.producers[self._producers_read :]:
-            self._producers_read += 1
-            for task in producer.workload[:MAX_TASKS]:
-                routing.add_task(task.id, producer.queue, producer.persistent)
-        for worker in list(self._experiment.workers):
-            routing.subscriptions[worker.name] = Subscription(worker.queue, worker.prefetch or 0)
-        queues = [*self._experiment.queues, *(queue for queue, _ in list(routing.subscriptions.values()))]
+        queues = list(self._experiment.queues)
+        for subscription in list(routing.subscriptions.values()):
+            queues += subscription.queues
         if len(routing.queue_of) != self._tasks_read:
             self._tasks_read = len(routing.queue_of)
             queues += dict.fromkeys(list(routing.queue_of.values()))

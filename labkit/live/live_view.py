@@ -8,16 +8,18 @@ from collections.abc import Iterable
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from labkit.compare import Race
 from labkit.errors import UsageError
 from labkit.lab import Lab
-from labkit.ledger import WorkerRecord
+from labkit.ledger import Ledger
 from labkit.live import display
-from labkit.live.faults import Buttons
+from labkit.live.faults import FAULTS, Buttons
 from labkit.live.film import Film
 from labkit.live.histories import all_histories
-from labkit.live.lab_observer import LabObserver
+from labkit.live.lab_follower import LabFollower
 from labkit.live.picture import Picture
-from labkit.live.run_state import RunState
+from labkit.live.race_faults import RACE_NAMES
+from labkit.live.race_follower import MAX_INTERVAL, Races
 from labkit.live.scene import Scene
 from labkit.live.scene_text import scene_text
 from labkit.loads import Sample
@@ -25,15 +27,37 @@ from labkit.loads import Sample
 FPS = 12  # scenes per second; the browser animates what happens in between
 TERMINAL_FPS = 6
 TARGETS_INTERVAL = 0.3  # seconds between two updates of the buttons' targets
-MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock
 
 _lock = threading.Lock()
 # By lab: its open views, and whether it showed progress bars before the first one, which replaces them
 _open: WeakKeyDictionary[Lab, tuple[int, bool]] = WeakKeyDictionary()
 
 
+class _LabRaces(Races):
+    """The races of a lab, and which of the lab's ledgers belong to the latest one, if its strategies ran in turn."""
+
+    def __init__(self, lab: Lab, offered: list[str]) -> None:
+        limited = [RACE_NAMES[fault] for fault in offered if fault in RACE_NAMES]
+        super().__init__(None if offered == list(FAULTS) else limited)
+        self._lab = lab
+        self.first_turn: Ledger | None = None
+        self.last_turn = Ledger()  # a stand-in, unless the race has left an unfinished experiment in the lab
+
+    def race_begins(self, race: Race) -> None:
+        self.first_turn = self._lab.ledger if race.in_turn else None
+        super().race_begins(race)
+
+    def race_ends(self, race: Race) -> None:
+        ledger = self._lab.ledger
+        self.last_turn = ledger if ledger.task_ids() else Ledger()
+        super().race_ends(race)
+
+
 class Watch:
-    """The live picture of a ``lab``; ``watch`` makes one."""
+    """The live picture of a ``lab``; ``watch`` makes one.
+
+    A ``screen`` of your own only gets scenes of single experiments, so the lab's comparisons then run in turn.
+    """
 
     scene: Scene  # the last picture as plain data
 
@@ -58,13 +82,15 @@ class Watch:
         self.problem: Exception | None = None  # why it stopped drawing, if it did
         self._lab, self._follow = lab, follow
         self.buttons = Buttons(lab, faults)
+        self._shows_races = screen is None
+        self._races = _LabRaces(lab, self.buttons.offered)
         self._screen = screen or display.choose_view()
         self._fps = min(fps, TERMINAL_FPS) if isinstance(self._screen, display.TerminalView) else fps
         self._screen.press = self._press
         self._targets_updated = 0.0
         self._film = Film()
         self._begin()
-        self._read()
+        self._follower.read()
         # What the lab had before this view. If that is all an experiment has, it isn't worth replaying.
         self._inherited: object = self._activity()
         self._draw()
@@ -73,17 +99,18 @@ class Watch:
         with _lock:
             views, bars = _open.get(lab, (0, lab.progress))
             _open[lab], lab.progress = (views + 1, bars), False
+            if self._shows_races:
+                lab.race_observers.append(self._races)
+            else:
+                lab.follows_one_experiment += 1
         self._thread.start()
 
     def _begin(self) -> None:
         """Start showing the lab's current experiment."""
-        self._observer = LabObserver(self._lab)
-        self._ledger = self._screen.ledger = self._observer.ledger
-        self._state = RunState(self._ledger)
-        # By worker: start of its task, work done, time of the last picture
-        self._progress: dict[str, list[float]] = {}
+        self._follower = LabFollower(self._lab)
+        self._ledger = self._screen.ledger = self._follower.ledger
+        self._state = self._follower.state
         self._sample: Sample | None = None  # the broker's latest metrics
-        self._answers = 0  # of the observer, when the last scene was drawn
         self._ended = False
         self._named = self.title
 
@@ -103,23 +130,51 @@ class Watch:
             self._end()
 
     def _update(self) -> None:
-        if self._lab.ledger is not self._ledger and not self._next_experiment():
+        # In this order, a race that has begun is noticed before the experiment of its first strategy is.
+        ledger = self._lab.ledger
+        if self._races.pending:
+            self._update_race()
+            return
+        if ledger is not self._ledger and not self._next_experiment():
+            return
+        if self._ended:
             return
         if samples := self._lab.samples:
             self._sample = samples[-1]
         if time.monotonic() - self._targets_updated > TARGETS_INTERVAL:
             self.buttons.refresh()
             self._targets_updated = time.monotonic()
-        changed = self._read() or self.buttons.state != self.scene["faults"] or self.title != self._named
+        changed = (
+            self._follower.read() or self.buttons.state != self.scene["faults"] or self.title != self._named
+        )
         overdue = self.scene["running"] and time.monotonic() - self._drawn > MAX_INTERVAL
         if changed or overdue:
             self._named = self.title
             self._draw()
 
+    def _update_race(self, *, last: bool = False) -> None:
+        """Draw the next scene of a race, after the result of the experiment before it."""
+        if not self._ended:
+            self._follower.read()
+            if self._ledger is not self._races.first_turn and self._activity() != self._inherited:
+                self._draw_result()
+            else:
+                self._film = Film()
+                self._ended = True
+        self._races.draw_next(self._film, self._draw_race, last=last)
+        if not self._races.pending:
+            self._ledger = self._races.last_turn
+            if not self._follow:
+                self._stopping.set()
+
+    def _draw_race(self, scene: Scene) -> None:
+        self._screen.lane_ledgers = self._races.ledgers
+        self._show({**scene, "title": self.title or scene["title"]})
+
     def _next_experiment(self) -> bool:
         """Show the result of the experiment that has ended; return True once the next one is shown instead."""
         if not self._ended:
-            self._read()
+            self._follower.read()
             if self._activity() == self._inherited and (self._follow or not self._state.event_count):
                 self._film = Film()
                 self._inherited = (0, 0, 0)
@@ -133,7 +188,7 @@ class Watch:
             return False
         self._inherited = None
         self._begin()
-        self._read()
+        self._follower.read()
         self._draw()
         return True
 
@@ -145,32 +200,16 @@ class Watch:
             self._state.restarts,
         )
 
-    def _read(self) -> bool:
-        """Bring the state up to date, and return True if anything is new."""
-        observer = self._observer
-        # In this order, the delivery of each printed line and the queue of each task are known when they are drawn.
-        observer.read_output()
-        news = self._state.read()
-        observer.read_clients()
-        observer.ask_broker(broker_down=self._state.broker_down, restarts=self._state.restarts)
-        news += observer.answers - self._answers
-        self._answers = observer.answers
-        return news > 0
-
     def _draw_result(self) -> None:
-        self._observer.wait_for_answers()
-        self._read()
-        self._observer.wait_for_answers()
+        self._follower.read_result()
         self._ended = True
         self._draw()
 
     def _draw(self) -> None:
-        self._active = {worker.name: worker for worker in self._lab.active}
-        self._now = self._ledger.now()
         picture = Picture(
             self._state,
-            now=self._now,
-            pace=self._pace,
+            now=self._follower.mark_time(),
+            pace=self._follower.pace,
             title=self._named,
             sample=self._sample,
             final=self._ended,
@@ -178,31 +217,20 @@ class Watch:
         scene = picture.scene(faults={} if self._ended else self.buttons.state)
         if self._ended:
             scene["histories"] = all_histories(self._state)
-        self.scene = self._film.stamp(scene)
+        self._show(self._film.stamp(scene))
+
+    def _show(self, scene: Scene) -> None:
+        self.scene = scene
         self._drawn = time.monotonic()
         self._screen.draw(self.scene, self.text)
         self.frames += 1
 
     def _press(self, fault: str, name: str) -> None:
+        if "lanes" in self.scene:
+            self._races.press(fault, name)
+            return
         self.buttons.press(fault, name)
         self._targets_updated = 0.0  # so that the next picture shows the effect
-
-    def _pace(self, record: WorkerRecord) -> tuple[float, float] | None:
-        """Return how much of its task one of the lab's own workers has done, and how much it does per second.
-
-        It is computed from the time that has passed, and the speeds that the worker had.
-        """
-        worker = self._active.get(record.name)
-        if worker is None or record.current is None or (since := record.current.started) is None:
-            return None
-        speed = 0.0 if record.paused else worker.speed
-        known = self._progress.get(record.name)
-        if known is None or known[0] != since:
-            known = self._progress[record.name] = [since, 0.0, since]
-        known[1] += (self._now - known[2]) * speed
-        known[2] = self._now
-        seconds = (self._state.cost(record.current.task) or 0) * worker.seconds_per_dot
-        return (min(1.0, known[1] / seconds), speed / seconds) if seconds else (0.0, 0.0)
 
     def _end(self) -> None:
         with _lock:
@@ -211,12 +239,18 @@ class Watch:
                 _open[self._lab] = views - 1, bars
             else:
                 self._lab.progress = bars
+            if self._shows_races:
+                self._lab.race_observers.remove(self._races)
+            else:
+                self._lab.follows_one_experiment -= 1
         try:
             if self.problem is not None:  # so that nobody takes it for the current state
                 caption = f"The picture stopped here: {self.problem!r}"
                 self.scene = {**self.scene, "caption": caption, "final": True, "running": False, "faults": {}}
                 self._screen.draw(self.scene, self.text)
             else:
+                while self._races.pending:
+                    self._update_race(last=True)
                 if self._follow and self._lab.ledger is not self._ledger:
                     self._next_experiment()  # it may have begun since the last scene
                 if not self._ended:
@@ -258,6 +292,8 @@ def watch(lab: Lab, *, title: str = "", fps: float = FPS, faults: Iterable[str] 
 
         with live.watch(lab):
             run = lab.run(tasks.equal(20), queue)
+
+    A comparison is shown as a race, with a lane for each strategy.
 
     Raises UsageError if ``lab`` is not a Lab, or for an unknown fault.
     """

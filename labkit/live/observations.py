@@ -7,6 +7,7 @@ from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from labkit.ledger import Ledger
+from labkit.live.dispatch import Dispatch
 
 
 class Report(NamedTuple):
@@ -31,6 +32,7 @@ class Observations:
     """What was seen of the broker and of the programs. Times are in seconds of the ledger."""
 
     seconds_per_dot: float = 0.0  # 0: unknown
+    dispatch: Dispatch | None = None  # None unless the experiment is a strategy's run
     queues: dict[str, QueueSettings] = field(default_factory=dict)  # in the order of their first use
     programs: set[str] = field(default_factory=set)  # the names of those that the lab started
     reports: list[Report] = field(default_factory=list)

@@ -9,6 +9,7 @@ from typing import Any
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live import captions
+from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.released import ReleasedPicture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
@@ -50,6 +51,9 @@ class Picture(ReleasedPicture):
     ``sample`` has the broker's latest metrics. ``final`` makes it the resting picture, which shows the result.
     """
 
+    max_tokens = MAX_TOKENS
+    max_workers = MAX_WORKERS
+
     def __init__(
         self,
         state: RunState,
@@ -67,6 +71,7 @@ class Picture(ReleasedPicture):
         self._sample = sample
         self._final = final
         self._seen = state.observations
+        self._dispatch = self._seen.dispatch or Dispatch()
         self._routing = state.ledger.routing
         self._where = Whereabouts(state, now, final=final)
         self._settings = dict(self._seen.queues)
@@ -80,7 +85,9 @@ class Picture(ReleasedPicture):
         )
         self._queue_names = self._find_queues()
         # Durability is a distraction until there is a restart, or queues to compare.
-        self._shows_durability = bool(state.restarts or state.broker_down or len(self._queue_names) > 1)
+        compares_queues = len(self._queue_names) > 1 and self._seen.dispatch is None
+        self._shows_durability = bool(state.restarts or state.broker_down or compares_queues)
+        self._rows = {name: min(row, MAX_QUEUES - 1) for row, name in enumerate(self._queue_names)}
 
     def scene(
         self, speed: float = 1.0, *, ended: bool = False, faults: dict[str, Any] | None = None
@@ -112,8 +119,8 @@ class Picture(ReleasedPicture):
             "metrics": self._metrics(),
             "queues": self._queues(),
             "bins": self._bins(has_workers=bool(workers)),
-            "workers": workers[:MAX_WORKERS],
-            "moreWorkers": max(0, len(workers) - MAX_WORKERS),
+            "workers": workers[: self.max_workers],
+            "moreWorkers": max(0, len(workers) - self.max_workers),
         }
 
     def _token(self, task: int, look: str) -> Token:
@@ -122,40 +129,41 @@ class Picture(ReleasedPicture):
             look += " again"
         if self._shows_durability and state.ledger.task_id(task) in self._routing.transient:
             look += " transient"
-        return Token(task, state.label(task), state.cost(task) or 0.0, look, state.times_delivered[task])
+        cost = state.cost(task) or 0.0
+        row = self._row_of_task(task) if len(self._rows) > 1 else 0
+        return Token(task, state.label(task), cost, look, state.times_delivered[task], row)
 
     def _tokens(self, tasks: Iterable[int], look: str) -> list[Token]:
-        return [self._token(task, look) for task in islice(tasks, MAX_TOKENS)]
+        return [self._token(task, look) for task in islice(tasks, self.max_tokens)]
 
     # --- queues ------------------------------------------------------------------------------
 
     def _find_queues(self) -> list[str]:
         """Return the queues that get a row. A dead-letter queue that nobody uses directly is drawn as a bin."""
-        consumed = {queue for queue, _ in list(self._routing.subscriptions.values())}
+        subscriptions = list(self._routing.subscriptions.values())
+        consumed = {queue for subscription in subscriptions for queue in subscription.queues}
         names = [
             name
             for name, settings in self._settings.items()
             if not settings.delays and (name in consumed or name not in self._dead_letter_queues)
         ]
-        if consumed - {""} and len(names) > 1:  # next to workers, a queue that nobody uses only takes up room
+        if consumed and len(names) > 1:  # next to workers, a queue that nobody uses only takes up room
             used = consumed | set(self._routing.queue_of.copy().values())
             names = [name for name in names if name in used]
         return names or [""]
 
-    def _row_of(self, queue: str | None) -> int:
-        if queue not in self._queue_names:
-            return 0
-        return min(self._queue_names.index(queue), MAX_QUEUES - 1)
+    def _row_of_task(self, task: int) -> int:
+        return self._rows.get(self._routing.queue_of.get(self.state.ledger.task_id(task), ""), 0)
 
     def _by_row(self, tasks: Iterable[int]) -> list[list[int]]:
         rows: list[list[int]] = [[] for _ in self._queue_names[:MAX_QUEUES]]
         for task in tasks:
-            rows[self._row_of(self._routing.queue_of.get(self.state.ledger.task_id(task)))].append(task)
+            rows[self._row_of_task(task)].append(task)
         return rows
 
     def _queues(self) -> list[QueueRow]:
         names = self._queue_names
-        waiting = self._where.tasks(states.WAITING)
+        waiting = self._in_delivery_order(self._where.tasks(states.WAITING))
         if len(names) == 1:
             return [self._queue(names[0], self._where.count(states.WAITING), waiting)]
         if len(names) > MAX_QUEUES:
@@ -165,18 +173,32 @@ class Picture(ReleasedPicture):
             for name, tasks in zip(names, self._by_row(waiting), strict=True)
         ]
 
+    def _in_delivery_order(self, tasks: Iterable[int]) -> Iterable[int]:
+        priorities = self._routing.priority_of
+        if not priorities:
+            return tasks
+        return sorted(tasks, key=lambda task: -priorities.get(self.state.ledger.task_id(task), 0))
+
     def _queue(self, name: str, count: int, tasks: Iterable[int]) -> QueueRow:
         subscriptions = self._routing.subscriptions
         redeclared = count or any(
             worker.state == "connected"
             and worker.name in subscriptions
-            and subscriptions[worker.name].queue == name
+            and name in subscriptions[worker.name].queues
             for worker in self.state.workers
         )
         gone = self._seen.gone_in_restart.get(name, self.now + 1) <= self.now and not redeclared
+        tokens = self._tokens(tasks, "ready")
+        label = name if self._seen.dispatch is None else short_name(name)
+        return QueueRow(name=label, note=self._queue_note(name), gone=gone, count=count, tokens=tokens)
+
+    def _queue_note(self, name: str) -> str:
+        if self._dispatch.single_active:
+            return "one consumer at a time"
+        if self._routing.priority_of:
+            return "highest priority first"
         # A name such as "durable, transient" already says it.
-        note = self._durability(name) if self._shows_durability and "durable" not in name else ""
-        return QueueRow(name=name, note=note, gone=gone, count=count, tokens=self._tokens(tasks, "ready"))
+        return self._durability(name) if self._shows_durability and "durable" not in name else ""
 
     def _durability(self, queue: str) -> str:
         """Return how the queue was declared and its messages were published: "durable, transient messages"."""
@@ -229,21 +251,28 @@ class Picture(ReleasedPicture):
     def _worker(self, worker: WorkerRecord, log: WorkerLog, desk: Desk, load: Load | None) -> WorkerRow:
         subscription = self._routing.subscriptions.get(worker.name)
         prefetch = subscription.prefetch if subscription else load.prefetch if load else None
-        if worker.auto_ack:
+        polls = subscription is not None and subscription.polls
+        if polls:
+            setting = "polls"
+        elif worker.auto_ack:
             prefetch = 0  # RabbitMQ ignores it
             setting = "auto-ack"
         else:
             setting = "" if prefetch is None else prefetch_limit(prefetch or None)
+        if subscription and subscription.priority is not None:
+            setting += f", priority {subscription.priority}"
+        queues = subscription.queues if subscription else ()
+        rows = list(dict.fromkeys(self._rows.get(queue, 0) for queue in queues)) or [0]
         has_row = len(self.state.workers) <= MAX_ROWS
         buffer = desk.buffer[:MAX_TOKENS] if has_row else []
-        is_large = len(self.state.state) > LARGE_RUN
-        tray_size = LATEST_TOKENS if is_large else MAX_TRAY_TOKENS // len(self.state.workers)
-        tray = desk.finished[-tray_size:] if has_row else []
+        tray = desk.finished[-self._tray_size() :] if has_row else []
         progress, pace = self._progress(worker, log, desk.current)
         return WorkerRow(
             name=worker.name,
             status=self._status(worker, log, desk),
-            queue=self._row_of(subscription.queue if subscription else None),
+            queue=rows[0],
+            queues=rows,
+            polls=polls,
             prefetch=prefetch or 0,
             setting=setting,
             current=None if desk.current is None else self._token(desk.current.task, "work"),
@@ -258,6 +287,31 @@ class Picture(ReleasedPicture):
             nacks=log.nacks,
         )
 
+    def _tray_size(self) -> int:
+        is_large = len(self.state.state) > LARGE_RUN
+        return LATEST_TOKENS if is_large else MAX_TRAY_TOKENS // len(self.state.workers)
+
+    def _is_on_standby(self, worker: WorkerRecord) -> bool:
+        """Return True if, on each of the worker's queues, RabbitMQ delivers only to another consumer.
+
+        RabbitMQ doesn't tell consumers which one is active. It is the one that received a task last.
+        """
+        subscriptions = self._routing.subscriptions.copy()
+        if not self._dispatch.single_active or worker.name not in subscriptions:
+            return False
+        received = self.state.last_deliveries
+        by_recency = [self.state.workers[number] for number in sorted(received, key=received.__getitem__)]
+        active = {
+            queue: receiver
+            for receiver in by_recency
+            if receiver.name in subscriptions
+            for queue in subscriptions[receiver.name].queues
+        }
+        queues = subscriptions[worker.name].queues
+        return any(queue in active for queue in queues) and all(
+            active.get(queue) is not worker for queue in queues
+        )
+
     def _status(self, worker: WorkerRecord, log: WorkerLog, desk: Desk) -> str:
         status = STATUS_WORDS.get(worker.status, worker.status)
         if worker.status == "gone" and worker.name in self._seen.programs:
@@ -266,6 +320,9 @@ class Picture(ReleasedPicture):
             status = "working"
         elif not status and not desk.buffer and (log.reports_work or not worker.auto_ack):
             status = "idle"
+        is_waiting = status == "idle" or (self._final and status == "stopped")
+        if is_waiting and self._is_on_standby(worker):
+            return "standby"
         # The lab stops every worker at the end, which isn't part of the result.
         return "" if self._final and status in ("stopped", "idle") else status
 
@@ -318,6 +375,8 @@ def _unobserved(load: Load) -> WorkerRow:
         name=load.worker,
         status="elsewhere",
         queue=0,
+        queues=[0],
+        polls=False,
         prefetch=load.prefetch,
         setting=prefetch_limit(load.prefetch) if load.prefetch else "",
         current=None,

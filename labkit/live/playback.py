@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, overload
 
 from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.live import display
-from labkit.live.html_player import scenes_of
+from labkit.live.film import Film
+from labkit.live.html_player import player_html, scenes_of
 from labkit.live.live_view import FPS, TERMINAL_FPS
 from labkit.live.played_run import PlayedRun
+from labkit.live.race_film import Runs, recorded_race
 from labkit.live.scene import Scene
 from labkit.live.scene_text import scene_text
+from labkit.notebook import show
+from labkit.results.comparison import Result
 from labkit.results.run import Run
 
 SLOWEST, FASTEST = 0.5, 10.0
@@ -169,10 +173,24 @@ class Playback(PlayedRun):
         """Show nothing: a cell that ends with it would show it twice."""
 
 
-def playback(run: Run | str | Path, *, speed: float = 1.0) -> Playback:
+@overload
+def playback(run: Run | str | Path, *, speed: float = 1.0) -> Playback: ...
+@overload
+def playback(run: Iterable[Run | Result | Path] | list[str]) -> None: ...
+def playback(run: Run | str | Path | Runs, *, speed: float = 1.0) -> Playback | None:
     """Play a run, or a saved one by its file's name, at 0.5 to 10 times its ``speed``, and return at once.
 
     In a notebook it has controls to pause, step and scrub. No broker is needed. Raises SavedRunError for a
     file that is not a run, and UsageError for another speed or a run without events.
+
+    A comparison or a list of runs is shown as a race, which only the picture's own controls steer.
     """
+    if isinstance(run, Iterable) and not isinstance(run, str | bytes):
+        if speed != 1:
+            raise UsageError(
+                "A race has no speed setting.", do="Leave it out, and use the menu in the picture."
+            )
+        scene = Film().replace_take(*recorded_race(run))
+        show(scene_text(scene), player_html([scene]))
+        return None
     return Playback(run if isinstance(run, Run) else Run.load(run), speed=speed)

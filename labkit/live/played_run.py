@@ -5,6 +5,7 @@ from __future__ import annotations
 from labkit.errors import UsageError
 from labkit.ledger import WorkerRecord
 from labkit.ledger.routing import Subscription
+from labkit.live.dispatch import Dispatch
 from labkit.live.observations import QueueSettings, observations_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
@@ -31,6 +32,8 @@ class PlayedRun:
         whole = RunState(run.ledger)
         whole.read()
         self.clock_start = whole.clock_start or 0.0  # like the time axis of the charts
+        self.race_start = whole.race_start
+        self.work_end = whole.end(self.times[-1])
         self.position = self.length + 1
         self.seek(self.began)
 
@@ -44,29 +47,29 @@ class PlayedRun:
         """Go to this moment of the run. To go back, the ledger is read again from the beginning."""
         seconds = min(max(float(seconds), self.began), self.length)
         if seconds < self.position:
-            self._state = RunState(self.run.ledger)
+            self.state = RunState(self.run.ledger)
         self.position = seconds
-        self._state.read(seconds)
+        self.state.read(seconds)
 
     def seek_next(self) -> None:
         """Go on to the next event."""
-        more = self._state.event_count < len(self.times)
-        self.seek(max(self.position, self.times[self._state.event_count]) if more else self.length)
+        more = self.state.event_count < len(self.times)
+        self.seek(max(self.position, self.times[self.state.event_count]) if more else self.length)
 
     def picture(self) -> Picture:
         """Return the picture of this moment."""
         samples = [sample for sample in self.run.loads.samples if sample.time <= self.position]
         latest = samples[-1] if samples else None
         return Picture(
-            self._state,
+            self.state,
             now=self.position,
-            pace=self._pace,
+            pace=self.pace,
             title=self.run.name,
             sample=latest,
             final=self.position >= self.length,
         )
 
-    def _pace(self, worker: WorkerRecord) -> tuple[float, float]:
+    def pace(self, worker: WorkerRecord) -> tuple[float, float]:
         """Return how much of its task the worker has done, and how much more it does each second."""
         since = 0.0 if worker.current is None or worker.current.started is None else worker.current.started
         seconds = self._ends.get((worker.name, since), self.position) - since
@@ -76,12 +79,17 @@ class PlayedRun:
 
 
 def _read_settings(run: Run) -> None:
-    """Fill in the queue and the prefetch counts from the run's description, unless a live view has seen them."""
+    """Fill in the queues and the workers' settings from what the run has saved, unless a live view has seen them."""
     seen = observations_of(run.ledger)
     routing = run.ledger.routing
     queues = run.about.get("queues")
+    if "strategy" in run.about:
+        seen.dispatch = Dispatch.from_about(run.about)
     if not seen.queues:
-        names = list(dict.fromkeys(routing.queue_of.values()))
+        consumed = [queue for subscription in routing.subscriptions.values() for queue in subscription.queues]
+        names = list(dict.fromkeys([*routing.queue_of.values(), *consumed]))
+        if isinstance(queues, list):  # in the order in which they were declared
+            names.sort(key=lambda name: queues.index(name) if name in queues else len(queues))
         if not names and isinstance(queues, list) and len(queues) == 1:
             names = [str(queues[0])]
         seen.queues.update(dict.fromkeys(names, QueueSettings()))

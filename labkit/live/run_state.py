@@ -7,6 +7,7 @@ import re
 from bisect import bisect_right
 
 from labkit.ledger import Delivery, Kind, Ledger, TaskStates
+from labkit.ledger.event_log import Columns
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_identity import is_generated
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
@@ -40,6 +41,8 @@ class RunState(TaskStates):
         self.ledger = ledger
         self.highest_cost = 1.0  # of a task so far, in dots
         self.clock_start: float | None = None  # seconds of the ledger at the first task
+        self.first_connections: dict[str, float] = {}  # by worker, in seconds of the ledger
+        self.last_deliveries: dict[int, float] = {}  # by the worker's number
         self._last_end = 0.0  # when work ended last
         self._task_costs: list[float | None] = []
         self.observations = observations_of(ledger)
@@ -83,9 +86,18 @@ class RunState(TaskStates):
                 self.highest_cost = cost
         worker_count = max(len(self.workers), max(columns[3]) + 1)
         self.apply(columns, self.ledger.notes, known, self.ledger.workers[:worker_count])
+        self._read_connections(columns)
         self.restarts += columns[1].tobytes().count(Kind.BROKER_UP)
         self._follow_deliveries()
         return len(columns[0])
+
+    def _read_connections(self, columns: Columns) -> None:
+        times, kinds, _, workers, _ = columns
+        kind_bytes = kinds.tobytes()
+        event = -1
+        while (event := kind_bytes.find(Kind.CONNECTED, event + 1)) >= 0:
+            if workers[event] >= 0:
+                self.first_connections.setdefault(self.workers[workers[event]].name, times[event])
 
     def _follow_deliveries(self) -> None:
         """Pass new and finished deliveries on to their workers' logs."""
@@ -100,6 +112,7 @@ class RunState(TaskStates):
         ]
         for delivery in new:
             self.times_delivered[delivery.task] += 1
+            self.last_deliveries[delivery.worker] = delivery.delivered
             if may_report[delivery.worker]:
                 task = self.ledger.task(self.ledger.task_id(delivery.task))
                 self.logs[delivery.worker].expect_reports(delivery, task.body if task else b"")
@@ -127,6 +140,13 @@ class RunState(TaskStates):
     def clock(self, now: float) -> float:
         """Return the time on a chart, in seconds since the first task, for ``now``, the ledger's time."""
         return 0.0 if self.clock_start is None else max(0.0, now - self.clock_start)
+
+    @property
+    def race_start(self) -> float | None:
+        """When there were both tasks and a worker, which is when a comparison starts timing; None until then."""
+        if self.clock_start is None or not self.first_connections:
+            return None
+        return max(self.clock_start, min(self.first_connections.values()))
 
     def end(self, otherwise: float) -> float:
         """Return when the work ended, in the ledger's time, or ``otherwise`` if that is not known."""

@@ -15,6 +15,8 @@ class Token(NamedTuple):
     cost: float  # in dots
     look: str  # CSS classes: where it is, then "again", "twice", "copy" or "transient"
     deliveries: int
+    row: int = 0  # of its queue
+    group: int = 0  # the color of its class or customer, from 1; 0 for none
 
 
 class QueueRow(TypedDict):
@@ -42,7 +44,9 @@ class WorkerRow(TypedDict):
 
     name: str
     status: str
-    queue: int
+    queue: int  # the row of its first queue
+    queues: list[int]  # the rows of all of them
+    polls: bool
     prefetch: int  # 0: no limit, or unknown
     setting: str  # "prefetch 1", "auto-ack"
     current: Token | None
@@ -55,3 +59,17 @@ class WorkerRow(TypedDict):
     tray: list[Token]
     acks: int
     nacks: int
+
+
+class LaneQueue(QueueRow):
+    """A queue in a race. A strip has a letter for each task's group, because only the first tasks have tokens."""
+
+    strip: str
+
+
+class LaneWorker(WorkerRow):
+    """A worker in a race, with strips for its waiting and its finished tasks."""
+
+    bufferStrip: str
+    trayStrip: str
+    note: str  # "priority 10", "polls"

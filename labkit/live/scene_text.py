@@ -7,14 +7,18 @@ import textwrap
 from collections.abc import Sequence
 
 from labkit.live.scene import Scene, Token, WorkerRow
+from labkit.words import called
 
 WIDTH = 80  # characters
 MAX_LABELS = 8  # in a list of tasks
 BAR_LENGTH = 10  # characters
+TITLE_WIDTH = 28  # characters of a strategy's name
 
 
 def scene_text(scene: Scene) -> str:
     """Return the caption, then a line for each queue, each worker and each group of unfinished tasks."""
+    if "lanes" in scene:
+        return _race_text(scene)
     lines = [scene["title"], *textwrap.wrap(scene["caption"], WIDTH)]
     for queue in scene["queues"]:
         status = "gone" if queue["gone"] else f"{queue['count']} ready"
@@ -31,6 +35,29 @@ def scene_text(scene: Scene) -> str:
         lines.append(_line(group["title"], str(group["count"]), labels))
     lines.append(scene["metrics"])
     return "\n".join(line[:WIDTH] for line in lines if line)
+
+
+def _race_text(scene: Scene) -> str:
+    """Return the caption, then two lines for each strategy: its progress, and how many tasks each worker has done."""
+    lines = [scene["title"], *textwrap.wrap(scene["caption"], WIDTH)]
+    for lane in scene["lanes"]:
+        finished = [worker["finished"] for worker in lane["workers"]]
+        filled = min(BAR_LENGTH, BAR_LENGTH * sum(finished) // max(1, lane["total"]))
+        lines.append(f"{called(lane['title'], TITLE_WIDTH):<{TITLE_WIDTH}} {_bar(filled)} {lane['status']}")
+        details = [lane["finding"]]
+        if ready := sum(queue["count"] for queue in lane["queues"]):
+            details.append(f"{ready:,} ready")
+        if finished:
+            details.append(f"per worker: {' '.join(map(str, finished))}")
+        details += [
+            f"{worker['name']} crashed" for worker in lane["workers"] if worker["status"] == "crashed"
+        ]
+        lines.append(f"  {'; '.join(filter(None, details))}".rstrip())
+    return "\n".join(line[:WIDTH] for line in lines if line)
+
+
+def _bar(filled: int) -> str:
+    return "█" * filled + "░" * (BAR_LENGTH - filled)
 
 
 def still(scene: Scene) -> str:
@@ -56,5 +83,5 @@ def _work(worker: WorkerRow, final: bool) -> str:
     current = ""
     if worker["current"] is not None:
         filled = round(BAR_LENGTH * worker["progress"])
-        current = f"{worker['current'].label:>3} {'█' * filled}{'░' * (BAR_LENGTH - filled)}"
+        current = f"{worker['current'].label:>3} {_bar(filled)}"
     return f"{finished:<15} {current:<14} {_labels(worker['buffer'], worker['waiting'])}"

@@ -6,6 +6,7 @@ which is the only evidence of what a worker did with a message that it never ack
 
 from __future__ import annotations
 
+from array import array
 from collections import deque
 
 from labkit.ledger import Delivery, Kind
@@ -24,7 +25,7 @@ class WorkerLog:
 
     def __init__(self) -> None:
         self.finished: deque[Delivery] = deque(maxlen=MAX_FINISHED)  # done, acknowledged or handed over
-        self.finished_count = 0
+        self.finished_tasks = array("i")  # the numbers of all of them
         self.nacks = 0
         self.expected: list[Delivery] = []  # everything that was delivered to its program
         self.started: dict[Delivery, float] = {}  # when the program said so
@@ -38,7 +39,7 @@ class WorkerLog:
             delivery.end in (_ACKNOWLEDGED, _HANDED_OVER) and not delivery.result
         ):
             self.finished.append(delivery)
-            self.finished_count += 1
+            self.finished_tasks.append(delivery.task)
         elif delivery.end in _NACKS:
             self.nacks += 1
 
@@ -64,6 +65,11 @@ class WorkerLog:
         elif unsent:
             started = [delivery for delivery in unsent if delivery in self.started]
             self.sent.add(started[-1] if started else unsent[0])
+
+    @property
+    def finished_count(self) -> int:
+        """The number of deliveries that were done, acknowledged or handed over."""
+        return len(self.finished_tasks)
 
     @property
     def reports_work(self) -> bool:

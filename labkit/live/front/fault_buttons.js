@@ -77,13 +77,14 @@ export class FaultButtons {
     this.#enable();
   }
 
-  // Show the buttons for this layout; with none (the user is looking at the past), hide them.
+  // Show the buttons for this layout; with none (the user is looking at the past), hide them. A race's layout has no
+  // routes, because a fault hits all of its lanes.
   show(layout) {
     if (layout && layout === this.#shown) return;
     this.#shown = layout;
     const { faults = [], targets = [] } = layout ? this.#state : {};
     const routes = [...(layout?.routes ?? [])];
-    const onCards = faults.length === 1 && faults[0][0] === "kill" && routes.every(([, route]) => route.button);
+    const onCards = layout?.routes !== undefined && faults.length === 1 && faults[0][0] === "kill" && routes.every(([, route]) => route.button);
     const usable = targets.filter(([, , possible]) => possible.length).map(([name]) => name);
     this.toggle.hidden = onCards || !usable.length;
     if (this.toggle.hidden) this.#open(false);

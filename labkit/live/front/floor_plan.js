@@ -48,7 +48,7 @@ function tubes(count, x, w, top, height) {
   return Array.from({ length: count }, (_, row) => ({ x, y: Math.round(first + row * pitch), w, h }));
 }
 
-function middle(rectangles) {
+export function middle(rectangles) {
   return (rectangles[0].y + rectangles.at(-1).y + rectangles.at(-1).h) / 2;
 }
 

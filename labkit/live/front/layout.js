@@ -9,56 +9,69 @@ const BUFFER_LABEL_WIDTH = 44;
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped"];
 
-function toToken([task, label, cost, look, deliveries]) {
-  return { task, label, cost, look, deliveries };
+export function toToken([task, label, cost, look, deliveries, row, group]) {
+  return { task, label, cost, look, deliveries, row, group };
+}
+
+export function stateOf(worker) {
+  return TROUBLE.includes(worker.status) ? "trouble" : HALTED.includes(worker.status) ? "halted" : "";
+}
+
+function wireLook(worker) {
+  if (stateOf(worker) === "trouble" || ["stopped", "standby"].includes(worker.status)) return "unused";
+  return worker.polls ? "polling" : "";
 }
 
 export function centerOf({ x, y, w, h }) {
   return { x: x + w / 2, y: y + h / 2 };
 }
 
-function inset({ x, y, w, h }, dx, dy) {
+export function inset({ x, y, w, h }, dx, dy) {
   return { x: x + dx, y: y + dy, w: w - 2 * dx, h: h - 2 * dy };
 }
 
 // At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers.
 export function layOut(scene, width) {
-  const layout = new Layout(scene, width, false);
+  const layout = new Layout(scene, width, floorPlan(scene, width, false));
   const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.waiting);
   const cramped = [...layout.tasks.values()].some((task) => task.zone === "tray" && task.look.includes("sliver"));
-  return atRest && cramped ? new Layout(scene, width, true) : layout;
+  return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true)) : layout;
 }
 
-class Layout {
+export class Layout {
   parts = new Map();  // by key: { look, x, y, w, h, texts }
   tasks = new Map();  // by key: a token with its rectangle, its `zone`, and its `queue` or `worker`
   wires = [];         // { points, look }
   inlets = [];        // by queue: the way from the producer
-  routes = new Map(); // by worker's name: { wire, slot, buffer, queue, button, roomy }
+  routes = new Map(); // by worker's name: { wires (by queue), slot, buffer, queue, button, roomy }
 
-  constructor(scene, width, smallCards) {
+  constructor(scene, width, plan) {
     this.scene = scene;
     this.width = width;
-    this.plan = floorPlan(scene, width, smallCards);
-    this.#addProducer();
-    scene.queues.forEach((queue, index) => this.#addQueue(queue, index));
-    scene.bins.forEach((bin, index) => this.#addBin(bin, this.plan.bins[index]));
-    scene.workers.forEach((worker, index) => this.#addWorker(worker, this.plan.desks[index]));
+    this.plan = plan;
+    this.addProducer();
+    scene.queues.forEach((queue, index) => this.addQueue(queue, index));
+    scene.bins.forEach((bin, index) => this.addBin(bin, this.plan.bins[index]));
+    scene.workers.forEach((worker, index) => this.addWorker(worker, this.plan.desks[index]));
     // Last, so that a finished copy of a task never takes the key of the message that is still on its way.
-    scene.workers.forEach((worker, index) => this.#addTray(worker, this.plan.desks[index].tray));
+    scene.workers.forEach((worker, index) => this.addTray(worker, this.plan.desks[index].tray));
     if (!scene.workers.length && this.plan.workerArea) {
       const { x, y, w, h } = this.plan.workerArea;
       const card = { x, y: y + h / 2 - 28, w: w * 0.57, h: 56 };
-      this.#part("nobody", "lk-nobody", card, "No workers");
+      this.part("nobody", "lk-nobody", card, "No workers");
       this.wires.push({ points: this.plan.wire(this.plan.queues[0], centerOf(card)), look: "unused" });
     }
   }
 
-  #part(key, look, rectangle, ...texts) {
+  widthOf(token, squeeze = 1) {
+    return taskWidth(token, this.scene.maxCost, squeeze);
+  }
+
+  part(key, look, rectangle, ...texts) {
     this.parts.set(key, { look, ...rectangle, texts });
   }
 
-  #addTasks(boxes, place) {
+  addTasks(boxes, place) {
     for (const box of boxes) {
       let key = box.look.includes("copy") ? `${box.task} ${place.worker}` : String(box.task);
       while (this.tasks.has(key)) key += "+";
@@ -66,69 +79,77 @@ class Layout {
     }
   }
 
-  #addLine(key, tokens, count, room, place) {
-    const line = lineUp(tokens.map(toToken), count, room, this.scene);
-    this.#addTasks(line.boxes, place);
-    if (line.hidden) this.#part(`more ${key}`, "lk-more", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
+  addLine(key, tokens, count, room, place) {
+    const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final });
+    this.addTasks(line.boxes, place);
+    if (line.hidden) this.part(`more ${key}`, "lk-more", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
     return line;
   }
 
-  #addProducer() {
+  addProducer() {
     const { producer, narrow, hint } = this.plan;
     const { scene } = this;
     const x = centerOf(producer).x;
-    this.#part("producer", "lk-producer", producer, "P");
-    this.#part("producer name", "lk-label centered", { x: x - 40, y: producer.y - 19, w: 80, h: 18 }, "Producer");
+    this.part("producer", "lk-producer", producer, "P");
+    this.part("producer name", "lk-label centered", { x: x - 40, y: producer.y - 19, w: 80, h: 18 }, "Producer");
     if (!narrow) {
       const below = { x: 0, y: producer.y + producer.h + 1, w: 2 * x + 4, h: 18 };
-      this.#part("published", "lk-count", below, `${scene.published} published`);
+      this.part("published", "lk-count", below, `${scene.published} published`);
     }
     if (hint && scene.published) {
       const widths = scene.maxCost > 1 ? "Wider tasks take longer.\n" : "";
-      this.#part("hint", "lk-hint", hint, `${widths}Click a task to see its history.`);
+      this.part("hint", "lk-hint", hint, `${widths}Click a task to see its history.`);
     }
   }
 
-  #addQueue(queue, index) {
+  // Add a queue's frame and the wire from the producer, and return the queue's state.
+  addTube(queue, index) {
     const tube = this.plan.queues[index];
-    const { producer, narrow, workerArea } = this.plan;
+    const { producer } = this.plan;
     const state = this.scene.down ? "down" : queue.gone ? "gone" : "";
-    const inlet = curve({ x: producer.x + producer.w, y: centerOf(producer).y }, { x: tube.x - 2, y: centerOf(tube).y });
+    const inlet = curve({ x: producer.x + producer.w, y: centerOf(producer).y }, { x: (tube.inlet ?? tube.x) - 2, y: centerOf(tube).y });
     this.inlets.push(inlet);
     this.wires.push({ points: inlet, look: state && "unused" });
-    this.#part(`queue ${index}`, `lk-queue ${state}`, tube, queue.gone ? "This queue is gone" : "");
+    this.part(`queue ${index}`, `lk-queue ${state}`, tube, queue.gone ? "This queue is gone" : "");
+    return state;
+  }
+
+  addQueue(queue, index) {
+    const tube = this.plan.queues[index];
+    const { narrow, workerArea } = this.plan;
+    const state = this.addTube(queue, index);
     const label = { x: tube.x, y: tube.y - 19, w: narrow && !workerArea ? this.width - tube.x : tube.w, h: 18 };
     const down = this.scene.queues.length > 1 ? "down" : "RabbitMQ is down";
     const status = this.scene.down ? down : queue.gone ? "" : `${queue.count} ready`;
     // Next to workers there is only room for the name.
     const note = workerArea ? (queue.name && "queue") : narrow ? queue.note.replace(" messages", "") : queue.note;
-    this.#part(`queue name ${index}`, `lk-label ${state}`, label, queue.name || "Queue", note, status);
+    this.part(`queue name ${index}`, `lk-label ${state}`, label, queue.name || "Queue", note, status);
     if (workerArea && queue.note && !narrow && this.scene.queues.length === 1) {
-      this.#part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 2, h: 18 }, queue.note);
+      this.part("queue note", "lk-count", { ...tube, y: tube.y + tube.h + 2, h: 18 }, queue.note);
     }
-    this.#addLine(`queue ${index}`, queue.tokens, queue.count, inset(tube, 5, tube.h > 26 ? 4 : 2), { zone: "queue", queue: index });
+    this.addLine(`queue ${index}`, queue.tokens, queue.count, inset(tube, 5, tube.h > 26 ? 4 : 2), { zone: "queue", queue: index });
   }
 
-  #addBin(bin, frame) {
+  addBin(bin, frame) {
     const key = `bin ${bin.title} ${bin.beside}`;
     const isQueue = bin.kind.includes("queue");
     let room;
     if (frame.inline) {
-      this.#part(key, `lk-bin inline ${bin.kind}`, frame, `${bin.count} lost`);
+      this.part(key, `lk-bin inline ${bin.kind}`, frame, `${bin.count} lost`);
       room = inset({ ...frame, x: frame.x + 44, w: frame.w - 44 }, 5, 5);
     } else {
       const tube = { ...frame, y: frame.y + 18, h: frame.h - 18 };
-      this.#part(key, isQueue ? "lk-queue dead" : `lk-bin ${bin.kind}`, tube);
-      this.#part(`${key} name`, `lk-label ${bin.kind}`, { ...frame, h: 18 }, bin.title, isQueue ? "dead-letter queue" : "", String(bin.count));
+      this.part(key, isQueue ? "lk-queue dead" : `lk-bin ${bin.kind}`, tube);
+      this.part(`${key} name`, `lk-label ${bin.kind}`, { ...frame, h: 18 }, bin.title, isQueue ? "dead-letter queue" : "", String(bin.count));
       room = inset(tube, 5, 4);
     }
-    this.#addTasks(stack(bin.tokens.map(toToken), room, this.scene.maxCost), { zone: "bin", queue: bin.beside });
+    this.addTasks(stack(bin.tokens.map(toToken), room, this.widthOf.bind(this)), { zone: "bin", queue: bin.beside });
   }
 
-  #addWorker(worker, { card, tray }) {
+  addWorker(worker, { card, tray }) {
     const { name } = worker;
     const roomy = card.h >= ROOMY_CARD && tray !== null;
-    const state = TROUBLE.includes(worker.status) ? "trouble" : HALTED.includes(worker.status) ? "halted" : "";
+    const state = stateOf(worker);
     const nameWidth = tray ? 74 : card.w - clamp(card.w * 0.4, 20, 44) - 6;
     const lane = roomy
       ? { x: card.x + 6, y: card.y + 23, w: card.w - 12, h: card.h - 28 }
@@ -137,62 +158,72 @@ class Layout {
     const slot = { ...lane, x: lane.x + lane.w - slotWidth, w: slotWidth };
     const buffer = inset({ ...lane, w: lane.w - slotWidth - 5 }, 0, lane.h > 26 ? (lane.h - 26) / 2 : 1);
 
-    this.#part(`worker ${name}`, `lk-worker ${state}`, card);
+    this.part(`worker ${name}`, `lk-worker ${state}`, card);
     if (roomy) {
       const header = { x: card.x + 8, y: card.y + 3, w: card.w - 16, h: 18 };
-      this.#part(`name ${name}`, `lk-label ${state} header`, header, name, worker.setting, worker.status);
+      this.part(`name ${name}`, `lk-label ${state} header`, header, name, worker.setting, worker.status);
     } else {
       const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
       const count = tray || nameWidth < 60 ? "" : `✓${worker.finished}`;
-      this.#part(`name ${name}`, `lk-label ${state}`, { x: card.x + 5, y: centerOf(card).y - 9, w: nameWidth - 5, h: 18 }, short, "", count);
-      if (state && tray && !worker.waiting) this.#part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
+      this.part(`name ${name}`, `lk-label ${state}`, { x: card.x + 5, y: centerOf(card).y - 9, w: nameWidth - 5, h: 18 }, short, "", count);
+      if (state && tray && !worker.waiting) this.part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
     }
-    this.#part(`slot ${name}`, "lk-slot working", slot);
-    if (worker.current) {
-      const token = toToken(worker.current);
-      const w = Math.min(taskWidth(token, this.scene.maxCost), slot.w - 2);
-      const box = { ...token, x: slot.x + (slot.w - w) / 2, y: buffer.y, w, h: buffer.h };
-      this.#addTasks([box], { zone: "work", worker: name, progress: worker.progress, pace: worker.pace });
-    }
-    if (tray) this.#addBuffer(worker, buffer, state, roomy);
+    this.addSlot(worker, slot, buffer);
+    if (tray) this.addBuffer(worker, buffer, state, roomy);
 
-    const wire = this.plan.wire(this.plan.queues[worker.queue], centerOf(roomy ? lane : card));
-    if (card.x === this.plan.workerArea.x) {
-      this.wires.push({ points: wire, look: state === "trouble" || worker.status === "stopped" ? "unused" : "" });
-    }
+    const wires = this.addWires(worker, card, centerOf(roomy ? lane : card));
     const button = roomy ? { x: card.x + card.w - 48, y: card.y + 2, w: 44, h: 20 } : null;
-    this.routes.set(name, { wire, slot, buffer, queue: worker.queue, button, roomy });
+    this.routes.set(name, { wires, slot, buffer, queue: worker.queue, button, roomy });
+  }
+
+  // The place where a worker processes a task, which is level with its buffer.
+  addSlot(worker, slot, buffer) {
+    this.part(`slot ${worker.name}`, "lk-slot working", slot);
+    if (!worker.current) return;
+    const token = toToken(worker.current);
+    const w = Math.min(this.widthOf(token), slot.w - 2);
+    const box = { ...token, x: slot.x + (slot.w - w) / 2, y: buffer.y, w, h: buffer.h };
+    this.addTasks([box], { zone: "work", worker: worker.name, progress: worker.progress, pace: worker.pace });
+  }
+
+  // Connect a worker to each of its queues, and return the wires by queue.
+  addWires(worker, card, entry) {
+    const wires = new Map(worker.queues.map((row) => [row, this.plan.wire(this.plan.queues[row], entry)]));
+    if (card.x === this.plan.workerArea.x) {
+      for (const points of wires.values()) this.wires.push({ points, look: wireLook(worker) });
+    }
+    return wires;
   }
 
   // The tasks that wait at a worker, and an empty slot for each further one that its prefetch count allows.
-  #addBuffer(worker, room, state, roomy) {
+  addBuffer(worker, room, state, roomy) {
     const { name } = worker;
-    const line = this.#addLine(name, worker.buffer, worker.waiting, room, { zone: "buffer", worker: name });
+    const line = this.addLine(name, worker.buffer, worker.waiting, room, { zone: "buffer", worker: name });
     if (line.hidden || state === "trouble") return;
     const free = worker.prefetch - 1 - worker.waiting;
     const fitting = Math.floor((line.left - room.x + 3) / (SLOT_WIDTH + 3));
     const unused = line.left - room.x - Math.max(0, free) * (SLOT_WIDTH + 3);
     if (roomy && worker.prefetch !== 1 && unused > BUFFER_LABEL_WIDTH) {
-      this.#part(`buffer ${name}`, "lk-buffer", { ...room, w: BUFFER_LABEL_WIDTH }, "buffer");
+      this.part(`buffer ${name}`, "lk-buffer", { ...room, w: BUFFER_LABEL_WIDTH }, "buffer");
     }
     for (let index = 0; index < Math.min(free, fitting); index++) {
       const x = line.left - SLOT_WIDTH - index * (SLOT_WIDTH + 3);
-      this.#part(`slot ${name} ${index}`, "lk-slot", { ...room, x, w: SLOT_WIDTH });
+      this.part(`slot ${name} ${index}`, "lk-slot", { ...room, x, w: SLOT_WIDTH });
     }
   }
 
-  #addTray(worker, tray) {
+  addTray(worker, tray) {
     if (!tray) return;
     let room;
     if (tray.h >= ROOMY_CARD) {
-      this.#part(`tray ${worker.name}`, "lk-label finished", { ...tray, y: tray.y + 3, h: 18 }, `${worker.finished} ${worker.word}`);
+      this.part(`tray ${worker.name}`, "lk-label finished", { ...tray, y: tray.y + 3, h: 18 }, `${worker.finished} ${worker.word}`);
       room = { ...tray, y: tray.y + 22, h: tray.h - 22 };
     } else {
       const label = { x: tray.x - 6, y: centerOf(tray).y - 9, w: 46, h: 18 };
-      this.#part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
+      this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
       room = inset({ ...tray, x: tray.x + 36, w: tray.w - 36 }, 0, tray.h > 43 ? 0 : Math.max(1, (tray.h - 22) / 2));
     }
     const most = Math.max(...this.scene.workers.map((other) => other.tray.length));
-    this.#addTasks(stack(worker.tray.map(toToken), room, this.scene.maxCost, most), { zone: "tray", worker: worker.name });
+    this.addTasks(stack(worker.tray.map(toToken), room, this.widthOf.bind(this), most), { zone: "tray", worker: worker.name });
   }
 }

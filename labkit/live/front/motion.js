@@ -2,9 +2,9 @@
 // scrubbing show tasks in mid-flight.
 //
 // A task is drawn at its place in the current scene, plus what is left of each recent move. Moves that overlap in time
-// therefore blend, and the picture is never more than MAX_MOVE behind the run.
+// therefore blend, and the picture is never more than MAX_MOVE behind the run. A plan's `tempo` speeds all of it up.
 import { clamp } from "./dom.js";
-import { centerOf, layOut } from "./layout.js";
+import { centerOf, toToken } from "./layout.js";
 
 const MAX_MOVE = 1.7;     // seconds from a scene until all of its moves are over
 const MAX_TRIP = 0.8;     // seconds
@@ -39,6 +39,11 @@ function ease(share) {
   return share * share * (3 - 2 * share);
 }
 
+// The queue through which a task reaches a worker, which may consume from several.
+function rowOf(task, route) {
+  return route.wires.has(task.row) ? task.row : route.queue;
+}
+
 // The points between a task's old and new place. Whatever reaches a worker has come through the queue, even if it was
 // there too briefly for any scene to show it.
 function waypoints(from, to, layout) {
@@ -46,12 +51,12 @@ function waypoints(from, to, layout) {
   const target = layout.routes.get(to.worker);
   const redelivered = to.deliveries > from.deliveries && !to.look.includes("copy");
   const points = [];
-  if (from.zone === "producer") points.push(...layout.inlets[target?.queue ?? to.queue ?? 0]);
+  if (from.zone === "producer") points.push(...layout.inlets[target ? rowOf(to, target) : to.queue ?? 0]);
   if (source && (to.zone === "queue" || (target && (target !== source || redelivered)))) {
-    points.push(...source.wire.toReversed());
+    points.push(...source.wires.get(rowOf(to, source)).toReversed());
   }
   if (target && (target !== source || redelivered)) {
-    points.push(...target.wire);
+    points.push(...target.wires.get(rowOf(to, target)));
     if (to.zone === "tray") points.push(centerOf(target.slot));
   }
   return points;
@@ -66,8 +71,8 @@ function origin(to, before, layout) {
   const wasOverflowing = before.parts.has(`more ${to.worker}`) || !layout.plan.desks[0]?.tray;
   if (route && wasOverflowing) return { ...at({ x: route.buffer.x, y: centerOf(route.buffer).y }), worker: to.worker };
   if (to.zone === "bin") return at(centerOf(to));
-  const tube = layout.plan.queues[route?.queue ?? to.queue];
-  return { ...at({ x: tube.x + to.w / 2, y: centerOf(tube).y }), zone: "queue" };
+  const tube = layout.plan.queues[route ? rowOf(to, route) : to.queue];
+  return { ...at({ x: tube.x + (layout.plan.bare ? tube.w - to.w : to.w / 2), y: centerOf(tube).y }), zone: "queue" };
 }
 
 function movesBetween(before, layout) {
@@ -76,6 +81,8 @@ function movesBetween(before, layout) {
     const from = before?.tasks.get(key) ?? before?.tasks.get(String(to.task)) ?? origin(to, before, layout);
     const between = waypoints(from, to, layout);
     if (!between.length && !from.unseen && from.x === to.x && from.y === to.y && from.w === to.w) continue;
+    // In a long, fast line, tasks that slide forward would only blur.
+    if (layout.plan.bare && !between.length && to.zone !== "bin") continue;
     const path = pathThrough([centerOf(from), ...between, centerOf(to)]);
     const falls = to.zone === "bin" && from.zone !== "bin";
     const speed = layout.plan.narrow ? 2 * TRAVEL_SPEED : TRAVEL_SPEED;  // its wires are twice as long
@@ -106,9 +113,13 @@ function waitForArrivals(moves, arrivals, answers) {
 
 // The acks and nacks that workers sent since the scene before; one of a kind stands for all.
 function answersBetween(before, layout) {
+  if (layout.plan.hidesAnswers) return [];
   const earlier = new Map(before?.scene.workers.map((worker) => [worker.name, worker]));
   return layout.scene.workers.flatMap((worker) => {
-    const { wire, slot, roomy } = layout.routes.get(worker.name);
+    const route = layout.routes.get(worker.name);
+    const { slot, roomy } = route;
+    const answered = earlier.get(worker.name)?.current;
+    const wire = route.wires.get(answered ? rowOf(toToken(answered), route) : route.queue);
     return ["ack", "nack"]
       .filter((kind) => worker[`${kind}s`] > (earlier.get(worker.name)?.[`${kind}s`] ?? Infinity))
       .map((kind) => ({ kind, roomy, worker: worker.name, path: pathThrough([centerOf(slot), ...wire.toReversed()]) }));
@@ -120,7 +131,8 @@ export class Motion {
   #moves = new Map();
   #changes = new Map();
 
-  constructor(width) { this.width = width; }
+  // `layOut(scene)` returns a scene's layout.
+  constructor(layOut) { this.layOut = layOut; }
 
   #cached(cache, scene, make) {
     if (!cache.has(scene)) {
@@ -131,7 +143,7 @@ export class Motion {
   }
 
   #layout(scene) {
-    return this.#cached(this.#layouts, scene, () => layOut(scene, this.width));
+    return this.#cached(this.#layouts, scene, () => this.layOut(scene));
   }
 
   #layoutBefore(scenes, index) {
@@ -146,9 +158,11 @@ export class Motion {
     const scene = scenes[index];
     return this.#cached(this.#changes, scene, () => {
       const arrivals = new Map();
-      for (let at = index - 1; scenes[at]?.take === scene.take && scene.t - scenes[at].t < MAX_TRIP + MAX_STAGGER; at--) {
+      const { tempo = 1 } = this.#layout(scene).plan;
+      const ageOf = (earlier) => (scene.t - earlier.t) * tempo;
+      for (let at = index - 1; scenes[at]?.take === scene.take && ageOf(scenes[at]) < MAX_TRIP + MAX_STAGGER; at--) {
         for (const { key, delay, seconds, travels } of this.#movesOf(scenes, at)) {
-          if (travels && !arrivals.has(key)) arrivals.set(key, scenes[at].t + delay + seconds - scene.t);
+          if (travels && !arrivals.has(key)) arrivals.set(key, delay + seconds - ageOf(scenes[at]));
         }
       }
       const moves = this.#movesOf(scenes, index).map((move) => ({ ...move }));
@@ -163,8 +177,10 @@ export class Motion {
     const { take } = scenes[index];
     const offsets = new Map();
     const answers = [];
-    for (let at = index; animated && scenes[at]?.take === take && position - scenes[at].t < MAX_MOVE; at--) {
-      const age = position - scenes[at].t;
+    const { tempo = 1 } = this.#layout(scenes[index]).plan;
+    for (let at = index; animated && scenes[at]?.take === take; at--) {
+      const age = (position - scenes[at].t) * tempo;
+      if (age >= MAX_MOVE) break;
       const change = this.#change(scenes, at);
       for (const move of change.moves) addOffset(offsets, move, age);
       for (const { kind, roomy, worker, path, delay } of change.answers) {

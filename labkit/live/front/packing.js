@@ -18,16 +18,17 @@ function rowWidth(widths) {
 }
 
 // Line tasks up with the first one at the right end, where they leave. `count` includes those that have no token.
+// `widthOf(token, squeeze)` is a task's width, and `reserve` the room that is left for those that don't fit.
 // Returns their boxes, the left edge of the line, and how many tasks didn't fit.
-export function lineUp(tokens, count, room, { maxCost, final }) {
+export function lineUp(tokens, count, room, { widthOf, final, reserve = MORE_WIDTH }) {
   let widths = [];
   // In the result, it matters more which tasks are there than what they cost.
   for (const squeeze of final ? [1, 0.75, 0.5, 0] : [1, 0.75, 0.5]) {
-    widths = tokens.map((token) => taskWidth(token, maxCost, squeeze));
+    widths = tokens.map((token) => widthOf(token, squeeze));
     if (rowWidth(widths) <= room.w + TASK_GAP) break;
   }
   const allFit = count === tokens.length && rowWidth(widths) <= room.w + TASK_GAP;
-  const limit = room.x + (allFit ? 0 : MORE_WIDTH);
+  const limit = room.x + (allFit ? 0 : reserve);
   const boxes = [];
   let right = room.x + room.w;
   for (const [index, token] of tokens.entries()) {
@@ -40,11 +41,11 @@ export function lineUp(tokens, count, room, { maxCost, final }) {
 
 // Stack tasks in reading order. If they don't fit with their labels, they become slivers, thin enough for `most`
 // of them, so that stacks next to each other can be compared.
-export function stack(tokens, room, maxCost, most = tokens.length) {
+export function stack(tokens, room, widthOf, most = tokens.length) {
   const rows = Math.max(1, Math.floor((room.h + 2) / 21));
   const height = Math.min(24, Math.floor((room.h + 2) / rows) - 2);
   for (const squeeze of [1, 0.6, 0.3, 0]) {
-    const boxes = wrap(tokens, room, rows, height, (token) => taskWidth(token, maxCost, squeeze), TASK_GAP);
+    const boxes = wrap(tokens, room, rows, height, (token) => widthOf(token, squeeze), TASK_GAP);
     if (boxes.length === tokens.length) return boxes;
   }
   const width = clamp(Math.floor(room.w / Math.ceil(most / rows)) - 1, 2, 12);

@@ -1,5 +1,6 @@
 // Play a film that is embedded in the page, without a kernel or a network.
 import { Picture } from "./picture.js";
+import { raceOf } from "./race_film.js";
 
 async function unpack(packed) {
   const bytes = Uint8Array.from(atob(packed), (letter) => letter.charCodeAt(0));
@@ -24,6 +25,7 @@ function mount(holder, scenes) {
   holder.querySelector(".lk-still").remove();
   const picture = new Picture(holder);
   const { playhead } = picture;
+  picture.configure({ height: Number(holder.dataset.height) || null });
   for (const scene of scenes) playhead.add(scene);
   playhead.skipToEnd();
   const widget = globalThis.labkitPlayhead;
@@ -42,4 +44,41 @@ export async function playFilm(name, packed) {
   const scenes = await unpack(packed);
   // JupyterLab runs this script again whenever it puts the output back on the page.
   for (const holder of document.querySelectorAll(`[data-film="${name}"]:has(.lk-still)`)) mount(holder, scenes);
+}
+
+const racesByHolder = new WeakMap();
+
+// Play any of the films of `race_films` together in `holder`, in place of its content.
+//
+// The race rests on its result, unless `start` is "paused" or "playing". See `Picture.configure` for the other options.
+// The holder gets an "lk-end" event whenever the race reaches its end. Returns { play, skipToEnd, destroy }.
+export async function playRace(holder, packedFilms, { height = null, heading = true, start = "end" } = {}) {
+  const films = await Promise.all(packedFilms.map(unpack));
+  racesByHolder.get(holder)?.destroy();
+  holder.replaceChildren();
+  const picture = new Picture(holder);
+  const { playhead } = picture;
+  picture.configure({ height, heading });
+  playhead.add(raceOf(films));
+  playhead.skipToEnd();
+  const race = {
+    play() {
+      playhead.play();
+      picture.redraw();
+    },
+    skipToEnd() {
+      playhead.pauseAt(Infinity);
+      picture.redraw();
+    },
+    destroy() {
+      picture.close();
+      picture.root.remove();
+    },
+  };
+  racesByHolder.set(holder, race);
+  if (start === "paused") playhead.pauseAt(0);
+  if (start === "playing" && !matchMedia("(prefers-reduced-motion: reduce)").matches) playhead.play();
+  picture.draw();
+  picture.redraw();
+  return race;
 }

@@ -4,19 +4,28 @@ import { Controls } from "./controls.js";
 import { add, setStyle, setText } from "./dom.js";
 import { FaultButtons } from "./fault_buttons.js";
 import { NARROW_BELOW, stageHeight } from "./floor_plan.js";
+import { layOut } from "./layout.js";
+import { Legend } from "./legend.js";
 import { Motion } from "./motion.js";
 import { Playhead } from "./playhead.js";
+import { RaceBoard } from "./race_board.js";
 import { Stage } from "./stage.js";
 import { TaskHistory } from "./task_history.js";
 
 const BASE_FONT_SIZE = 14;       // px; a larger font scales the whole picture
 const MIN_WIDTH = 320;           // px; below that, the picture is scaled down
+const RACE_FRAME_TIME = 28;      // ms; a race is drawn at every second frame, to leave the processor to its workers
 const ANNOUNCE_INTERVAL = 4000;  // ms between two sentences for a screen reader
 const OWN_KEYS = ["Enter", " ", "Escape", "Home", "End", "ArrowLeft", "ArrowRight", "ArrowUp", "ArrowDown"];
 
 export class Picture {
   playhead = new Playhead();
   #motion = null;
+  #width = 0;
+  #board = null;  // the lanes, once there has been a race
+  #isRace = false;
+  #drawn = -Infinity;
+  #wasResting = true;
   #requested = false;
   #announced = -Infinity;
   #reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
@@ -29,10 +38,12 @@ export class Picture {
     this.caption = add(body, "div", { class: "lk-caption" });
     this.title = add(this.caption, "b");
     this.sentence = add(this.caption, "span");
+    this.legend = new Legend(this.caption);
     this.frame = add(body, "div", { class: "lk-picture", role: "group", "aria-label": "The producer, the queue and the workers" });
     this.stage = new Stage(this.frame);
     this.controls = new Controls(body, this.playhead, () => this.redraw());
-    this.history = new TaskHistory(body, this.stage.taskLayer, (task) => this.#lookUp(task));
+    this.history = new TaskHistory(body, (task, lane) => this.#lookUp(task, lane));
+    this.history.listenTo(this.stage.taskLayer);
     const places = { stage: this.stage.element, bar: this.controls.element, overlay: body };
     this.faults = new FaultButtons(places, (fault, target) => send({ fault, target }));
     this.spoken = add(body, "div", { class: "lk-hidden", role: "status" });
@@ -63,6 +74,15 @@ export class Picture {
     removeEventListener("keydown", this.#claimKey, true);
   }
 
+  // Give a race a `height` in px, or "100%" of the parent; without one, it takes the height that it needs.
+  // `heading: false` leaves out the title and the caption.
+  configure({ height = null, heading = true }) {
+    this.root.classList.toggle("fixed", height !== null);
+    this.root.classList.toggle("no-heading", !heading);
+    this.root.style.height = typeof height === "number" ? `${height}px` : height ?? "";
+    this.#resize();
+  }
+
   #resize() {
     const room = this.frame.clientWidth;
     if (!room) return;
@@ -70,10 +90,28 @@ export class Picture {
     const width = Math.floor(room / scale);
     const height = stageHeight(width);
     this.root.classList.toggle("narrow", width < NARROW_BELOW);
-    setStyle(this.frame, `height:${height * scale}px`);
+    if (this.#isRace) {
+      const fixed = this.root.classList.contains("fixed");
+      if (fixed) setStyle(this.frame, "");
+      this.#board.resize({ width: room, height: fixed ? this.frame.clientHeight : null, scale });
+    } else {
+      setStyle(this.frame, `height:${height * scale}px`);
+    }
     setStyle(this.stage.element, `width:${width}px;height:${height}px;transform:scale(${scale})`);
-    if (width !== this.#motion?.width) this.#motion = new Motion(width);
+    if (width !== this.#width) this.#motion = new Motion((scene) => layOut(scene, width));
+    this.#width = width;
     this.redraw();
+  }
+
+  // Switch between a single experiment and a race. A film can have both, one after the other.
+  #showKindOf(scene) {
+    const isRace = scene.lanes !== undefined;
+    if (isRace) this.#board ??= new RaceBoard(this.frame, this.history);
+    const legendChanged = this.legend.show(scene.legend ?? []);
+    if (isRace === this.#isRace && !legendChanged) return;
+    this.#isRace = isRace;
+    this.root.classList.toggle("race", isRace);
+    this.#resize();
   }
 
   // Draw at the next opportunity, and keep drawing for as long as the film moves.
@@ -83,7 +121,8 @@ export class Picture {
     requestAnimationFrame(() => {
       this.#requested = false;
       if (!this.#motion || !this.playhead.newest || !this.root.isConnected) return;
-      this.draw();
+      const skips = this.#isRace && this.playhead.moving && performance.now() - this.#drawn < RACE_FRAME_TIME;
+      if (!skips) this.draw();
       if (this.playhead.moving) this.redraw();
     });
   }
@@ -91,20 +130,30 @@ export class Picture {
   draw() {
     const { playhead } = this;
     if (!this.#motion) return;
+    this.#drawn = performance.now();
     playhead.tick();
     const index = playhead.indexAt(playhead.position);
     const scene = playhead.scenes[index];
     const age = Math.max(0, playhead.position - scene.t);
     const animated = !this.#reducedMotion.matches;
-    const frame = this.#motion.frame(playhead.scenes, index, playhead.position, animated && !playhead.resting);
-    this.stage.draw(frame, animated && scene.running ? age : 0);
-    this.faults.show(playhead.mode === "following" ? frame.layout : null);
+    this.#showKindOf(scene);
+    let layout = scene;
+    if (this.#isRace) {
+      this.#board.draw(playhead, index, animated);
+    } else {
+      const frame = this.#motion.frame(playhead.scenes, index, playhead.position, animated && !playhead.resting);
+      this.stage.draw(frame, animated && scene.running ? age : 0);
+      layout = frame.layout;
+    }
+    this.faults.show(playhead.mode === "following" ? layout : null);
     this.controls.show(scene, scene.now + (scene.running ? age : 0));
     setText(this.title, scene.title || (playhead.newest.take ? `Run ${scene.take + 1}` : ""));
     setText(this.sentence, scene.caption);
     this.caption.title = [scene.caption, scene.metrics].filter(Boolean).join("\n");
-    this.caption.classList.toggle("result", scene.final);
+    this.caption.classList.toggle("result", scene.final && !this.#isRace);
     this.#announce(scene);
+    if (playhead.resting && !this.#wasResting) this.root.dispatchEvent(new Event("lk-end", { bubbles: true }));
+    this.#wasResting = playhead.resting;
     this.root.dataset.frames = Number(this.root.dataset.frames) + 1;
   }
 
@@ -115,15 +164,16 @@ export class Picture {
     setText(this.spoken, scene.say);
   }
 
-  #lookUp(task) {
+  #lookUp(task, lane) {
     const { scenes, newest, position } = this.playhead;
     const { take } = scenes[this.playhead.indexAt(position)];
-    const histories = scenes.find((scene) => scene.final && scene.take === take)?.histories;
+    const result = scenes.find((scene) => scene.final && scene.take === take);
+    const histories = (result?.lanes?.[lane] ?? result)?.histories;
     if (histories?.length) {
       const found = typeof task === "number" ? histories[task] : histories.find(([label]) => [task, `#${task}`].includes(label));
       this.history.show(found?.[1] ?? "This run has no such task.");
     } else if (this.send && take === newest.take) {
-      this.send({ task });
+      this.send({ task, lane });
     } else {
       this.history.show("This run is too large to include every history. Use <code>tables.task_history(run, task)</code>.");
     }

@@ -1,6 +1,7 @@
 // The scenes of a film and the position in it. While following a live run, the position is always at the newest scene:
 // a slow browser draws fewer frames, but never works off a backlog.
 import { clamp } from "./dom.js";
+import { unfold } from "./race_film.js";
 
 const MAX_SCENES = 2000;  // a longer film is thinned out
 const MAX_DRIFT = 0.25;   // seconds between the position and the live run that are evened out gradually
@@ -29,6 +30,10 @@ export class Playhead {
 
   // Add the newest scene, in place of those that begin at the same time or later.
   add(scene) {
+    for (const unfolded of unfold(scene)) this.#append(unfolded);
+  }
+
+  #append(scene) {
     if (scene.film !== this.newest?.film) {
       this.scenes = [];
       this.mode = "following";
@@ -40,7 +45,8 @@ export class Playhead {
   }
 
   // Add scenes that came before this page was watching.
-  addEarlier(scenes) {
+  addEarlier(earlier) {
+    const scenes = earlier.flatMap(unfold);
     // Jupyter may hand over a message before the change of a trait that was sent earlier.
     if (scenes[0].film !== this.newest.film) this.add(scenes.at(-1));
     const last = scenes.at(-1).t;

@@ -45,8 +45,8 @@ function wirePath(points) {
   return `M${line}M${end.x - 5} ${end.y - 4}l5 4l-5 4`;
 }
 
-function describe(task) {
-  const words = [`Task ${task.label}`, TASK_STATES[task.look.split(" ")[0]], task.worker];
+function describe(task, scene) {
+  const words = [`Task ${task.label}`, scene.legend?.[task.group - 1], TASK_STATES[task.look.split(" ")[0]], task.worker];
   if (task.deliveries > 1) words.push(`delivered ${task.deliveries} times`);
   if (task.look.includes("twice")) words.push("done more than once");
   if (task.look.includes("copy")) words.push("never acknowledged");
@@ -70,7 +70,7 @@ export class Stage {
     this.element = add(parent, "div", { class: "lk-stage" });
     const svg = this.element.appendChild(document.createElementNS(SVG, "svg"));
     svg.setAttribute("aria-hidden", "true");
-    this.wires = ["", "unused"].map((look) => {
+    this.wires = ["", "unused", "polling"].map((look) => {
       const path = svg.appendChild(document.createElementNS(SVG, "path"));
       path.setAttribute("class", look);
       return path;
@@ -98,13 +98,14 @@ export class Stage {
 
   #drawScene(layout) {
     this.element.classList.toggle("down", layout.scene.down);
+    this.element.classList.toggle("bare", Boolean(layout.plan.bare));
     for (const path of this.wires) {
       const wires = layout.wires.filter((wire) => wire.look === path.getAttribute("class"));
       setAttribute(path, "d", wires.map((wire) => wirePath(wire.points)).join(""));
     }
     reconcile(this.partLayer, this.#parts, layout.parts, (parent) => add(parent, "div"), (element, part) => {
       setAttribute(element, "class", part.look);
-      setStyle(element, rectangleCss(part));
+      setStyle(element, rectangleCss(part) + (part.image ? `;background-image:${part.image}` : ""));
       part.texts.forEach((text, index) => setText(element.children[index] ?? add(element, "span"), text));
       while (element.children.length > part.texts.length) element.lastChild.remove();
     });
@@ -113,7 +114,7 @@ export class Stage {
       (parent) => add(parent, "div", { role: "button", tabindex: -1 }),
       (element, task) => {
         setText(element, task.label);
-        setAttribute(element, "title", describe(task));
+        setAttribute(element, "title", describe(task, layout.scene));
         setAttribute(element, "data-task", String(task.task));
         setAttribute(element, "data-badge", badge(task));
       },
@@ -130,9 +131,10 @@ export class Stage {
     let css = `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px);width:${Math.round(w)}px;height:${Math.round(h)}px`;
     if (offset) css += `;opacity:${offset.opacity.toFixed(2)};z-index:${offset.travels ? 2 : 1}`;
     if (task.zone === "work") css += `;background-size:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}% 100%, auto`;
-    const look = offset?.look && !task.look.includes("sliver") ? offset.look : task.look;
+    const keepsLook = task.look.includes("sliver") && !task.look.includes("merged");
+    const look = offset?.look && !keepsLook ? offset.look : task.look;
     const size = task.label.length > MAX_LABEL ? " long" : "";
-    setAttribute(element, "class", `lk-task ${look}${size}`);
+    setAttribute(element, "class", `lk-task ${look}${size}${task.group ? ` grouped group-${task.group}` : ""}`);
     setStyle(element, css);
   }
 }

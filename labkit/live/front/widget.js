@@ -11,6 +11,11 @@ function render({ model, el }) {
       globalThis.labkitPlayhead = playhead;
     },
     "change:faults": () => picture.faults.update(JSON.parse(model.get("faults"))),
+    "change:options": () => {
+      const options = JSON.parse(model.get("options") ?? "{}");
+      if (options.height === "100%") el.style.height = "100%";
+      picture.configure(options);
+    },
     "msg:custom": ({ scenes, cue, history }) => {
       if (scenes) playhead.addEarlier(JSON.parse(scenes));
       if (cue) playhead.cue(cue);
@@ -23,6 +28,7 @@ function render({ model, el }) {
       picture.redraw();
     });
   }
+  listeners["change:options"]();
   listeners["change:scene"]();
   listeners["change:faults"]();
   if (playhead.newest.final) playhead.skipToEnd();

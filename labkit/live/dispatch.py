@@ -1,0 +1,101 @@
+"""Describe what the picture shows about a strategy and its workload beyond the events: queue features, task groups."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from labkit.lab.lanes import SEPARATOR
+from labkit.ledger import Ledger
+from labkit.tasks import Task
+
+MAX_COLORS = 6  # further groups share one color, as in the charts
+MAX_NUMBERED = 48  # tasks; in a larger workload they are drawn without their labels
+MAX_LABEL_LENGTH = 4
+
+
+@dataclass(frozen=True)
+class Dispatch:
+    """The settings of a strategy that no event shows."""
+
+    single_active: bool = False  # its queues have a single active consumer
+    speeds: Mapping[str, float] = field(default_factory=dict)  # by worker
+
+    @classmethod
+    def from_about(cls, about: Mapping[str, Any]) -> Dispatch:
+        """Return what a run's description says; a file may have anything there."""
+        arguments = about.get("queue_arguments")
+        single_active = isinstance(arguments, dict) and has_single_active_consumer(arguments.values())
+        # A description has only the last speed of each worker.
+        if any(fault.get("what") in ("slow down", "speed up") for fault in _records(about, "faults")):
+            return cls(single_active)
+        speeds = {
+            str(worker.get("name")): worker["speed"]
+            for worker in _records(about, "workers")
+            if isinstance(worker.get("speed"), int | float)
+        }
+        return cls(single_active, speeds)
+
+
+def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:
+    """Return True if there are queues, and the arguments of each ask for a single active consumer."""
+    settings = [
+        isinstance(arguments, Mapping) and arguments.get("x-single-active-consumer")
+        for arguments in queue_arguments
+    ]
+    return bool(settings) and all(settings)
+
+
+def short_name(queue: str) -> str:
+    """Return the name of a strategy's queue without its lane: "short" for "lane-1/short"."""
+    return queue.split(SEPARATOR, 1)[-1]
+
+
+def _records(about: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
+    records = about.get(name)
+    return [record for record in records if isinstance(record, dict)] if isinstance(records, list) else []
+
+
+class Workload:
+    """All tasks of a race, including those that haven't been published yet, grouped by what its ``focus`` is about."""
+
+    def __init__(self, tasks: Sequence[Task], focus: str | None) -> None:
+        self.total = len(tasks)
+        self.max_cost = max((task.cost for task in tasks), default=0.0) or 1.0
+        self.numbered = self.total <= MAX_NUMBERED and all(
+            task.label.isdecimal() or len(task.label) <= MAX_LABEL_LENGTH for task in tasks
+        )
+        labels = _group_labels(tasks, focus)
+        names = [name for name in dict.fromkeys(labels) if name]
+        numbers = {name: number for number, name in enumerate(names[:MAX_COLORS], start=1)}
+        self._groups = {}
+        self.legend = names[:MAX_COLORS]
+        if names:
+            other = MAX_COLORS + 1
+            self._groups = {
+                task.id: numbers.get(label, other) for task, label in zip(tasks, labels, strict=True)
+            }
+            others = names[MAX_COLORS:]
+            if others:
+                self.legend.append(others[0] if len(others) == 1 else f"{len(others):,} others")
+
+    @classmethod
+    def of(cls, ledger: Ledger, focus: str | None) -> Workload:
+        """Return the workload that a ledger knows about."""
+        # In this order, a task that is published in between is listed twice instead of not at all.
+        unpublished = ledger.unrecorded_tasks()
+        published = [ledger.task(task_id) or Task(task_id, b"") for task_id in ledger.task_ids()]
+        return cls(list({task.id: task for task in [*published, *unpublished]}.values()), focus)
+
+    def group(self, task_id: str) -> int:
+        """Return the number of a task's color, from 1; 0 if tasks aren't colored by group."""
+        return self._groups.get(task_id, 0)
+
+
+def _group_labels(tasks: Sequence[Task], focus: str | None) -> list[str]:
+    """Return each task's class or key, whichever the focus is about; nothing if that doesn't tell them apart."""
+    classes = [task.task_class for task in tasks]
+    keys = [task.key for task in tasks]
+    candidates = {"class": [classes], "key": [keys], "order": [keys], "": [classes, keys]}
+    return next((labels for labels in candidates.get(focus or "", []) if len(set(labels)) > 1), [])

@@ -1,0 +1,138 @@
+// Lay out one lane of a race. Only the tasks at the front of a line are drawn one by one. The others form a strip, with
+// a stripe in the color of each task, so a lane shows what is waiting behind what even with hundreds of tasks.
+import { clamp } from "./dom.js";
+import { lanePlan } from "./lane_plan.js";
+import { Layout, centerOf, inset, stateOf, toToken } from "./layout.js";
+import { lineUp, stack } from "./packing.js";
+
+const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
+const COUNT_WIDTH = 32;      // px for "✓120"
+const NOTE_LETTER_WIDTH = 6.2;
+const MIN_BUFFER_WIDTH = 40; // px that a note has to leave for waiting tasks
+
+// Return the CSS image of a strip. `letters` has "a" for a task without a group, "b" for the first group, and so on.
+function stripImage(letters, direction) {
+  const share = 100 / letters.length;
+  const stops = [...letters.matchAll(/(.)\1*/g)].map(({ 0: run, index }) => {
+    const color = run[0] === "a" ? "var(--lk-strip)" : `var(--lk-group-${run.charCodeAt(0) - 97})`;
+    return `${color} ${(index * share).toFixed(2)}% ${((index + run.length) * share).toFixed(2)}%`;
+  });
+  return `linear-gradient(to ${direction},${stops})`;
+}
+
+// Return the number of tasks that fills a tray. All lanes share it, so that their trays can be compared.
+function trayCapacity(lanes) {
+  const fairShares = lanes.map((lane) => (lane.workers.length ? lane.total / lane.workers.length : 1));
+  return Math.max(1, ...fairShares, ...lanes.flatMap((lane) => lane.workers.map((worker) => worker.finished)));
+}
+
+export class LaneLayout extends Layout {
+  constructor(race, index, width, height) {
+    const lane = race.lanes[index];
+    super({ ...lane, legend: race.legend }, width, { ...lanePlan(lane, width, height), trayCapacity: trayCapacity(race.lanes) });
+  }
+
+  get maxTaskWidth() {
+    return this.plan.wide ? 52 : 34;
+  }
+
+  widthOf(token, squeeze = 1) {
+    const { bare, wide } = this.plan;
+    const smallest = bare ? (wide ? 11 : 7) : Math.max(14, 3 + 6.6 * token.label.length);
+    const largest = bare ? this.maxTaskWidth * 0.6 : this.maxTaskWidth;
+    return Math.round(smallest + (largest - smallest) * squeeze * Math.min(1, token.cost / this.scene.maxCost));
+  }
+
+  addStrip(key, look, rectangle, letters, direction) {
+    this.part(key, `lk-strip ${look}`, { ...rectangle, image: stripImage(letters, direction) });
+  }
+
+  // Line up the first tasks, and draw the others as a strip behind them.
+  addWaiting(key, { tokens, count, strip }, room, place) {
+    const reserve = clamp((count - tokens.length) * STRIPE_WIDTH, 14, room.w * 0.55);
+    const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final, reserve });
+    this.addTasks(line.boxes, place);
+    if (line.hidden) {
+      const w = Math.min(line.left - room.x, line.hidden * STRIPE_WIDTH);
+      const letters = strip.slice(Math.floor((line.boxes.length * strip.length) / count));
+      this.addStrip(`more ${key}`, place.zone, { ...room, x: line.left - w, w }, letters, "left");
+    }
+    return line;
+  }
+
+  addProducer() {
+    this.part("producer", "lk-producer", this.plan.producer, "P");
+  }
+
+  addQueue(queue, index) {
+    const tube = this.plan.queues[index];
+    const state = this.addTube(queue, index);
+    const count = this.plan.wide && tube.label.y < tube.y - 8 ? `${queue.count} ready` : String(queue.count);
+    this.part(`queue name ${index}`, `lk-label ${state}`, tube.label, queue.name || "Queue", "", this.scene.down ? "down" : count);
+    if (queue.note && this.scene.queues.length === 1) {
+      const below = { x: 0, y: tube.y + tube.h + 1, w: 2 * tube.x + tube.w, h: 15 };
+      this.part("queue note", "lk-count", below, queue.note);
+    }
+    this.addWaiting(`queue ${index}`, queue, inset(tube, 4, tube.h > 22 ? 4 : 2.5), { zone: "queue", queue: index });
+  }
+
+  addBin(bin, frame) {
+    const text = `${bin.count} ${bin.title.toLowerCase()}`;
+    const textWidth = 8 + 7 * text.length;
+    this.part(`bin ${bin.title}`, `lk-bin inline ${bin.kind}`, frame, text);
+    const room = inset({ ...frame, x: frame.x + textWidth, w: frame.w - textWidth }, 3, 3);
+    if (room.w > 0) this.addTasks(stack(bin.tokens.map(toToken), room, this.widthOf.bind(this)), { zone: "bin", queue: null });
+  }
+
+  addWorker(worker, { card, tray }) {
+    const { name } = worker;
+    const state = stateOf(worker) || (worker.status === "standby" ? "halted" : "");
+    const slotWidth = tray ? this.maxTaskWidth + 2 : clamp(card.w * 0.3, 12, this.maxTaskWidth);
+    const nameWidth = tray ? (this.plan.wide ? 72 : 64) : card.w - slotWidth - 3;
+    const row = inset(card, 2, Math.max(card.h > 18 ? 2 : 1, (card.h - 26) / 2));
+    const slot = { ...row, x: row.x + row.w - slotWidth, w: slotWidth };
+    const buffer = inset({ ...row, x: card.x + nameWidth, w: slot.x - card.x - nameWidth - 2 }, 0, row.h > 14 ? 1 : 0);
+
+    this.part(`worker ${name}`, `lk-worker ${state}`, card);
+    const label = { x: card.x + 4, y: centerOf(card).y - 7.5, w: nameWidth - 4, h: 15 };
+    if (tray) this.part(`name ${name}`, `lk-label name ${state}`, label, name);
+    else this.part(`name ${name}`, `lk-label ${state}`, label, name.split(/[- ]/).at(-1), "", nameWidth < 44 ? "" : `✓${worker.finished}`);
+    this.addSlot(worker, slot, buffer);
+    // A short task can be over before it has traveled here, so the slot itself shows that the worker is busy.
+    if (worker.current) this.parts.get(`slot ${name}`).look += " busy";
+    if (tray) this.addBuffer(worker, buffer, state);
+    const wires = this.addWires(worker, card, centerOf(card));
+    this.routes.set(name, { wires, slot, buffer, queue: worker.queue, button: null, roomy: false });
+  }
+
+  // The worker's note, such as "standby" or "priority 10", shares the room with the tasks that wait there.
+  addBuffer(worker, room, state) {
+    const note = state ? worker.status : worker.note;
+    const noteWidth = note ? Math.ceil(note.length * NOTE_LETTER_WIDTH) + 4 : 0;
+    const showsNote = note && (!worker.waiting || room.w - noteWidth >= MIN_BUFFER_WIDTH);
+    const indent = showsNote ? Math.min(noteWidth, room.w) : 0;
+    if (showsNote) this.part(`note ${worker.name}`, `lk-note ${state}`, worker.waiting ? { ...room, w: indent } : room, note);
+    const waiting = { tokens: worker.buffer, count: worker.waiting, strip: worker.bufferStrip };
+    const rest = { ...room, x: room.x + indent, w: room.w - indent };
+    const line = this.addWaiting(worker.name, waiting, rest, { zone: "buffer", worker: worker.name });
+    if (line.hidden) this.part(`count ${worker.name}`, "lk-hidden-count", { ...rest, w: line.left - rest.x }, `+${line.hidden}`);
+  }
+
+  addTray(worker, tray) {
+    if (!tray) return;
+    const place = { zone: "tray", worker: worker.name };
+    const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: COUNT_WIDTH + 6, h: 15 };
+    this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
+    const room = inset({ ...tray, x: tray.x + COUNT_WIDTH, w: tray.w - COUNT_WIDTH }, 0, Math.max(1, (tray.h - 20) / 2));
+    const tokens = worker.tray.map(toToken);
+    if (!this.plan.bare && this.plan.wide) {
+      this.addTasks(stack(tokens, room, this.widthOf.bind(this), this.plan.trayCapacity), place);
+      return;
+    }
+    const stripe = Math.min(2 * STRIPE_WIDTH, room.w / this.plan.trayCapacity);
+    if (worker.trayStrip) this.addStrip(`strip ${worker.name}`, "tray", { ...room, w: stripe * worker.finished }, worker.trayStrip, "right");
+    // The latest tasks travel to their stripes, and merge with them.
+    const first = worker.finished - tokens.length;
+    this.addTasks(tokens.map((token, index) => ({ ...token, ...room, x: room.x + (first + index) * stripe, w: stripe, look: `${token.look} sliver merged` })), place);
+  }
+}

@@ -1,0 +1,65 @@
+"""Follow one running experiment of a lab: its events, what the lab knows beyond them, and its workers' progress."""
+
+from __future__ import annotations
+
+from labkit.lab import Lab
+from labkit.ledger import WorkerRecord
+from labkit.live.lab_observer import LabObserver
+from labkit.live.run_state import RunState
+
+
+class LabFollower:
+    """Keeps the ``state`` of the lab's experiment up to date; ``asks_broker=False`` leaves the broker alone."""
+
+    def __init__(self, lab: Lab, *, asks_broker: bool = True) -> None:
+        self._lab = lab
+        self._asks_broker = asks_broker
+        self._observer = LabObserver(lab)
+        self.ledger = self._observer.ledger
+        self.state = RunState(self.ledger)
+        self._answers = 0  # of the observer, at the last read
+        # By worker: start of its task, work done, time of the last picture
+        self._progress: dict[str, list[float]] = {}
+        self.mark_time()
+
+    def read(self) -> bool:
+        """Bring the state up to date, and return True if anything is new."""
+        observer = self._observer
+        # In this order, the delivery of each printed line and the queue of each task are known when they are drawn.
+        observer.read_output()
+        news = self.state.read()
+        observer.read_queues()
+        if self._asks_broker:
+            observer.ask_broker(broker_down=self.state.broker_down, restarts=self.state.restarts)
+        news += observer.answers - self._answers
+        self._answers = observer.answers
+        return news > 0
+
+    def read_result(self) -> None:
+        """Read the last events, and wait for the broker's answers about them."""
+        self._observer.wait_for_answers()
+        self.read()
+        self._observer.wait_for_answers()
+
+    def mark_time(self) -> float:
+        """Return the ledger's time, and make it the moment that ``pace`` is about."""
+        self.workers = {worker.name: worker for worker in self._lab.active}
+        self._now = self.ledger.now()
+        return self._now
+
+    def pace(self, record: WorkerRecord) -> tuple[float, float] | None:
+        """Return how much of its task one of the lab's own workers has done, and how much it does per second.
+
+        It is computed from the time that has passed, and the speeds that the worker had.
+        """
+        worker = self.workers.get(record.name)
+        if worker is None or record.current is None or (since := record.current.started) is None:
+            return None
+        speed = 0.0 if record.paused else worker.speed
+        known = self._progress.get(record.name)
+        if known is None or known[0] != since:
+            known = self._progress[record.name] = [since, 0.0, since]
+        known[1] += (self._now - known[2]) * speed
+        known[2] = self._now
+        seconds = (self.state.cost(record.current.task) or 0) * worker.seconds_per_dot
+        return (min(1.0, known[1] / seconds), speed / seconds) if seconds else (0.0, 0.0)

@@ -1,0 +1,163 @@
+"""Describe one moment of a strategy's run for its lane in a race: the same picture, with less detail."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+
+from labkit.ledger import WorkerRecord
+from labkit.ledger import task_states as states
+from labkit.live.dispatch import Workload
+from labkit.live.picture import Pace, Picture
+from labkit.live.run_state import RunState
+from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
+from labkit.live.whereabouts import REJECTED, RETRYING, Desk
+from labkit.live.worker_log import WorkerLog
+from labkit.loads import Load
+from labkit.words import plural, seconds
+
+MAX_LANE_WORKERS = 16
+MAX_STRIPES = 240  # in a strip; a longer line of tasks is sampled
+MAX_BUFFER_TOKENS = 6
+LATEST_FINISHED = 6  # tasks that are still drawn one by one, so that they can travel to their worker's tray
+LATE_START = 0.25  # seconds after the first worker from which another one counts as having joined
+SETBACKS = {
+    "lost": (states.LOST, REJECTED, states.UNROUTABLE),
+    "dead-lettered": (states.DEAD_LETTERED,),
+    "stranded": (states.WAITING, states.IN_FLIGHT, RETRYING),
+    "unaccounted for": (states.UNKNOWN,),
+}
+
+
+class LanePicture(Picture):
+    """The lane of a strategy at ``now``, in seconds of the ledger; ``stopped`` if the race was canceled."""
+
+    max_tokens = 14
+    max_workers = MAX_LANE_WORKERS
+
+    def __init__(
+        self,
+        state: RunState,
+        workload: Workload,
+        *,
+        now: float,
+        title: str,
+        pace: Pace = lambda worker: None,
+        final: bool = False,
+        stopped: bool = False,
+    ) -> None:
+        super().__init__(state, now=now, pace=pace, title=title, final=final)
+        self._workload = workload
+        self._stopped = stopped
+        self._total = max(workload.total, len(state.state))
+        self._over = final or (len(state.state) == self._total and state.all_finished)
+
+    def lane(self) -> Scene:
+        """Return the lane as plain data. ``phase`` is "starting", "running", "done", "trouble" or "stopped"."""
+        state = self.state
+        workers = self._workers()
+        start = state.race_start
+        last_done = max((worker.last_done or 0.0 for worker in state.workers), default=0.0)
+        end = last_done if self._over else self.now
+        clock = 0.0 if start is None else max(0.0, end - start)
+        phase, status = self._progress_report(clock)
+        hidden = max(0, len(workers) - self.max_workers)
+        return {
+            "title": self.title,
+            "phase": phase,
+            "status": status,
+            "finding": f"{plural(hidden, 'more worker')} not shown" if hidden else "",
+            "say": f"{self.title}: {status}.",
+            "now": round(clock, 2),
+            "running": start is not None and not self._over,
+            "final": self._final,
+            "down": state.broker_down,
+            "published": len(state.state) - self._where.count(states.UNPUBLISHED),
+            "total": self._total,
+            "maxCost": self._workload.max_cost,
+            "numbered": self._workload.numbered,
+            "queues": self._queues(),
+            "bins": self._bins(has_workers=True),
+            "workers": workers[: self.max_workers],
+        }
+
+    def _progress_report(self, clock: float) -> tuple[str, str]:
+        """Return the lane's phase, and the words for its header."""
+        where = self._where
+        if not self.state.state:
+            return ("stopped", "Didn't run") if self._final else ("starting", "Starting…")
+        done = where.count(states.DONE) + where.count(states.HANDED_OVER)
+        setbacks = [
+            f"{count:,} {words}"
+            for words, places in SETBACKS.items()
+            if (count := sum(map(where.count, places))) and (self._over or words != "stranded")
+        ]
+        if twice := len(where.done_twice()):
+            setbacks.append(f"{twice:,} done twice")
+        progress = f"{done:,} of {self._total:,} done"
+        if not self._over:
+            return "running", ", ".join([progress, *setbacks])
+        if self._stopped and done < self._total:
+            return "stopped", f"Stopped with {progress}"
+        if done == self._total:
+            return "done", ", ".join([f"Done in {seconds(clock)}", *setbacks])
+        return "trouble", ", ".join([f"{progress} in {seconds(clock)}" if done else progress, *setbacks])
+
+    def _token(self, task: int, look: str) -> Token:
+        token = super()._token(task, look)
+        # The lab numbers all tasks of a process consecutively, and only the last digits fit.
+        label = token.label[-2:] if token.label.isdecimal() and len(token.label) > 3 else token.label
+        return token._replace(label=label, group=self._workload.group(self.state.ledger.task_id(task)))
+
+    def _strip(self, tasks: Sequence[int]) -> str:
+        """Return a letter for each task: "a" without a group, "b" for the first group, and so on."""
+        task_id = self.state.ledger.task_id
+        sample = tasks[:: math.ceil(len(tasks) / MAX_STRIPES) or 1]
+        return "".join(chr(ord("a") + self._workload.group(task_id(task))) for task in sample)
+
+    def _queue(self, name: str, count: int, tasks: Iterable[int]) -> LaneQueue:
+        waiting = list(tasks)
+        return {**super()._queue(name, count, waiting), "strip": self._strip(waiting)}
+
+    def _tray_size(self) -> int:
+        return self._total if self._workload.numbered else LATEST_FINISHED
+
+    def _worker(self, worker: WorkerRecord, log: WorkerLog, desk: Desk, load: Load | None) -> LaneWorker:
+        row = super()._worker(worker, log, desk._replace(buffer=desk.buffer[:MAX_BUFFER_TOKENS]), load)
+        row["waiting"] = len(desk.buffer)
+        if self._over and row["status"] == "stopped":
+            row["status"] = ""
+        return {
+            **row,
+            "bufferStrip": self._strip([delivery.task for delivery in desk.buffer]),
+            "trayStrip": self._strip(log.finished_tasks),
+            "note": self._note(worker),
+        }
+
+    def _note(self, worker: WorkerRecord) -> str:
+        """Return what sets a worker apart, in a word or two."""
+        subscription = self._routing.subscriptions.get(worker.name)
+        first_connections = self.state.first_connections
+        notes = []
+        if subscription and subscription.priority is not None:
+            notes.append(f"priority {subscription.priority}")
+        if first_connections.get(worker.name, 0.0) > self._start_of_work() + LATE_START:
+            notes.append("joined")
+        speeds = self._dispatch.speeds
+        if worker.name in speeds and speeds[worker.name] != _usual(speeds.values()):
+            notes.append(f"{speeds[worker.name]:.2g}× speed")
+        if subscription and subscription.polls:
+            notes.append("polls")
+        if worker.auto_ack:
+            notes.append("auto-ack")
+        return ", ".join(notes)
+
+    def _start_of_work(self) -> float:
+        start = self.state.race_start
+        return math.inf if start is None else start
+
+
+def _usual(speeds: Iterable[float]) -> float:
+    """Return the speed that needs no mention: that of all workers, or else the normal one."""
+    distinct = set(speeds)
+    return next(iter(distinct)) if len(distinct) == 1 else 1.0

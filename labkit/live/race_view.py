@@ -1,0 +1,118 @@
+"""Show races in a widget that is part of another one, such as the playground."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Iterable
+from typing import Any
+
+from labkit.compare import Race
+from labkit.live.display import EmbeddedView
+from labkit.live.film import Film
+from labkit.live.html_player import valid_height
+from labkit.live.live_view import FPS
+from labkit.live.race_faults import offered_in_race
+from labkit.live.race_film import Runs, as_runs, race_scene, recorded_race
+from labkit.live.race_follower import Races
+from labkit.live.scene import Scene
+from labkit.live.scene_text import scene_text
+
+DEFAULT_HEIGHT = 400  # CSS pixels
+
+
+class RaceView(Races):
+    """A ``widget`` that shows each race it observes, and then replays it::
+
+        view = live.RaceView()
+        display(view.widget)
+        lab.compare(scenario="flood", observers=[view])
+
+    ``height`` is in CSS pixels; with None, the widget fills its parent. ``caption`` is shown until the first race.
+    ``faults`` are the buttons to offer, such as ``["crash", "join"]``; by default, all. ``heading=False`` leaves out
+    the workload's title and description. Raises UsageError for an unknown fault or an invalid height.
+    """
+
+    scene: Scene  # the last picture as plain data
+
+    def __init__(
+        self,
+        height: int | None = DEFAULT_HEIGHT,
+        *,
+        caption: str = "",
+        faults: Iterable[str] | None = None,
+        heading: bool = True,
+    ) -> None:
+        super().__init__(offered_in_race(faults))
+        self._heading = heading
+        self._view = EmbeddedView()
+        self._view.press = self.press
+        self.widget: Any = self._view.widget
+        self.height = height
+        self.problem: Exception | None = None  # why it stopped drawing, if it did
+        self._race_over = threading.Event()
+        self._thread: threading.Thread | None = None
+        self.clear(caption)
+
+    @property
+    def height(self) -> int | None:
+        """The height of the widget in CSS pixels, or None if it fills its parent."""
+        return self._height
+
+    @height.setter
+    def height(self, height: int | None) -> None:
+        self._height = valid_height(height)
+        self.widget.options = json.dumps({"height": self._height or "100%", "heading": self._heading})
+
+    def race_begins(self, race: Race) -> None:
+        super().race_begins(race)
+        self.problem = None
+        self._race_over.clear()
+        self._thread = threading.Thread(target=self._follow, name="race view", daemon=True)
+        self._thread.start()
+
+    def race_ends(self, race: Race) -> None:
+        super().race_ends(race)
+        self._race_over.set()
+        if self._thread is not None:
+            self._thread.join()
+
+    def _follow(self) -> None:
+        film = Film()
+        try:
+            while self.pending:
+                self.draw_next(film, self._draw_race)
+                self._race_over.wait(1 / FPS)
+        except Exception as error:  # a mistake in the picture must not end the race
+            self.problem = error
+            self._pending.clear()
+            self.clear(f"The picture stopped here: {error!r}")
+
+    def _draw_race(self, scene: Scene) -> None:
+        self._view.lane_ledgers = self.ledgers
+        self._draw(scene)
+
+    def _draw(self, scene: Scene) -> None:
+        self.scene = scene
+        self._view.draw(scene, self.text)
+
+    def show(self, runs: Runs) -> None:
+        """Show the result of a comparison, or of a list of runs or their files, ready to be replayed.
+
+        Raises UsageError if there is no run or one has no events, and SavedRunError for a file that is not a run.
+        """
+        loaded = as_runs(runs)
+        self._view.lane_ledgers = [run.ledger for run in loaded]
+        self._draw(Film().replace_take(*recorded_race(loaded)))
+
+    def clear(self, caption: str = "") -> None:
+        """Show only this caption."""
+        self._draw(Film().stamp(race_scene([], "", caption)))
+
+    def text(self) -> str:
+        """Return the picture as text."""
+        return scene_text(self.scene)
+
+    def close(self) -> None:
+        """Remove the widget."""
+        self.widget.close()
