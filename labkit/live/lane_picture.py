@@ -53,7 +53,7 @@ class LanePicture(Picture):
         self._over = final or (len(state.state) == self._total and state.all_finished)
 
     def lane(self) -> Scene:
-        """Return the lane as plain data. ``phase`` is "starting", "running", "done", "trouble" or "stopped"."""
+        """Return the lane as plain data. ``phase`` is "running", "done", "trouble" or "stopped"."""
         state = self.state
         workers = self._workers()
         start = state.race_start
@@ -84,8 +84,8 @@ class LanePicture(Picture):
     def _progress_report(self, clock: float) -> tuple[str, str]:
         """Return the lane's phase, and the words for its header."""
         where = self._where
-        if not self.state.state:
-            return ("stopped", "Didn't run") if self._final else ("starting", "Starting…")
+        if self._final and not self.state.state:
+            return "stopped", "Didn't run"
         done = where.count(states.DONE) + where.count(states.HANDED_OVER)
         setbacks = [
             f"{count:,} {words}"
@@ -101,7 +101,9 @@ class LanePicture(Picture):
             return "stopped", f"Stopped with {progress}"
         if done == self._total:
             return "done", ", ".join([f"Done in {seconds(clock)}", *setbacks])
-        return "trouble", ", ".join([f"{progress} in {seconds(clock)}" if done else progress, *setbacks])
+        return "trouble", ", ".join(
+            [f"Ended at {seconds(clock)}" if done else "Ended", *(setbacks or [progress])]
+        )
 
     def _token(self, task: int, look: str) -> Token:
         token = super()._token(task, look)

@@ -6,8 +6,8 @@ import { Layout, centerOf, inset, stateOf, toToken } from "./layout.js";
 import { lineUp, stack } from "./packing.js";
 
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
-const COUNT_WIDTH = 32;      // px for "✓120"
-const NOTE_LETTER_WIDTH = 6.2;
+const COUNT_WIDTH = 32;      // px for "✓99"
+const LETTER_WIDTH = 6.6;    // px
 const MIN_BUFFER_WIDTH = 40; // px that a note has to leave for waiting tasks
 
 // Return the CSS image of a strip. `letters` has "a" for a task without a group, "b" for the first group, and so on.
@@ -20,16 +20,27 @@ function stripImage(letters, direction) {
   return `linear-gradient(to ${direction},${stops})`;
 }
 
-// Return the number of tasks that fills a tray. All lanes share it, so that their trays can be compared.
-function trayCapacity(lanes) {
-  const fairShares = lanes.map((lane) => (lane.workers.length ? lane.total / lane.workers.length : 1));
-  return Math.max(1, ...fairShares, ...lanes.flatMap((lane) => lane.workers.map((worker) => worker.finished)));
+// Return a task's cost as a share of the highest one. Even the shortest task has to remain visible.
+function workOf(token, lane) {
+  return clamp(token.cost / lane.maxCost, 0.1, 1);
+}
+
+// Return how many `tasks`, and how much `work`, fill a tray. All lanes share it, so that their trays can be compared.
+function trayScale(lanes) {
+  const scale = { tasks: 1, work: 1 };
+  for (const lane of lanes) {
+    for (const worker of lane.workers) {
+      scale.tasks = Math.max(scale.tasks, worker.finished, lane.total / lane.workers.length);
+      scale.work = Math.max(scale.work, worker.tray.reduce((sum, token) => sum + workOf(toToken(token), lane), 0));
+    }
+  }
+  return scale;
 }
 
 export class LaneLayout extends Layout {
   constructor(race, index, width, height) {
     const lane = race.lanes[index];
-    super({ ...lane, legend: race.legend }, width, { ...lanePlan(lane, width, height), trayCapacity: trayCapacity(race.lanes) });
+    super({ ...lane, legend: race.legend }, width, { ...lanePlan(lane, width, height), trayScale: trayScale(race.lanes) });
   }
 
   get maxTaskWidth() {
@@ -38,7 +49,7 @@ export class LaneLayout extends Layout {
 
   widthOf(token, squeeze = 1) {
     const { bare, wide } = this.plan;
-    const smallest = bare ? (wide ? 11 : 7) : Math.max(14, 3 + 6.6 * token.label.length);
+    const smallest = bare ? (wide ? 11 : 7) : Math.max(14, 3 + LETTER_WIDTH * token.label.length);
     const largest = bare ? this.maxTaskWidth * 0.6 : this.maxTaskWidth;
     return Math.round(smallest + (largest - smallest) * squeeze * Math.min(1, token.cost / this.scene.maxCost));
   }
@@ -49,7 +60,7 @@ export class LaneLayout extends Layout {
 
   // Line up the first tasks, and draw the others as a strip behind them.
   addWaiting(key, { tokens, count, strip }, room, place) {
-    const reserve = clamp((count - tokens.length) * STRIPE_WIDTH, 14, room.w * 0.55);
+    const reserve = clamp((count - tokens.length) * STRIPE_WIDTH, place.zone === "buffer" ? 22 : 14, room.w * 0.55);
     const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final, reserve });
     this.addTasks(line.boxes, place);
     if (line.hidden) {
@@ -108,7 +119,7 @@ export class LaneLayout extends Layout {
   // The worker's note, such as "standby" or "priority 10", shares the room with the tasks that wait there.
   addBuffer(worker, room, state) {
     const note = state ? worker.status : worker.note;
-    const noteWidth = note ? Math.ceil(note.length * NOTE_LETTER_WIDTH) + 4 : 0;
+    const noteWidth = note ? Math.ceil(note.length * LETTER_WIDTH) : 0;
     const showsNote = note && (!worker.waiting || room.w - noteWidth >= MIN_BUFFER_WIDTH);
     const indent = showsNote ? Math.min(noteWidth, room.w) : 0;
     if (showsNote) this.part(`note ${worker.name}`, `lk-note ${state}`, worker.waiting ? { ...room, w: indent } : room, note);
@@ -120,19 +131,35 @@ export class LaneLayout extends Layout {
 
   addTray(worker, tray) {
     if (!tray) return;
-    const place = { zone: "tray", worker: worker.name };
-    const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: COUNT_WIDTH + 6, h: 15 };
+    const countWidth = this.plan.trayScale.tasks < 100 ? COUNT_WIDTH : COUNT_WIDTH + 8;
+    const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: countWidth + 6, h: 15 };
     this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
-    const room = inset({ ...tray, x: tray.x + COUNT_WIDTH, w: tray.w - COUNT_WIDTH }, 0, Math.max(1, (tray.h - 20) / 2));
-    const tokens = worker.tray.map(toToken);
-    if (!this.plan.bare && this.plan.wide) {
-      this.addTasks(stack(tokens, room, this.widthOf.bind(this), this.plan.trayCapacity), place);
-      return;
-    }
-    const stripe = Math.min(2 * STRIPE_WIDTH, room.w / this.plan.trayCapacity);
+    const room = inset({ ...tray, x: tray.x + countWidth, w: tray.w - countWidth }, 0, Math.max(1, (tray.h - 20) / 2));
+    const boxes = this.plan.wide && !this.plan.bare ? this.lineUpFinished(worker, room) : this.addFinishedStrip(worker, room);
+    this.addTasks(boxes, { zone: "tray", worker: worker.name });
+  }
+
+  // Each task is as wide as it was long, on the same scale in all lanes, so a tray shows how much work was done.
+  lineUpFinished(worker, room) {
+    const scale = Math.min(this.maxTaskWidth, room.w / this.plan.trayScale.work);
+    let x = room.x;
+    return worker.tray.map(toToken).map((token) => {
+      const w = scale * workOf(token, this.scene);
+      const look = w < 3 + LETTER_WIDTH * token.label.length ? `${token.look} sliver` : token.look;
+      x += w;
+      return { ...token, ...room, x: x - w, w: Math.max(2, w - 1), look };
+    });
+  }
+
+  // Returns the latest tasks, which travel to their stripes and merge with them.
+  addFinishedStrip(worker, room) {
+    const stripe = Math.min(2 * STRIPE_WIDTH, room.w / this.plan.trayScale.tasks);
     if (worker.trayStrip) this.addStrip(`strip ${worker.name}`, "tray", { ...room, w: stripe * worker.finished }, worker.trayStrip, "right");
-    // The latest tasks travel to their stripes, and merge with them.
-    const first = worker.finished - tokens.length;
-    this.addTasks(tokens.map((token, index) => ({ ...token, ...room, x: room.x + (first + index) * stripe, w: stripe, look: `${token.look} sliver merged` })), place);
+    const first = worker.finished - worker.tray.length;
+    return worker.tray.map(toToken).map((token, index) => {
+      const w = this.widthOf(token, 0.5);
+      const x = Math.min(room.x + (first + index) * stripe, room.x + room.w - w);
+      return { ...token, ...room, x, w, look: `${token.look} merged` };
+    });
   }
 }

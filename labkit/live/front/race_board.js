@@ -54,13 +54,15 @@ class LaneView {
     const lane = scene.lanes[this.index];
     // A lane's scene can be older than the race's. A recording says when it began, a live lane when it was taken.
     const age = Math.max(0, position - (lane.t ?? scene.t - (scene.at - lane.at || 0)));
-    this.stage.draw(this.#motion.frame(scenes, index, position, animated && !resting), animated && lane.running ? age : 0);
-    setAttribute(this.element, "class", `lk-lane ${lane.phase}`);
+    const frame = this.#motion.frame(scenes, index, position, animated && !resting);
+    this.stage.draw(frame, animated && lane.running ? age : 0);
+    const small = !frame.layout.plan.wide;
+    setAttribute(this.element, "class", `lk-lane ${lane.phase}${small ? " small" : ""}`);
     setAttribute(this.element, "aria-label", lane.title);
     setAttribute(this.title.parentNode, "title", lane.say);
     setText(this.title, lane.title);
     setText(this.finding, lane.finding);
-    setText(this.status, lane.status);
+    setText(this.status, small && lane.finding ? lane.status.replace("Done in", "✓") : lane.status);
   }
 }
 

@@ -131,8 +131,7 @@ export class Stage {
     let css = `transform:translate(${x.toFixed(1)}px,${y.toFixed(1)}px);width:${Math.round(w)}px;height:${Math.round(h)}px`;
     if (offset) css += `;opacity:${offset.opacity.toFixed(2)};z-index:${offset.travels ? 2 : 1}`;
     if (task.zone === "work") css += `;background-size:${Math.round(100 * clamp(task.progress + task.pace * age, 0, MAX_PROGRESS))}% 100%, auto`;
-    const keepsLook = task.look.includes("sliver") && !task.look.includes("merged");
-    const look = offset?.look && !keepsLook ? offset.look : task.look;
+    const look = offset?.look && !task.look.includes("sliver") ? offset.look : task.look;
     const size = task.label.length > MAX_LABEL ? " long" : "";
     setAttribute(element, "class", `lk-task ${look}${size}${task.group ? ` grouped group-${task.group}` : ""}`);
     setStyle(element, css);
