@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from labkit.compare import Strategy, measure
 from labkit.results.focus import focus_of, groups_of
 from labkit.results.measures import time_text
 from labkit.results.run import Run
+from labkit.results.strategy_result import Result
 
 
 def finding(run: Run) -> str:
     """Return a phrase such as "short tasks waited 0.55 s" (the median); "" if the race is about time or safety."""
-    result = measure(run, Strategy(), [], workers=1, seconds_per_dot=0)
+    result = Result.from_run(run)
     focus = focus_of([result])
     if focus == "order":
         return f"{result.out_of_order:,} out of order" if result.out_of_order else "all in order"

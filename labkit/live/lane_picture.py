@@ -50,6 +50,7 @@ class LanePicture(Picture):
         self._workload = workload
         self._stopped = stopped
         self._total = max(workload.total, len(state.state))
+        self._done = self._where.count(states.DONE) + self._where.count(states.HANDED_OVER)
         self._over = final or (len(state.state) == self._total and state.all_finished)
 
     def lane(self) -> Scene:
@@ -66,13 +67,14 @@ class LanePicture(Picture):
             "title": self.title,
             "phase": phase,
             "status": status,
-            "finding": f"{plural(hidden, 'more worker')} not shown" if hidden else "",
+            "finding": f"{plural(hidden, 'worker')} not shown" if hidden else "",
             "say": f"{self.title}: {status}.",
             "now": round(clock, 2),
             "running": start is not None and not self._over,
             "final": self._final,
             "down": state.broker_down,
             "published": len(state.state) - self._where.count(states.UNPUBLISHED),
+            "done": self._done,
             "total": self._total,
             "maxCost": self._workload.max_cost,
             "numbered": self._workload.numbered,
@@ -86,7 +88,7 @@ class LanePicture(Picture):
         where = self._where
         if self._final and not self.state.state:
             return "stopped", "Didn't run"
-        done = where.count(states.DONE) + where.count(states.HANDED_OVER)
+        done = self._done
         setbacks = [
             f"{count:,} {words}"
             for words, places in SETBACKS.items()

@@ -77,7 +77,7 @@ class _PlayedLane(PlayedRun):
             stopped=self._stopped,
         ).lane()
         if final and lane["phase"] == "done" and (words := finding(self.run)):
-            lane["finding"] = words
+            lane["finding"] = "; ".join(filter(None, [words, lane["finding"]]))
             lane["say"] = f"{lane['say'].removesuffix('.')}; {words}."
         return lane
 

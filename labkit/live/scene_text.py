@@ -42,7 +42,7 @@ def _race_text(scene: Scene) -> str:
     lines = [scene["title"], *textwrap.wrap(scene["caption"], WIDTH)]
     for lane in scene["lanes"]:
         finished = [worker["finished"] for worker in lane["workers"]]
-        filled = min(BAR_LENGTH, BAR_LENGTH * sum(finished) // max(1, lane["total"]))
+        filled = BAR_LENGTH * lane["done"] // max(1, lane["total"])
         lines.append(f"{called(lane['title'], TITLE_WIDTH):<{TITLE_WIDTH}} {_bar(filled)} {lane['status']}")
         details = [lane["finding"]]
         if ready := sum(queue["count"] for queue in lane["queues"]):

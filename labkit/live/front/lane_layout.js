@@ -20,6 +20,11 @@ function stripImage(letters, direction) {
   return `linear-gradient(to ${direction},${stops})`;
 }
 
+// Return what tells a queue from the others in its lane: "Bakery" for "tasks.Bakery", and "9 more" for "9 more queues".
+function briefName(name) {
+  return name.replace(/^tasks\.(?!\d+$)/, "").replace(/^(\d+ more) queues$/, "$1");
+}
+
 // Return a task's cost as a share of the highest one. Even the shortest task has to remain visible.
 function workOf(token, lane) {
   return clamp(token.cost / lane.maxCost, 0.1, 1);
@@ -78,8 +83,9 @@ export class LaneLayout extends Layout {
   addQueue(queue, index) {
     const tube = this.plan.queues[index];
     const state = this.addTube(queue, index);
+    const name = queue.name || "Queue";
     const count = this.plan.wide && tube.label.y < tube.y - 8 ? `${queue.count} ready` : String(queue.count);
-    this.part(`queue name ${index}`, `lk-label ${state}`, tube.label, queue.name || "Queue", "", this.scene.down ? "down" : count);
+    this.part(`queue name ${index}`, `lk-label ${state}`, tube.label, this.plan.wide ? name : briefName(name), "", this.scene.down ? "down" : count);
     if (queue.note && this.scene.queues.length === 1) {
       const below = { x: 0, y: tube.y + tube.h + 1, w: 2 * tube.x + tube.w, h: 15 };
       this.part("queue note", "lk-count", below, queue.note);
@@ -135,7 +141,8 @@ export class LaneLayout extends Layout {
     const label = { x: tray.x, y: centerOf(tray).y - 7.5, w: countWidth + 6, h: 15 };
     this.part(`tray ${worker.name}`, "lk-label finished", label, `${worker.word === "handed over" ? "→" : "✓"}${worker.finished}`);
     const room = inset({ ...tray, x: tray.x + countWidth, w: tray.w - countWidth }, 0, Math.max(1, (tray.h - 20) / 2));
-    const boxes = this.plan.wide && !this.plan.bare ? this.lineUpFinished(worker, room) : this.addFinishedStrip(worker, room);
+    const oneByOne = this.plan.wide && !this.plan.bare && worker.tray.length === worker.finished;
+    const boxes = oneByOne ? this.lineUpFinished(worker, room) : this.addFinishedStrip(worker, room);
     this.addTasks(boxes, { zone: "tray", worker: worker.name });
   }
 
