@@ -1,99 +1,200 @@
-"""Run the same tasks with one strategy after the other, and print the results.
+"""Race dispatch strategies on the same tasks, and print a table and a verdict.
 
-A workload is equal, growing, alternating, random, bursts or steady, with its settings after a colon:
-alternating:count=20,heavy=8; or a file with a row for each task, as `labkit plan` takes it.
-A strategy is "default" (nothing is set) or its settings: prefetch=1, ack=automatic, queue_type=quorum,
-publish_first=yes, priorities=10/0, confirms=no, workers=4 or speeds=1/1/0.5, with commas between them.
+examples:
+  labkit compare --list
+  labkit compare --scenario flood
+  labkit compare --scenario uneven --strategy prefetch=2 --strategy polling
+  labkit compare --workload "5,1,5,1" --fault crash:worker-1@0.3
+  labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
+  labkit compare --code priority-queue
+
+A strategy is a name from --list, settings, or both: priority-queue,prefetch=5.
+The settings include prefetch=1, ack=automatic, queue_type=quorum,
+publish_first=yes, priorities=10/0, confirms=no, workers=4 and speeds=1/1/0.5.
+
+A workload is a list of costs in dots ("5,1,5,1" or "12x10 60x0.2"), a file with
+a row for each task, or equal, growing, alternating, random, bursts or steady,
+with settings after a colon: alternating:count=20,heavy=8.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
+import re
 import shutil
 import sys
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
-from labkit.commands.reading_options import add_reading, add_speeds, parse_speeds, read_workload
+from labkit.commands.reading_options import (
+    add_reading,
+    add_speeds,
+    parse_speeds,
+    read_workload,
+)
 from labkit.errors import UsageError
+from labkit.log import ignoring
 from labkit.setup import bootstrap
 from labkit.setup.progress import say
+from labkit.words import called, listed
 
-SECONDS_PER_DOT = 0.1  # seconds
+if TYPE_CHECKING:
+    from labkit.compare import Comparison, ComparisonPlan
+
+DEFAULT_WORKLOAD = "alternating"
 ASKED_FROM = 600.0  # seconds: a comparison that takes longer does not start without a question
+MAX_TITLE_LENGTH = 40  # characters
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the arguments of ``labkit compare``."""
+    """Declare the arguments of ``labkit compare``. None has a default, which would override a scenario's value."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    option = partial(arguments.add_option, parser)
+    parser.usage = "%(prog)s [--scenario NAME] [--strategy S]... [--workload W] [options]"
+
+    what = parser.add_argument_group("what to compare (a scenario supplies whatever you leave out)")
+    option = partial(arguments.add_option, what)
+    option("--scenario NAME", "ready-made tasks, workers, faults and strategies; see --list")
+    option("--strategy S", "a strategy; repeat for more (default: round-robin and prefetch)", action="append")
+    option("--workload W", f"costs, a file or a name (default: {DEFAULT_WORKLOAD}, heavy and light tasks)")
     option("--workers N", "number of workers (default: 2); a strategy can have its own")
-    add_speeds(parser, "the speed of each worker instead of their number")
-    tasks = "the tasks, or a file with them (default: alternating, heavy and light ones in turn)"
-    option("--workload W", tasks, default="alternating")
-    strategies = "a strategy; repeat the option for more (default: default and prefetch=1)"
-    parser.add_argument("--strategy", action="append", metavar="S", help=strategies)
-    option("--seconds-per-dot X", "seconds of work for each dot", arguments.above_zero, SECONDS_PER_DOT)
-    option("--speed-up X", "make work and pauses X times as fast", arguments.above_zero, 1.0)
-    option("--repeat N", "run each strategy N times; its fastest run counts", arguments.positive, 1)
-    option("--save DIR", "write the chart, the runs and the table (CSV) to this directory", Path)
-    parser.add_argument("--yes", action="store_true", help="start without a question, however long it takes")
+    add_speeds(what, "the speed of each worker instead of their number")
+    option(
+        "--fault F", "crash:worker-1@1.5, join@2, restart-broker@1 or none; repeat for more", action="append"
+    )
+    option("--latency TIME", "delay each way between the workers and the broker: 25ms or 0.025")
+    option("--focus F", "what the verdict is about: time, class, key, order or safety")
+    option("--seconds-per-dot X", "seconds of work for each dot (default: 0.1)", arguments.above_zero)
+
+    how = parser.add_argument_group("how to run it")
+    option = partial(arguments.add_option, how)
+    turns = how.add_mutually_exclusive_group()
+    turns.add_argument("--in-turn", action="store_const", const=True, help="run one strategy after another")
+    turns.add_argument(
+        "--race",
+        dest="in_turn",
+        action="store_const",
+        const=False,
+        help="run them at the same time, even if they would disturb each other",
+    )
+    option("--speed-up X", "make work, pauses and faults X times as fast", arguments.above_zero)
+    option("--repeat N", "run each strategy N times; its best run counts", arguments.positive)
+    option("--save DIR", "write the runs, the table (CSV) and every chart (PNG and SVG) there", Path)
+    how.add_argument("--yes", action="store_true", help="start without asking, however long it takes")
+
+    instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
+    instead.add_argument("--list", action="store_true", help="list the strategies and scenarios")
+    instead.add_argument(
+        "--code",
+        nargs="?",
+        const="",
+        metavar="S",
+        help="print the plain pika code of this strategy, of those you selected, or of all",
+    )
     add_reading(parser)
 
 
 def run(args: argparse.Namespace) -> int:
     """Compare the strategies, print the table, and save the results if ``--save`` is given."""
     bootstrap.ensure_environment(args.argv)
-    from labkit import tasks
-    from labkit.compare import Strategy, save
-    from labkit.compare.compare import file_names
-    from labkit.compare.time_estimate import plan_runs
+    if args.list:
+        _print_catalog()
+        return 0
+    if args.code is not None:
+        _print_code(args)
+        return 0
+    from labkit.compare import file_names, plan_comparison, save
     from labkit.lab import Lab
 
-    strategies = [Strategy.parse(text) for text in args.strategy or ("default", "prefetch=1")]
-    workload: Sequence[tasks.Task]
-    if Path(args.workload).is_file() or "." in args.workload.partition(":")[0]:
-        workload = recorded = read_workload(args.workload, args)
-        say(f"{recorded.understood}.")
-    else:
-        workload = tasks.from_text(args.workload)
+    settings = _settings(args)
+    plan = plan_comparison(**settings)
     if args.save is not None:  # before a long run, not after it
-        arguments.create_folder(args.save, file_names(one.label for one in strategies))
-    settings: dict[str, Any] = {
-        "speeds": parse_speeds(args.speeds), "seconds_per_dot": args.seconds_per_dot, "speed_up": args.speed_up,
-        "repeat": args.repeat,
-    }  # fmt: skip
-    workers = _workers(args.workers)
-    planned = plan_runs(strategies, workload, workers, **settings)
-    if planned.seconds >= ASKED_FROM and not args.yes:
-        _ask(str(planned))
+        arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
+    _print_plan(plan)
+    if plan.seconds >= ASKED_FROM and not args.yes:
+        _ask(str(plan))
     with (
         arguments.broker_meanwhile(install=False) as broker,
         Lab("compare", broker=broker, say=say) as lab,
     ):
-        comparison = lab.compare(strategies, workload, workers, **settings, say=say)
-    width = shutil.get_terminal_size().columns
-    say(f"{comparison.table(width)}\n\nWhat the rows mean:")
-    for heading, meaning in comparison.meanings.items():
-        say(textwrap.fill(f"{heading}: {meaning}", width, initial_indent="  ", subsequent_indent="    "))
+        comparison = lab.compare(**settings, say=say)
+    _print_results(comparison)
     if args.save is not None:
         paths = save(comparison, args.save)
         arguments.remember_files(paths)
-        say("\n".join(f"  {path}" for path in paths))
+        say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
     return 0
 
 
-def _ask(estimate: str) -> None:
-    """Ask whether to start something that takes long. UsageError if the answer is no, or if nobody can answer."""
-    do = "Go on with --yes, or make it shorter with --speed-up."
-    if not sys.stdin.isatty():
-        raise UsageError(estimate, do=do)
-    if input(f"{estimate} Start it? [y/N] ").strip().lower() not in ("y", "yes"):
-        raise UsageError("Nothing was started.", do=do)
+def _settings(args: argparse.Namespace) -> dict[str, Any]:
+    """Return the options that were given, as arguments of ``compare``."""
+    from labkit.commands.fault_option import parse_faults, parse_latency
+    from labkit.commands.strategy_option import parse_strategies
+
+    settings = {
+        "scenario": args.scenario,
+        "strategies": parse_strategies(args.strategy) if args.strategy else None,
+        "workers": _workers(args.workers),
+        "speeds": parse_speeds(args.speeds),
+        "faults": parse_faults(args.fault) if args.fault else None,
+        "latency": None if args.latency is None else parse_latency(args.latency),
+        "focus": args.focus,
+        "seconds_per_dot": args.seconds_per_dot,
+        "in_turn": args.in_turn,
+        "speed_up": args.speed_up,
+        "repeat": args.repeat,
+        **_workload_settings(args),
+    }
+    return {name: value for name, value in settings.items() if value is not None}
+
+
+def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
+    """Return the workload and its title; nothing if the scenario's own tasks are used."""
+    from labkit import tasks
+    from labkit.tasks.typed_costs import looks_like_costs
+
+    text = args.workload
+    if text is not None and _is_file_name(text):
+        return _file_settings(args)
+    if args.key or args.task_class or args.priority:
+        raise UsageError(
+            "--key, --class and --priority name columns of a file, but the workload isn't a file.",
+            do="Add --workload FILE. A strategy's settings go after its name: --strategy NAME,SETTING=VALUE.",
+        )
+    if text is None and args.scenario is not None:
+        return {}
+    if text is None:
+        text = DEFAULT_WORKLOAD
+    kind = "Costs" if looks_like_costs(text) else "Workload"
+    title = called(" ".join([kind, *text.split()]), MAX_TITLE_LENGTH)
+    return {"workload": tasks.from_text(text), "title": title}
+
+
+def _is_file_name(text: str) -> bool:
+    """Return True for an existing file, and for text that looks like a file name rather than costs or a workload."""
+    # A long list of costs is too long for a file name.
+    with ignoring(OSError):
+        if Path(text).is_file():
+            return True
+    return bool(re.search(r"[/\\]|\.[A-Za-z]\w*$", text))
+
+
+def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
+    from labkit.tasks import MAX_COST
+    from labkit.tasks.reading.recorded import SECONDS_PER_DOT
+
+    workload = read_workload(args.workload, args)
+    _say_wrapped(f"{workload.understood}.")
+    settings: dict[str, Any] = {"workload": workload, "title": Path(args.workload).name}
+    # A file has seconds, so any length of a dot will do, provided that its longest task isn't too many dots.
+    shortest_dot = float(workload.seconds.max()) / MAX_COST
+    if shortest_dot > (args.seconds_per_dot or SECONDS_PER_DOT):
+        settings["seconds_per_dot"] = math.ceil(shortest_dot)
+    return settings
 
 
 def _workers(text: str | None) -> int | None:
@@ -101,5 +202,76 @@ def _workers(text: str | None) -> int | None:
         return None if text is None else int(text)
     except ValueError as error:
         raise UsageError(
-            f"--workers is {text!r}.", do="Give a number; for the speed of each there is --speeds 1,1,2."
+            f"--workers is {text!r}.", do="Give a number, or each worker's speed with --speeds 1,1,2."
         ) from error
+
+
+def _ask(estimate: str) -> None:
+    """Ask whether to start something that takes long. UsageError if the answer is no, or if nobody can answer."""
+    do = "Start it with --yes, or make it shorter with --speed-up."
+    if not sys.stdin.isatty():
+        raise UsageError(estimate, do=do)
+    if input(f"{estimate} Start it? [y/N] ").strip().lower() not in ("y", "yes"):
+        raise UsageError("Nothing was started.", do=do)
+
+
+def _print_plan(plan: ComparisonPlan) -> None:
+    from labkit.compare import SCENARIOS
+
+    _say_wrapped(f"{plan.title}: {plan.description}")
+    # A scenario's own description already mentions its faults.
+    if plan.faults and all(plan.description != scenario.description for scenario in SCENARIOS.values()):
+        _say_wrapped(f"In each run, {listed([str(fault) for fault in plan.faults])}.")
+    if plan.races:
+        _say_wrapped(f"The {len(plan.strategies)} strategies run at the same time, on separate queues.")
+    elif plan.in_turn:
+        _say_wrapped(plan.in_turn)
+
+
+def _print_results(comparison: Comparison) -> None:
+    table = comparison.table(shutil.get_terminal_size().columns)
+    say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")
+    _say_wrapped(comparison.text)
+    say("\nWhat the rows mean:")
+    for heading, meaning in comparison.meanings.items():
+        _say_wrapped(f"  {heading}: {meaning}", indent=4)
+
+
+def _print_catalog() -> None:
+    from labkit.compare import SCENARIOS, STRATEGIES
+
+    say("Strategies (--strategy NAME):")
+    _print_entries({name: strategy.summary for name, strategy in STRATEGIES.items()})
+    say("\nScenarios (--scenario NAME):")
+    _print_entries(
+        {name: f"{scenario.title}: {scenario.description}" for name, scenario in SCENARIOS.items()}
+    )
+
+
+def _print_entries(summaries: Mapping[str, str]) -> None:
+    width = max(map(len, summaries))
+    for name, summary in summaries.items():
+        _say_wrapped(f"  {name:<{width}}  {summary}", indent=width + 4)
+
+
+def _print_code(args: argparse.Namespace) -> None:
+    """Print the pika code of the strategies, with everything else as comments, so that the output is valid Python."""
+    from labkit.commands.strategy_option import parse_strategies
+    from labkit.compare import STRATEGIES
+    from labkit.compare.scenarios import scenario_of
+
+    strategies = parse_strategies(filter(None, [args.code, *(args.strategy or ())]))
+    if not strategies:
+        strategies = list(scenario_of(args.scenario).strategies if args.scenario else STRATEGIES.values())
+    listings = []
+    for strategy in strategies:
+        heading = f"{strategy.label}: {strategy.summary}" if strategy.summary else strategy.label
+        comment = textwrap.fill(heading, 79, initial_indent="# ", subsequent_indent="# ")
+        listings.append(f"{comment}\n\n{strategy.pika_code().rstrip()}")
+    say("\n\n\n".join(listings))
+
+
+def _say_wrapped(text: str, indent: int = 0) -> None:
+    """Print a paragraph that fits the terminal; lines after the first are indented."""
+    width = max(shutil.get_terminal_size().columns, 2 * indent)
+    say(textwrap.fill(text, width, subsequent_indent=" " * indent, break_on_hyphens=False))

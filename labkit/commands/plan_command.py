@@ -1,9 +1,9 @@
 """Find the prefetch and the number of workers that your own workload needs.
 
 FILE has a row for each task, with the time at which it arrived and how long it took: a CSV, Excel or JSON export of
-a database, of logs or monitoring, the answer of Flower's /api/tasks, or a run that `labkit tap` saved. A model of
-RabbitMQ's dispatch replays all tasks with each setting. Then real workers do the busiest part on your broker, to
-check the model.
+a database, of logs or monitoring, the answer of Flower's /api/tasks, or a run that `labkit tap` saved. With durations
+alone, all tasks arrive at once. A model of RabbitMQ's dispatch replays all tasks with each setting. Then real workers
+do the busiest part on your broker, to check the model.
 """
 
 from __future__ import annotations

@@ -15,7 +15,7 @@ COLUMNS = {
     "arrival": "when a task arrived",
     "took": "how long the work took",
     "start": "when the work began, instead of --took",
-    "end": "and when it ended",
+    "end": "when the work ended, together with --start",
 }
 READING_OPTIONS = (
     *COLUMNS,
@@ -31,7 +31,7 @@ READING_OPTIONS = (
 
 def add_reading(parser: argparse.ArgumentParser) -> None:
     """Declare the options that say how to read a file."""
-    reading = parser.add_argument_group("how to read the file with the tasks, if that is ambiguous")
+    reading = parser.add_argument_group("how to read a file of tasks, if the lab can't tell")
     for name, explanation in COLUMNS.items():
         reading.add_argument(f"--{name}", default="", metavar="COLUMN", help=explanation)
     for option, name, explanation in (
@@ -42,12 +42,12 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
         reading.add_argument(
             option, dest=name, default="", metavar="COLUMN", help=f"{explanation} (none: ignore it)"
         )
-    units = "of plain numbers: s, ms, us, ns, min or h; of 1:23: m:ss or h:mm"
+    units = "the unit of plain numbers (s, ms, us, ns, min or h), or of 1:23 (m:ss or h:mm)"
     reading.add_argument("--unit", default="", metavar="U", help=units)
     orders = ("day-first", "month-first", "year-first")
-    reading.add_argument("--dates", default="", choices=orders, help="of 01/02/2026")
-    reading.add_argument("--decimal", default="", choices=("point", "comma"), help="of 1,234")
-    reading.add_argument("--sheet", metavar="NAME", help="of a workbook (default: the longest)")
+    reading.add_argument("--dates", default="", choices=orders, help="how to read 01/02/2026")
+    reading.add_argument("--decimal", default="", choices=("point", "comma"), help="the decimal separator")
+    reading.add_argument("--sheet", metavar="NAME", help="which sheet of a workbook (default: the longest)")
 
 
 def parse_reading(args: argparse.Namespace) -> dict[str, str]:

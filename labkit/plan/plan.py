@@ -14,6 +14,7 @@ from labkit.plan.worker_counts import TriedSettings
 from labkit.tasks.reading.recorded import RecordedWorkload
 
 PREFETCHES: tuple[int | None, ...] = (1, 10, None)
+BATCH_WORKERS = (1, 2, 4, 8, 16)  # tried by default if all tasks arrive at once
 
 
 class Plan(TriedSettings):
@@ -48,13 +49,15 @@ def plan(
 
     ``workers`` is one number or several. By default there is one for each of the ``speeds``. Without these, it is the
     smallest number with which the tasks wait no longer than ``wait`` allows, such as ``"95% < 30s"`` (default: 95 %
-    wait no longer than an average task takes). ``redelivered`` is the share of deliveries that are done again because a
-    worker failed.
+    wait no longer than an average task takes). If all tasks arrive at once, the default is to compare the total time
+    with 1 to 16 workers. ``redelivered`` is the share of deliveries that are done again because a worker failed.
     """
     if not isinstance(workload, RecordedWorkload):
         raise checks.refused("workload", workload, "Give what tasks.read(FILE) returned.")
     checks.number("redelivered", redelivered, most=0.99)
     target = Target.parse(wait) if isinstance(wait, str) else wait
+    if workers is None and speeds is None and target is None and not workload.arrivals[-1]:
+        workers = [number for number in BATCH_WORKERS if number <= len(workload)]
     search = workers is None and (target is not None or speeds is None)
     if search and target is None:
         target = Target(0.95, float(workload.seconds.mean()))

@@ -33,15 +33,25 @@ def title(tried: TriedSettings) -> str:
     if len(tried.numbers) == 1:
         return f"{workers} with {limit}: {_compared(tried, best)}"
     numbers = [*tried.numbers[:2], *tried.numbers[2:][-1:]]
-    first, *others = (duration(tried.setting(one, best.prefetch).waited_95) for one in numbers)
-    text = f"95 % of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
+    settings = [tried.setting(number, best.prefetch) for number in numbers]
+    if tried.is_batch:
+        first, *others = (duration(tried.cost(setting)) for setting in settings)
+        text = f"With {limit}, all tasks are done in {first} with {plural(numbers[0], 'worker')}"
+    else:
+        first, *others = (duration(setting.waited_95) for setting in settings)
+        text = f"95 % of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
     return listed([text, *(f"{wait} with {one:,}" for wait, one in zip(others, numbers[1:], strict=True))])
 
 
 def _compared(tried: TriedSettings, best: Setting) -> str:
     """Compare the best setting with the worst one that has the same number of workers."""
     least = tried.cost(best)
-    text = f"a burst takes {duration(least)}" if tried.by_burst else _waits("95 % of the tasks", least)
+    if tried.is_batch:
+        text = f"all tasks are done in {duration(least)}"
+    elif tried.by_burst:
+        text = f"a burst takes {duration(least)}"
+    else:
+        text = _waits("95 % of the tasks", least)
     others = [one for one in tried.settings if one.workers == best.workers]
     worst = max(others, key=tried.cost)
     most, limit = tried.cost(worst), prefetch_limit(worst.prefetch)
@@ -72,8 +82,9 @@ def sentence(tried: TriedSettings) -> str:
     if best.waited_longest:
         some = [_waits("Half of the tasks", best.waited_median)] * bool(best.waited_95)
         waits = ", ".join([*some, _waits("95 %", best.waited_95), f"one {duration(best.waited_longest)}"])
-    parts.append(f"{waits}; the workers are busy {share(best.busy)} of the time.")
-    if tried.by_burst:
+    if tried.target or not tried.is_batch:
+        parts.append(f"{waits}; the workers are busy {share(best.busy)} of the time.")
+    if tried.by_burst and not tried.is_batch:
         half, longest = duration(best.burst_median or 0), duration(best.burst_longest or 0)
         parts.append(
             f"Of {len(tried.bursts) - 1} bursts half are done within {half}, the longest takes {longest}."
@@ -90,6 +101,8 @@ def notes(tried: TriedSettings) -> list[str]:
     reason = ""
     if not cost:
         reason = "hardly any task waits" if best.waited_longest else "no task waits"
+    elif cost <= SIMILAR * tried.cost(more) and tried.is_batch:
+        reason = "the longest task decides the total time"
     elif cost <= SIMILAR * tried.cost(more) and tried.by_burst:
         reason = "a burst takes as long as its longest task"
     elif cost <= SIMILAR * tried.cost(more) and tried.redelivered:
@@ -121,23 +134,30 @@ def _too_long_held(tried: TriedSettings, setting: Setting) -> str:
 
 
 def rows(tried: TriedSettings) -> list[Mapping[str, float | int | None]]:
-    """Return the settings as dictionaries with the ``COLUMNS``: seconds, ``busy`` from 0 to 1, None for no limit."""
+    """Return the settings as dictionaries with the ``COLUMNS``: seconds, ``busy`` from 0 to 1, None for no limit.
+
+    If all tasks arrive at once, ``total_time`` follows.
+    """
+    attributes = {name: name for name in COLUMNS}
+    if tried.is_batch:
+        attributes["total_time"] = "burst_longest"
     return [
         {
-            name: round(value, 3) if isinstance(value := getattr(one, name), float) else value
-            for name in COLUMNS
+            column: round(value, 3) if isinstance(value := getattr(setting, attribute), float) else value
+            for column, attribute in attributes.items()
         }
-        for one in tried.settings
+        for setting in tried.settings
     ]
 
 
 def to_csv(tried: TriedSettings, path: str | Path) -> Path:
     """Write the rows to a CSV file and return its path."""
     path = Path(path)
+    records = rows(tried)
     with path.open("w", encoding="utf-8", newline="") as file:
-        writer = csv.DictWriter(file, COLUMNS)
+        writer = csv.DictWriter(file, list(records[0]))
         writer.writeheader()
-        writer.writerows(row | {"prefetch": row["prefetch"] or "none"} for row in map(dict, rows(tried)))
+        writer.writerows(row | {"prefetch": row["prefetch"] or "none"} for row in map(dict, records))
     return path
 
 
@@ -146,16 +166,19 @@ def table(tried: TriedSettings, form: str = "simple") -> str:
     from tabulate import tabulate
 
     head = ["workers", "prefetch", "waited: half", "95 %", "longest", "busy"]
-    bursty = tried.by_burst
+    bursty = tried.by_burst and not tried.is_batch
     lines = [
         [
             f"{one.workers:,}", str(one.prefetch or "no limit"), duration(one.waited_median),
             duration(one.waited_95), duration(one.waited_longest), share(one.busy),
             *([duration(one.burst_median or 0), duration(one.burst_longest or 0)] if bursty else []),
+            *([duration(one.burst_longest or 0)] if tried.is_batch else []),
             *(["yes" if one.on_time else "no"] if tried.target else []),
         ]
         for one in tried.settings
     ]  # fmt: skip
     head += ["burst: half", "longest"] * bursty
+    if tried.is_batch:
+        head.append("total time")
     head += [f"{tried.target.share * 100:g} % < {duration(tried.target.seconds)}"] if tried.target else []
     return tabulate(lines, head, form, disable_numparse=True, stralign="right")

@@ -80,8 +80,15 @@ class TriedSettings:
         return min(fewest or safe, key=lambda one: (round(self.cost(one), 3), one.workers))
 
     @property
+    def is_batch(self) -> bool:
+        """True if all tasks arrive at once, as a single burst."""
+        return not self.workload.arrivals[-1]
+
+    @property
     def by_burst(self) -> bool:
         """True if the tasks come in bursts, and the workers decide how long one takes, not the tasks' arrival."""
+        if self.is_batch:
+            return True
         arrivals, edges = self.workload.arrivals, np.array(self.bursts)
         if len(edges) <= 2 or len(arrivals) < TASKS_OF_BURST * (len(edges) - 1):
             return False
@@ -116,6 +123,7 @@ class TriedSettings:
         work = float((replayed.finished - replayed.started).sum()) / (1 - self.redelivered)
         took = np.maximum.reduceat(replayed.finished, self.bursts[:-1]) - arrivals[self.bursts[:-1]]
         held = ((prefetch or 1) - 1) * seconds.mean() + seconds.max()
+        has_bursts = len(took) > 1 or self.is_batch
         return Setting(
             workers=workers,
             prefetch=prefetch,
@@ -123,8 +131,8 @@ class TriedSettings:
             waited_95=up_to(waited),
             waited_longest=float(waited.max()),
             busy=min(1.0, work / (workers * (float(replayed.finished.max()) or 1.0))),
-            burst_median=float(np.median(took)) if len(took) > 1 else None,
-            burst_longest=float(took.max()) if len(took) > 1 else None,
+            burst_median=float(np.median(took)) if has_bursts else None,
+            burst_longest=float(took.max()) if has_bursts else None,
             on_time=self.target is None or float(np.mean(waited < self.target.seconds)) >= self.target.share,
             held=float(held / min(self.speeds) if prefetch else (replayed.finished - arrivals).max()),
         )

@@ -1,52 +1,229 @@
 """``labkit compare``: its options, what it prints and saves, and what it refuses."""
 
+import ast
 import sys
 from types import SimpleNamespace
 
 import pytest
 from command_line import labkit_here
+from hypothesis import given, settings
+from hypothesis import strategies as st
 from terminal import labkit
 
-from labkit import tasks
+from labkit import compare
 from labkit.commands import arguments
+from labkit.commands.fault_option import parse_faults
+from labkit.compare import SCENARIOS, STRATEGIES, Fault
+from labkit.compare.faults import PHRASES, WORKER_FAULTS
 from labkit.errors import UsageError
+from labkit.results.run import Run
 
 LIMIT = 120  # seconds for a command on a busy machine
+NEEDS_BROKER = "This is where the broker would start."
+VIP_LANE = """
+from __future__ import annotations
+
+from labkit.compare import Strategy
+
+class VipLane(Strategy):
+    "Reserve the first worker for one customer."
+
+    def queue_for(self, task, workers):
+        return "vip" if task.key == "Bakery" else "standard"
+
+    def queues_for(self, worker, queues):
+        return ["vip"] if worker == 0 else ["standard"]
+
+if __name__ == "__main__":
+    raise SystemExit("not for the command")
+"""
 
 
-def test_the_command_prints_the_table_and_saves_the_results(broker, tmp_path):
+@pytest.fixture(autouse=True)
+def no_broker(monkeypatch):
+    """Make a command that runs in this process stop where it would start the broker."""
+
+    def refuse(**_):
+        raise UsageError(NEEDS_BROKER)
+
+    monkeypatch.setattr(arguments, "find_broker", refuse)
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    monkeypatch.setenv("COLUMNS", "500")
+
+
+@pytest.fixture
+def planned(monkeypatch, capsys):
+    """Return a function that runs the command up to the broker's start, and returns its plan and its output."""
+
+    def run(*options):
+        plans = []
+        plan_comparison = compare.plan_comparison
+
+        def record(**given):
+            plans.append(plan_comparison(**given))
+            return plans[0]
+
+        with monkeypatch.context() as patch:
+            patch.setattr(compare, "plan_comparison", record)
+            labkit_here("compare", *map(str, options))
+        printed = capsys.readouterr()
+        assert NEEDS_BROKER in printed.err
+        return plans[0], printed.out
+
+    return run
+
+
+def test_the_command_races_a_strategy_from_a_file_and_saves_the_results(broker, tmp_path):
+    (tmp_path / "mine.py").write_text(VIP_LANE)
+    (tmp_path / "jobs.csv").write_text("customer;duration\nBakery;0,05\n" + "Megastore;0,05\n" * 5)
+    results = tmp_path / "results"
     done = labkit(
-        "compare", "--speeds", "1,3", "--workload", "equal:count=6,cost=1", "--strategy", "default", "--strategy",
-        "prefetch=1", "--seconds-per-dot", "0.02", "--save", str(tmp_path / "results"), timeout=LIMIT,
-    )  # fmt: skip
+        *("compare", "--workload", str(tmp_path / "jobs.csv"), "--save", str(results)),
+        *("--strategy", "default", "--strategy", f"{tmp_path / 'mine.py'}:VipLane,prefetch=1"),
+        timeout=LIMIT,
+    )
     assert done.returncode == 0, done.stderr
-    assert "no prefetch limit" in done.stdout
-    assert "6 of 6" in done.stdout
-    assert sorted(path.name for path in (tmp_path / "results").iterdir()) == [
-        "1-no-prefetch-limit.jsonl",
-        "2-prefetch-1.jsonl",
-        "comparison.csv",
-        "comparison.png",
+    output = " ".join(done.stdout.split())
+    assert "2 keys from `customer`" in output
+    assert "run at the same time" in output
+    assert "6 of 6 6 of 6" in output
+    assert "tasks per worker 3/3 1/5" in output
+    names = {path.name for path in results.iterdir()}
+    assert {"1-no-prefetch-limit.jsonl", "comparison.csv", "comparison.png", "timeline.png"} <= names
+    assert {path.stem for path in results.glob("*.png")} == {path.stem for path in results.glob("*.svg")}
+    assert Run.load(results / "2-viplane.jsonl").about["title"] == "jobs.csv"
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_options_that_are_not_given_leave_the_scenario_as_it_is(planned, name):
+    scenario = SCENARIOS[name]
+    plan, printed = planned("--scenario", name)
+    assert plan.strategies == list(scenario.strategies)
+    assert (plan.latency, plan.faults, plan.focus) == (scenario.latency, scenario.faults, scenario.focus)
+    assert plan.entries[0].speeds == scenario.speeds
+    assert f"{scenario.title}: {scenario.description}" in printed
+
+
+def test_options_that_are_given_override_the_scenario(planned):
+    plan, printed = planned(
+        *("--scenario", "crash", "--strategy", "polling,interval=2", "--speeds", "1,3", "--latency", "25ms"),
+        *("--fault", "join@2", "--fault", "slow-down:2@1,5", "--focus", "order", "--workload", "0.5,1"),
+        *("--seconds-per-dot", "0.02", "--repeat", "3"),
+    )
+    assert plan.strategies == [compare.Strategy.named("polling", interval=2)]
+    assert (plan.entries[0].speeds, plan.latency, plan.focus) == ((1, 3), 0.025, "order")
+    assert (plan.pace, plan.repeat, [task.cost for task in plan.tasks]) == (0.02, 3, [0.5, 1])
+    assert plan.faults == (Fault("slow down", "worker-2", 1.5), Fault("join", after=2))
+    assert "another worker joins after 2 s" in printed
+    assert planned("--scenario", "crash", "--fault", "none")[0].faults == ()
+    assert planned("--scenario", "latency", "--latency", "0")[0].latency == 0
+
+
+@pytest.mark.parametrize(
+    ("options", "races"),
+    [(["latency"], False), (["latency", "--race"], True), (["flood"], True), (["flood", "--in-turn"], False)],
+)
+def test_the_command_says_whether_strategies_race_and_why_not(planned, options, races):
+    plan, printed = planned("--scenario", *options)
+    assert plan.races == races
+    assert ("run at the same time" if races else plan.in_turn) in printed
+
+
+def test_a_list_of_costs_may_be_longer_than_a_file_name(planned):
+    assert len(planned("--workload", "0.1," * 2000)[0].tasks) == 2000
+
+
+def test_tasks_of_many_hours_can_be_sped_up(planned, tmp_path):
+    (tmp_path / "jobs.csv").write_text("duration_h\n30\n1\n")
+    plan, _ = planned("--workload", tmp_path / "jobs.csv", "--speed-up", "3600")
+    assert [task.cost * plan.pace for task in plan.tasks] == pytest.approx([30, 1])
+
+
+def test_the_list_has_every_strategy_and_scenario_and_needs_no_broker(capsys):
+    assert labkit_here("compare", "--list") == 0
+    lines = dict(
+        line.split(None, 1) for line in capsys.readouterr().out.splitlines() if line.startswith("  ")
+    )
+    assert list(lines) == [*STRATEGIES, *SCENARIOS]
+    assert all(lines[name] == strategy.summary for name, strategy in STRATEGIES.items())
+
+
+@pytest.mark.parametrize(
+    ("options", "strategies"),
+    [
+        (["--code"], list(STRATEGIES.values())),
+        (["--code", "prefetch=7"], [compare.Strategy(prefetch=7)]),
+        (["--code", "--strategy", "polling"], [STRATEGIES["polling"]]),
+        (["--code", "--scenario", "flood"], SCENARIOS["flood"].strategies),
+    ],
+)
+def test_the_pika_code_is_valid_python_and_needs_no_broker(capsys, options, strategies):
+    assert labkit_here("compare", *options) == 0
+    expected = "\n".join(strategy.pika_code() for strategy in strategies)
+    assert ast.dump(ast.parse(capsys.readouterr().out)) == ast.dump(ast.parse(expected))
+
+
+def test_a_file_may_define_a_class_or_a_ready_strategy_and_runs_once(planned, tmp_path):
+    path = tmp_path / "my strategies.py"
+    path.write_text(VIP_LANE + "careful = VipLane(prefetch=3)\nprint('running the file')\n")
+    (tmp_path / "only.py").write_text(VIP_LANE)
+    plan, printed = planned(
+        *("--scenario", "flood", "--strategy", f"{path}:VipLane", "--strategy", f"{path}:careful,workers=5"),
+        *("--strategy", f"{tmp_path / 'only.py'},prefetch=2", "--strategy", "prefetch=1,name=worker.py"),
+    )
+    assert [
+        (type(strategy).__name__, strategy.prefetch, strategy.workers) for strategy in plan.strategies
+    ] == [
+        ("VipLane", None, None),
+        ("VipLane", 3, 5),
+        ("VipLane", 2, None),
+        ("Strategy", 1, None),
     ]
+    assert printed.count("running the file") == 1
+
+
+@pytest.mark.parametrize(
+    ("source", "suffix", "said"),
+    [
+        ("x = 1\ndef broken(:\n", "", "failed on line 2 with SyntaxError"),
+        ("x = 1\n\nx / 0\n", "", "failed on line 3 with ZeroDivisionError"),
+        ("raise SystemExit(0)", "", "failed on line 1 with SystemExit"),
+        ("from labkit.compare import Strategy", "", "doesn't define a strategy"),
+        (VIP_LANE, ":Vip", "It defines VipLane"),
+        (VIP_LANE + "other = Strategy()", "", "defines several strategies"),
+        (VIP_LANE, ":VipLane,prefech=1", "Did you mean 'prefetch'?"),
+        (VIP_LANE.replace("task.key", "task.customer"), "", "AttributeError"),
+    ],
+    ids=lambda value: value[-30:],
+)
+def test_a_mistake_in_a_strategy_file_is_reported(tmp_path, capsys, source, suffix, said):
+    (tmp_path / "mine.py").write_text(source)
+    assert labkit_here("compare", "--strategy", f"{tmp_path / 'mine.py'}{suffix}") == 1
+    assert said in capsys.readouterr().err
+
+
+@settings(max_examples=50, derandomize=True, deadline=None)
+@given(what=st.sampled_from(list(PHRASES)), number=st.integers(1, 9), milliseconds=st.integers(0, 10**6))
+def test_every_kind_of_fault_can_be_written_as_an_option(what, number, milliseconds):
+    worker = f"worker-{number}" if what in WORKER_FAULTS else None
+    event = ":".join(filter(None, [what.replace(" ", "-"), worker]))
+    faults = parse_faults([f"{event}@{milliseconds / 1000}", f"{event}@{milliseconds}ms"])
+    assert faults == [Fault(what, worker, milliseconds / 1000)] * 2
 
 
 @pytest.mark.parametrize(
     ("answer", "said"),
     [
-        (None, ["takes about 5.0 h (2 runs)", "--yes", "--speed-up"]),  # not in a terminal
+        (None, ["takes about 2.5 h (2 runs)", "--yes", "--speed-up"]),  # not in a terminal
         ("", ["Nothing was started", "--yes", "--speed-up"]),
-        ("y", ["the broker starts"]),
+        ("y", [NEEDS_BROKER]),
     ],
 )
 def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch, capsys, answer, said):
-    def start(**_):
-        raise UsageError("the broker starts")
-
     path = tmp_path / "jobs.csv"
     path.write_text("arrived,took\n0,1\n9000,1\n")
     monkeypatch.setattr(sys, "stdin", SimpleNamespace(isatty=lambda: answer is not None))
     monkeypatch.setattr("builtins.input", lambda question: answer)
-    monkeypatch.setattr(arguments, "find_broker", start)
     assert labkit_here("compare", "--workload", str(path)) == 1
     printed = capsys.readouterr().err
     assert all(text in printed for text in said)
@@ -67,7 +244,20 @@ def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch
         (["--speeds", "1,-1"], "more than 0"),
         (["--speeds", "fast"], "1,1,1,0.5"),
         (["--strategy", "prefetch=0.5"], "65535"),
-        (["--strategy", "prefetch"], "prefetch=1"),
+        (["--strategy", "priority-queu"], "Did you mean 'priority-queue'?"),
+        (["--strategy", "missing.py:Mine"], "missing.py can't be read"),
+        (["--strategy", "queue-per-customer"], "'queue per customer'"),
+        (["--strategy", "polling,prefetch=5"], "basic_get"),
+        (["--scenario", "storm"], "short-behind-long"),
+        (["--workload", "5,-1"], "'-1' is out of range"),
+        (["--priority", "5"], "isn't a file"),
+        (["--fault", "explode"], "restart-broker"),
+        (["--fault", "crash@1"], "crash:worker-1@1.5"),
+        (["--fault", "join:worker-3"], "join@2"),
+        (["--fault", "join@soon"], "join@1.5"),
+        (["--fault", "join@99999"], "0 to 3600 seconds"),
+        (["--fault", "crash:worker-7"], "no such worker"),
+        (["--latency", "far"], "25ms"),
     ],
 )
 def test_the_command_refuses_invalid_arguments_with_advice(options, said, capsys):
@@ -76,16 +266,21 @@ def test_the_command_refuses_invalid_arguments_with_advice(options, said, capsys
 
 
 @pytest.mark.parametrize("name", ["comparison.csv", "2-prefetch-1.jsonl"])
-def test_the_command_does_not_overwrite_its_workload(tmp_path, monkeypatch, capsys, name):
+def test_the_command_does_not_overwrite_its_workload(tmp_path, capsys, name):
     workload = tmp_path / name
-    workload.write_text("arrived,took\n" + "".join(f"{second},1\n" for second in range(9)))
-    monkeypatch.setattr(tasks, "read", lambda *_, **__: SimpleNamespace(understood="nine tasks"))
+    workload.write_text("arrived,took\n0,1\n1,1\n")
     assert labkit_here("compare", "--workload", str(workload), "--save", str(tmp_path)) == 1
     assert "would be overwritten" in capsys.readouterr().err
 
 
-def test_the_command_takes_the_options_that_say_how_to_read_a_file(broker, tmp_path, capsys):
+def test_the_command_advises_and_takes_the_options_that_say_how_to_read_a_file(planned, tmp_path, capsys):
     path = tmp_path / "jobs.csv"
-    path.write_text("arrived,size\n0,1\n1,2\n")
-    assert labkit_here("compare", "--workload", str(path), "--took", "sizes") == 1
-    assert "no column 'sizes'" in capsys.readouterr().err
+    path.write_text("arrived,size,shop,tier,rank\n0,1,acme,gold,7\n")
+    assert labkit_here("compare", "--workload", str(path)) == 1
+    assert "--took COLUMN" in capsys.readouterr().err
+    plan, _ = planned(
+        "--workload", path, "--took", "size", "--key", "shop", "--class", "tier", "--priority", "rank"
+    )
+    assert [(task.cost, task.key, task.task_class, task.priority) for task in plan.tasks] == [
+        (10, "acme", "gold", 7)
+    ]

@@ -244,3 +244,14 @@ def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hou
     assert "longer than planned" in str(replace(checked, longer=0.3))
     assert "the busiest part, 60 of 240 tasks" in str(replace(checked, longer=0.0, tasks=60))
     assert "Of all tasks, 95 % wait up to" in str(replace(checked, longer=0.0, tasks=60))
+
+
+def test_a_plan_for_durations_alone_compares_the_total_time(tmp_path):
+    workload = tasks.read([5, 1, 5, 1])
+    assert plan(workload).numbers == [1, 2, 4]
+    assert "all tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
+    two = plan(workload, 2, prefetch=[1, None])
+    assert two.title.endswith("all tasks are done in 6.0 s, 1.7 times as long with no prefetch limit")
+    assert "total time" in str(two)
+    table = two.to_csv(tmp_path / "plan.csv").read_text().splitlines()
+    assert [line.rpartition(",")[2] for line in table] == ["total_time", "6.0", "10.0"]

@@ -36,7 +36,7 @@ def test_attributes_stay_with_their_task_when_rows_are_sorted_and_left_out(tmp_p
 
 def test_frames_and_nested_records_have_attributes_too():
     frame = pd.DataFrame(
-        {"took": [1, 2, 3], "account": [17, None, 17], "type": pd.Categorical(["a", "b", "a"])}
+        {"took": [1, 2, 3], "account": [17, None, 17], "type": pd.Categorical(["a", "b", "A"])}
     )
     assert attributes(tasks.read(frame)) == [("17", "a", 0), ("", "b", 0), ("17", "a", 0)]
     assert attributes(tasks.read(with_column("customer", [{"id": 4}, None]))) == [("4", "", 0), ("", "", 0)]

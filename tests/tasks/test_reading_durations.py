@@ -22,6 +22,8 @@ DURATIONS_ALONE = {
     "decimal commas and units": "3,5 s\n83 s\n250 ms\n",
     "decimal commas and trailing semicolons": "3,5;\n83,0;\n0,25;\n",
     "decimal commas beside names": "3,5;mail\n83,0;report\n0,25;mail\n",
+    "a row with the unit": "customer,duration\n,ms\na,3500\nb,83000\nc,250\n",
+    "a database's shell": " duration\n----------\n 3.5\n 83\n 0.25\n(3 rows)\n",
     "clocks": "00:00:03.5\n00:01:23\n00:00:00.25\n",
     "pandas' index": ",duration\n0,3.5\n1,83\n2,0.25\n",
     "task numbers": "task_id,runtime\n7,3.5\n8,83\n12,0.25\n",
@@ -77,6 +79,7 @@ def test_a_guess_about_commas_is_reported_and_can_be_overruled(
         ("von,bis,duration\n2026-11-16,2026-11-17,1\n", "when a task arrived"),
         ("duration\n1,234\n2,345\n", "a fraction or thousands"),
         ("duration\n1\nsoon\n2\n3\n", "Row 3 has 'soon'"),
+        ("duration\n#DIV/0!\n2\n3\n", "Row 2 has '#DIV/0!'"),
         ("duration\n-1\n", "No row has a duration"),
     ],
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+import unicodedata
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -90,6 +91,8 @@ def read_attributes(rows: pd.DataFrame, columns: Mapping[str, str], chosen: Mapp
     attributes = Attributes()
     for attribute, name in columns.items():
         codes, values = _distinct_values(rows[name])
+        if attribute == "task_class":
+            values = _unify_spellings(values)
         count = len(set(values) - {""})
         if not count:
             attributes.understood.append(f"`{name}` ignored because it is empty")
@@ -128,11 +131,17 @@ def _as_text(value: object) -> str:
     return "" if text.lower() in NO_VALUE else text
 
 
+def _unify_spellings(values: list[str]) -> list[str]:
+    """Spell "Report" and "report" alike. Keys stay as they are, because IDs may differ only in case."""
+    spellings: dict[str, str] = {}
+    return [spellings.setdefault(unicodedata.normalize("NFKC", value).casefold(), value) for value in values]
+
+
 def _group_names(values: list[str]) -> npt.NDArray[np.object_]:
-    return np.array([group_name(value) for value in values], dtype=object)
+    return np.array([_group_name(value) for value in values], dtype=object)
 
 
-def group_name(text: str) -> str:
+def _group_name(text: str) -> str:
     """Return text from a file as a valid key or class. Long ones are shortened, and stay different."""
     text = checks.encodable(text)
     encoded = text.encode()
@@ -184,7 +193,8 @@ def _parse_number(text: str) -> float | None:
 
 def _parse_word(text: str) -> float | None:
     """Return the level of "high", "VERY_HIGH" or "2 - High"."""
-    return PRIORITY_WORDS.get(" ".join(re.findall(r"[^\W\d_]+", text.lower())))
+    words = re.findall(r"[^\W\d_]+", unicodedata.normalize("NFKC", text).lower())
+    return PRIORITY_WORDS.get(" ".join(words))
 
 
 def _parse_level(text: str) -> float | None:

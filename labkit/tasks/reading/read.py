@@ -16,7 +16,7 @@ import pandas as pd
 from labkit import checks
 from labkit.errors import UsageError
 from labkit.tasks.reading import saved_run
-from labkit.tasks.reading.attributes import find_attribute_columns, read_attributes
+from labkit.tasks.reading.attributes import Attributes, find_attribute_columns, read_attributes
 from labkit.tasks.reading.columns import DAY, EARLIEST, START, Columns, find, find_columns, unit_of
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
@@ -74,7 +74,7 @@ def read(
     if isinstance(source, str | Path):
         source = Path(source).expanduser()
         if saved_run.is_saved_run(source):
-            return saved_run.workload(source, named)
+            return _read_saved_run(source, named)
     table = open_table(source, sheet, decimal)
     names = [str(name) for name in table.sample]
     used = find_columns(table.sample, Columns(arrival, took, start, end), unit, named.values())
@@ -100,7 +100,22 @@ def read(
     took_has_unit = not (used.took and are_numbers(rows[used.took]))
     workload, order = _workload(used, columns, counted, unit, took_has_unit=took_has_unit)
     attributes = read_attributes(loaded.iloc[np.flatnonzero(is_task)[order]], attribute_columns, named)
-    clauses = [workload.understood, table.assumed, *attributes.understood]
+    return _with_attributes(workload, attributes, table.assumed)
+
+
+def _read_saved_run(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
+    workload, fields = saved_run.workload(path)
+    names = list(saved_run.ATTRIBUTE_FIELDS)
+    rows = pd.DataFrame(fields, columns=names, dtype=object)
+    columns = find_attribute_columns(names, named, taken=())
+    filled = {attribute: name for attribute, name in columns.items() if any(rows[name].dropna())}
+    return _with_attributes(workload, read_attributes(rows, filled, chosen=filled))
+
+
+def _with_attributes(
+    workload: RecordedWorkload, attributes: Attributes, assumed: str = ""
+) -> RecordedWorkload:
+    clauses = [workload.understood, assumed, *attributes.understood]
     return replace(
         workload,
         understood="; ".join(filter(None, clauses)),

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from datetime import datetime, timedelta
 from pathlib import Path
 
 import numpy as np
-import pandas as pd
 
 from labkit.errors import SavedRunError, UsageError
-from labkit.tasks.reading.attributes import find_attribute_columns, read_attributes
 from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.words import plural
 
@@ -28,11 +25,11 @@ def is_saved_run(path: Path) -> bool:
         return False
 
 
-def workload(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
-    """Return the run's tasks. Work began when a task was delivered and the worker had acknowledged the previous one.
+def workload(path: Path) -> tuple[RecordedWorkload, list[list[object]]]:
+    """Return the run's tasks, and the ``ATTRIBUTE_FIELDS`` of each.
 
-    ``named`` says from which field to read each attribute, as for a table. ``labkit.ledger.ledger_file`` describes the
-    format. SavedRunError if the file is damaged.
+    Work began when a task was delivered and the worker had acknowledged the previous one.
+    ``labkit.ledger.ledger_file`` describes the format. SavedRunError if the file is damaged.
     """
     arrived: dict[str, float] = {}
     begun: dict[tuple[str, str], float] = {}  # by worker and task
@@ -74,22 +71,9 @@ def workload(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
     text = f"{plural(len(tasks), 'task')} of a saved run; the work is what lies between delivery and acknowledgement"
     if left := len(arrived) - len(tasks):
         text += f"; {left:,} unfinished left out"
-    empty = [None] * len(ATTRIBUTE_FIELDS)
-    rows = pd.DataFrame(
-        [saved_attributes.get(task, empty) for task in task_ids], None, list(ATTRIBUTE_FIELDS), object
-    )
-    columns = find_attribute_columns(list(ATTRIBUTE_FIELDS), named, taken=())
-    filled = {attribute: name for attribute, name in columns.items() if any(rows[name].dropna())}
-    attributes = read_attributes(rows, filled, chosen={"key": "key", "task_class": "class"})
-    return RecordedWorkload(
-        times[:, 0] - times[0, 0],
-        times[:, 1],
-        began,
-        "; ".join([text, *attributes.understood]),
-        keys=attributes.keys,
-        classes=attributes.classes,
-        priorities=attributes.priorities,
-    )
+    empty: list[object] = [None] * len(ATTRIBUTE_FIELDS)
+    attributes = [saved_attributes.get(task, empty) for task in task_ids]
+    return RecordedWorkload(times[:, 0] - times[0, 0], times[:, 1], began, text), attributes
 
 
 def _time(value: str | float) -> float:

@@ -202,11 +202,19 @@ def find_header(rows: Sequence[Sequence[Any]]) -> tuple[int, list[str]]:
         return until, [f"column {number}" for number, _ in enumerate([*texts, [""]][until], 1)]
     head = max(heads, key=lambda at: (sum(map(is_known, filled[at])), at))
     first = next((at for at in range(head + 1, len(rows)) if values[at]), len(rows))
+    if needed == 1:
+        # The only value of the first task may be missing or wrong, and that row is no part of the header.
+        first = next((at for at in range(head + 1, first) if not _continues_header(filled[at])), first)
     names: list[str] = []
     for number, (name, *below) in enumerate(itertools.zip_longest(*texts[head:first], fillvalue=""), 1):
         name = " ".join([name or f"column {number}", *(cell for cell in below if unit_of(f"in {cell}"))])
         names.append(f"{name} ({number})" if name in names else name)
     return first, names
+
+
+def _continues_header(cells: list[str]) -> bool:
+    """Return True for a row of units, or a line such as "---+---"."""
+    return all(unit_of(f"in {cell}") or not any(map(str.isalnum, cell)) for cell in cells)
 
 
 # --- workbooks -------------------------------------------------------------------------------

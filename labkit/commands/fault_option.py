@@ -1,0 +1,58 @@
+"""Parse ``--fault`` and ``--latency``, which make the conditions of a comparison worse."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from labkit.compare.faults import PHRASES, WORKER_FAULTS, Fault
+from labkit.errors import UsageError
+from labkit.words import brief, listed
+
+NO_FAULTS = "none"
+TIME = re.compile(r"(?P<number>\d+(?:[.,]\d*)?|\.\d+)\s*(?P<unit>ms|s)?")
+
+
+def parse_faults(texts: Sequence[str]) -> list[Fault]:
+    """Return the faults for values such as "crash:worker-1@1.5" and "join@2"; "none" stands for no fault."""
+    return [_parse_fault(text) for text in texts if text.strip() != NO_FAULTS]
+
+
+def _parse_fault(text: str) -> Fault:
+    event, has_time, time = text.partition("@")
+    kind, _, worker = event.partition(":")
+    what = re.sub(r"[-_ ]", " ", kind.strip().lower())
+    worker = worker.strip()
+    refused = f"--fault is {brief(text)}."
+    if what not in PHRASES:
+        kinds = listed([name.replace(" ", "-") for name in PHRASES], "or")
+        raise UsageError(refused, do=f"Use {kinds}, as in crash:worker-1@1.5 or join@2.")
+    if what in WORKER_FAULTS and not worker:
+        raise UsageError(refused, do=f"Name the worker, as in {kind}:worker-1@1.5.")
+    if what not in WORKER_FAULTS and worker:
+        raise UsageError(refused, do=f"Leave out the worker, as in {kind}@2.")
+    after = _parse_time(time) if has_time else Fault.after
+    if after is None:
+        raise UsageError(refused, do=f"Put the time in seconds after the @, as in {event}@1.5.")
+    if worker.isdecimal():
+        worker = f"worker-{worker}"
+    fault = Fault(what, worker or None, after)
+    if problem := fault.problem():
+        raise UsageError(refused, do=problem)
+    return fault
+
+
+def parse_latency(text: str) -> float:
+    """Return the seconds for a value such as "25ms" or "0.025"."""
+    seconds = _parse_time(text)
+    if seconds is None:
+        raise UsageError(f"--latency is {brief(text)}.", do="Give the delay each way, such as 25ms or 0.025.")
+    return seconds
+
+
+def _parse_time(text: str) -> float | None:
+    match = TIME.fullmatch(text.strip())
+    if match is None:
+        return None
+    number = float(match["number"].replace(",", "."))
+    return number / 1000 if match["unit"] == "ms" else number
