@@ -586,9 +586,10 @@ class Lab:
     @property
     def active(self) -> list[Worker]:
         """All workers of the present experiment, the dead ones too; while it has none, those of the lanes in order."""
-        if self._experiment.workers or self.lane_name:
-            return self._experiment.workers
-        return [worker for lane in self._lanes for worker in lane.active]
+        workers = self._experiment.workers  # not a copy: callers add workers that they have started
+        if workers or self.lane_name:
+            return workers
+        return [worker for lane in self._lanes for worker in lane.active] or workers
 
     @property
     def programs(self) -> dict[str, Program]:

@@ -290,7 +290,8 @@ def test_a_reconnected_worker_is_not_an_unmonitored_consumer(lab, type):
 
 
 @pytest.mark.parametrize(
-    ("tags", "seen"), [(["Ada", "Ada"], False), (["Ada", "ctag1.x"], True), (["tapped"], False)]
+    ("tags", "seen"),
+    [(["Ada", "Ada"], False), (["Ada", "Ada#2"], False), (["Ada", "ctag1.x"], True), (["tapped"], False)],
 )
 def test_only_a_consumer_with_an_unknown_tag_is_unmonitored(tags, seen):
     api = SimpleNamespace(
@@ -299,7 +300,7 @@ def test_only_a_consumer_with_an_unknown_tag_is_unmonitored(tags, seen):
     )
     session, ada = (
         SimpleNamespace(management=api, depth=lambda queue: (0, 2)),
-        SimpleNamespace(name="Ada", queue="q"),
+        SimpleNamespace(queues=("q", "r"), polls=False, consumer_tags=("Ada", "Ada#2")),
     )
     missing = MissingTasks(session, Ledger(), ["q"], [ada])
     assert missing.ready_messages() == 0 and missing.others is seen

@@ -128,6 +128,7 @@ def test_queues_and_connections_are_named_after_the_lane_and_go_with_it(lab):
 
 
 def test_a_lab_without_workers_lists_those_of_its_lanes(lab):
+    assert lab.active is lab.active, "panels append their own workers to this list"
     first, first_worker = start_endless_work(lab, "one")
     _, second_worker = start_endless_work(lab, "two")
     assert lab.active == [first_worker, second_worker]
