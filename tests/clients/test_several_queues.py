@@ -102,12 +102,20 @@ def test_held_tasks_return_to_their_own_queues(lab, queues, ending):
 
 def test_a_clean_stop_records_every_automatic_delivery_from_every_queue(lab, channel, queues):
     """Messages that are still in flight when the worker stops are gone from their queue, so they must be counted."""
-    worker = start(lab, queues, ack="automatic", latency=0.05)
+    worker = start(lab, queues, ack="automatic")
     channel.confirm_delivery()
-    for queue in queues:
-        channel.basic_publish("", queue, b"x.")
-    wait_for_depths(lab, queues, [(0, 1)] * 3)
-    worker.stop(timeout=PATIENCE)
+
+    def publish_and_stop():
+        # This blocks the worker's loop, so it begins to stop before it has read the deliveries.
+        for queue in queues:
+            channel.basic_publish("", queue, b"x.")
+        wait_for_depths(lab, queues, [(0, 1)] * 3)
+        worker.stop(timeout=None)
+        worker._apply_controls()
+
+    worker._call_in_loop(publish_and_stop)
+    worker.join(PATIENCE)
+    assert worker.error is None
     assert len(lab.ledger.delivered_to("ada")) == 3
 
 
