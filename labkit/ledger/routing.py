@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from itertools import islice
-from typing import Any
 
 MAX_TASKS = 20_000  # a tap may run for days
 
@@ -30,9 +29,6 @@ class Subscription:
     def __post_init__(self) -> None:
         if self.queue and not self.queues:
             object.__setattr__(self, "queues", (self.queue,))
-
-    def __iter__(self) -> Iterator[Any]:
-        return iter((self.queue, self.prefetch))
 
 
 @dataclass
