@@ -69,7 +69,7 @@ class LanePicture(Picture):
             "status": status,
             "finding": f"{plural(hidden, 'worker')} not shown" if hidden else "",
             "say": f"{self.title}: {status}.",
-            "now": round(clock, 2),
+            "now": round(clock, 4),
             "running": start is not None and not self._over,
             "final": self._final,
             "down": state.broker_down,

@@ -13,6 +13,8 @@ function render({ model, el }) {
     "change:faults": () => picture.faults.update(JSON.parse(model.get("faults"))),
     "change:options": () => {
       const options = JSON.parse(model.get("options") ?? "{}");
+      // The picture has no size of its own that a flex box could go by.
+      if (options.height) el.style.width = "100%";
       if (options.height === "100%") el.style.height = "100%";
       picture.configure(options);
     },
