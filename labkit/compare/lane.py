@@ -77,6 +77,15 @@ class Lane:
             self.running = False
         return run
 
+    def tasks_over(self) -> int:
+        """Return how many of its tasks are done, or can no longer be done."""
+        if self.result is not None:
+            return len(self._plan.tasks)
+        if self.ledger is None:
+            return 0
+        counts = self.ledger.counts()
+        return counts.published - counts.waiting - counts.in_flight
+
     def record_result(self, run: Run) -> None:
         """Describe the comparison in ``run.about``, and measure the run."""
         plan = self._plan
@@ -201,10 +210,7 @@ class Lane:
 
     def has_work_left(self) -> bool:
         """Return True if it has started, and some of its tasks have yet to be published or processed."""
-        if self.ledger is None or not self.running:
-            return False
-        counts = self.ledger.counts()
-        return bool(counts.published < len(self._plan.tasks) or counts.waiting or counts.in_flight)
+        return self.running and self.tasks_over() < len(self._plan.tasks)
 
     def inject(self, fault: Fault) -> None:
         """Apply a fault to one of its workers, or add a worker."""

@@ -178,8 +178,9 @@ def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
             workload,
             'Give a list of tasks or costs, such as tasks.alternating(12) or [5, 1, 5], or use scenario="uneven".',
         )
+    checked = workloads.workload(tasks)  # also refuses invalid keys, classes and priorities
     if not all(isinstance(task, Task) for task in tasks):
-        tasks = workloads.workload(tasks)
+        tasks = checked  # otherwise the tasks keep their ids
     if speed_up != 1:
         tasks = [replace(task, delay=task.delay / speed_up) for task in tasks]
     return tasks

@@ -15,7 +15,7 @@ from labkit.errors import CancelledError
 from labkit.results.strategy_result import Result
 from labkit.setup.progress import waiting
 
-POLL_INTERVAL = 0.02  # seconds
+POLL_INTERVAL = 0.05  # seconds
 STOPPED = "This comparison was stopped before it was done."
 
 
@@ -129,10 +129,10 @@ class Race:
                 raise self._errors[0]
 
     def _wait_for(self, threads: Sequence[threading.Thread], *, show_progress: bool) -> None:
-        with waiting("Strategies finished", shown=show_progress) as show:
+        with waiting(f"Racing {len(self.lanes)} strategies", shown=show_progress) as show:
             # Not with join(): in Python 3.11 it considers a thread ended after an interrupt.
             while any(thread.is_alive() for thread in threads):
-                show(sum(lane.result is not None for lane in self.lanes), len(self.lanes))
+                show(sum(lane.tasks_over() for lane in self.lanes), len(self.lanes) * len(self.tasks))
                 time.sleep(POLL_INTERVAL)
 
     def _run_racing_lane(self, lane: Lane) -> None:

@@ -14,7 +14,10 @@ from labkit.tasks import Task
 
 FOCUSES = ("time", "class", "key", "order", "safety")
 SECONDS_PER_DOT = 0.1
-ACCOUNTS = [f"account-{number}" for number in range(1, 13)]
+# With four workers, the producer's hash and the consistent-hash exchange send each of these accounts to the same
+# worker, so the scenarios turn out the same with and without that plugin.
+ACCOUNTS = [f"account-{number}" for number in (11, 48, 24, 21, 7, 37, 46, 53, 62, 59, 61, 71)]
+ONE_ACCOUNT_PER_WORKER = ["account-21", "account-7", "account-48", "account-11"]
 
 
 @dataclass(frozen=True)
@@ -50,7 +53,7 @@ def _task(seconds: float, *, key: str, task_class: str = "", priority: int = 0, 
 
 def _account(number: int) -> str:
     """Return one of four accounts in turn, so that strategies that route by key can run in every scenario."""
-    return ACCOUNTS[(0, 4, 1, 3)[number % 4]]
+    return ONE_ACCOUNT_PER_WORKER[number % 4]
 
 
 def _uneven() -> list[Task]:
