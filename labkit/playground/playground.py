@@ -1,60 +1,70 @@
-"""Run a comparison in a thread of its own, inject faults meanwhile, and save, load or play its results."""
+"""Run a comparison in the background, inject faults along the way, and save, load or replay its results."""
 
 from __future__ import annotations
 
 import contextlib
-import json
 import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
-from labkit.compare import Comparison, Result, Strategy, compare, measure, save
+from labkit.brokers import Broker
+from labkit.compare import Comparison, Race, RaceObserver, Strategy
+from labkit.compare.layout import BrokerFeatures
 from labkit.earlier_names import earlier_names
-from labkit.errors import CancelledError, LabError, SavedRunError, UsageError
+from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab
 from labkit.live import Playback, Watch
-from labkit.playground.scheduled_fault import TO_THE_BROKER, ScheduledFault, act, happen
-from labkit.playground.settings import MAX_RUN_SECONDS, Settings
-from labkit.playground.worker_pool import WorkerPool
-from labkit.results.run import Run
-from labkit.setup import paths
+from labkit.log import logger
+from labkit.playground import saved_comparison
+from labkit.playground.saved_comparison import SavedComparison
+from labkit.playground.scheduled_fault import ScheduledFault
+from labkit.playground.session import Session
+from labkit.playground.settings import Settings
+from labkit.words import natural, plural
 
-SETTINGS_FILE = "settings.json"
 WAIT_INTERVAL = 0.05  # seconds
-END_TIMEOUT = 120.0  # seconds; perhaps the broker has to restart first
+END_TIMEOUT = 120.0  # seconds; the broker may have to restart first
+STOPPED = "Stopped."
 
 
 @earlier_names(replay="playback")
 class Playground:
-    """Compares strategies, and injects faults meanwhile.
+    """Compares strategies, and injects faults along the way.
 
-    ``run()`` returns the comparison of these ``settings``. ``start()`` runs it in a thread of its own, so that you can
-    call ``act(…)`` and ``stop()``. ``screen`` is the view for the live picture (default: this notebook or terminal),
-    ``broker`` default: the lab's.
+    ``run()`` returns the comparison for the ``settings``. ``start()`` runs it in the background, so that you can call
+    ``act()`` and ``stop()``. The race is drawn in this notebook or terminal, unless ``observers`` are set. A custom
+    ``screen`` follows one strategy at a time. ``broker`` defaults to the lab's.
     """
 
-    def __init__(self, settings: Settings | None = None, *, screen=None, broker=None) -> None:
+    def __init__(
+        self, settings: Settings | None = None, *, screen: Any = None, broker: Broker | None = None
+    ) -> None:
         self.settings = settings or Settings()
-        self.results: Comparison | None = None  # of the last run; partial if it was stopped
-        self.happened: tuple[ScheduledFault, ...] = ()  # faults that were injected by hand in the last run
-        self.message = ""  # a sentence about the present state
-        self.problem: LabError | None = None  # why the last run ended early
+        self.screen = screen
+        self.observers: list[RaceObserver] = []
         self.on_change: Callable[[], object] = lambda: None  # called from any thread
         self.running = False
-        self.screen, self._broker = screen, broker
-        self._ran: Settings | None = None  # the settings of the results
-        self._lab: Lab | None = None
-        self._number = 0  # of the strategy that runs, from 1
+        self.message = ""  # a sentence about the current state
+        self.broker_features: BrokerFeatures | None = None  # known from the first run on
+        # About the latest comparison:
+        self.results: Comparison | None = None  # partial if it was stopped
+        self.ran: Settings | None = None  # its settings; None if it was loaded without them
+        self.race: Race | None = None  # None if it was loaded
+        self.happened: tuple[ScheduledFault, ...] = ()  # faults that were injected by hand
+        self.problem: LabError | None = None  # why it ended early
+        self._broker = broker
+        self._session: Session | None = None
+        self._view: Watch | None = None
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
-        self._broker_fault: happen | None = None  # injected by hand
 
     # --- running -----------------------------------------------------------------------------
 
     def run(self, settings: Settings | None = None) -> Comparison:
-        """Run the comparison and return it. Raises UsageError for wrong settings, and the lab's other errors.
+        """Run the comparison and return it. Raises UsageError for invalid settings, and the lab's other errors.
 
         An interrupt ends the whole comparison.
         """
@@ -71,86 +81,86 @@ class Playground:
         return self.results or Comparison(())
 
     def start(self, settings: Settings | None = None) -> None:
-        """Start the comparison and return at once. Raises UsageError for wrong settings, or while another one runs."""
-        self._require_end()
+        """Start the comparison and return immediately. Raises UsageError for invalid settings, or during a run."""
+        self._require_idle()
         self.settings = settings or self.settings
         self.settings.validate()
-        self._ran, self.running, self._number = self.settings, True, 0
-        self.results, self.happened, self.problem = None, (), None
+        self.results = None
+        self.race = None
+        self.happened = ()
+        self.problem = None
+        self.ran = self.settings
+        self.running = True
         self._stopping.clear()
-        self._thread = threading.Thread(target=self._run, name="playground", daemon=True)
+        self._say("Getting RabbitMQ ready…")
+        self._thread = threading.Thread(target=self._run, args=[self.ran], name="playground", daemon=True)
         self._thread.start()
 
-    def _require_end(self) -> None:
+    def stop(self, timeout: float = END_TIMEOUT) -> None:
+        """End the comparison, and return when it has ended. Strategies that have finished stay in ``results``."""
+        self._stopping.set()
+        if (session := self._session) is not None:
+            session.lab.cancel()
+        if self._thread is not None and self._thread is not threading.current_thread():
+            self._thread.join(timeout)
+
+    def _require_idle(self) -> None:
         if self.running:
             raise UsageError("A comparison is running.", do="Stop it first.")
 
-    def _run(self) -> None:
+    def _run(self, settings: Settings) -> None:
         try:
-            self._say("Getting the broker ready …")
-            self._lab = Lab(
-                "playground", broker=self._broker, seconds_per_dot=self.settings.seconds_per_dot, progress=False,
-                say=self._say,
-            )  # fmt: skip
-            self._compare(self._lab, self.settings)
-            self._say(self.results.text if self.results else "")
+            pace = settings.seconds_per_dot
+            with Lab(
+                "playground", broker=self._broker, seconds_per_dot=pace, progress=False, say=self._say
+            ) as lab:
+                self._compare(lab, settings)
+            self.message = self.results.text if self.results else ""
         except CancelledError:
-            self._say("Stopped.")
-        except Exception as error:
-            self.problem = error if isinstance(error, LabError) else None
-            if self.problem is None:  # a bug of the lab: show it, instead of a page that does not move
-                self.problem = LabError(f"The playground failed: {error!r}.", do="Run it again.")
-                self.problem.__cause__ = error
-            self._say(str(self.problem))
+            self.message = STOPPED
+        except LabError as error:
+            self.problem = error
+        except Exception as error:  # a bug must not leave the page running forever
+            logger.debug("The playground's comparison failed", exc_info=True)
+            self.problem = LabError(f"The comparison failed unexpectedly: {error!r}.", do="Run it again.")
+            self.problem.__cause__ = error
         finally:
-            try:
-                lab, self._lab = self._lab, None
-                self._wait_for_the_broker()
-                if lab is not None:
-                    lab.close()
-            finally:
-                self.running = False
-                self.on_change()
+            self._session = None
+            self._view = None
+            if self.problem is not None:
+                self.message = str(self.problem)
+            self.running = False
+            self.on_change()
 
     def _compare(self, lab: Lab, settings: Settings) -> None:
-        """Run one strategy after the other, and keep each result at once."""
-        workload, many, results = settings.tasks(), len(settings.strategies), Comparison(())
-        crew = WorkerPool(lab, settings.crew, settings.command, ready=lambda: self.on_change())
-        with contextlib.ExitStack() as stack:
-            if settings.crew != "threads":
-                stack.enter_context(lab.tap())
-            # The panel has its own buttons for threads.
-            faults: list[str] | None = [] if settings.crew == "threads" else None
-            view = stack.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
-            view.buttons.injected = self._note
-            for fault in settings.happenings:
-                stack.enter_context(happen(lab, **vars(fault)))
-            for number, strategy in enumerate(settings.strategies, 1):
-                self._wait_for_the_broker()
-                if self._stopping.is_set():
-                    raise CancelledError("Stopped.")
-                self._number = number
-                view.title = strategy.label + (f"  ({number} of {many})" if many > 1 else "")
-                self._say(f"Running {view.title}")
-                limit = 2 * MAX_RUN_SECONDS
-                more = compare(
-                    crew, [strategy], workload, speeds=settings.speeds, timeout=limit, say=lambda text: None
-                )
-                if not more[0].published:  # a cell was interrupted, which ends the experiments of every lab
-                    raise CancelledError("Stopped.")
-                self.results = results = Comparison(results.results + more.results)
+        session = Session(lab, settings, self._follow_session)
+        self._session = session
+        if self._stopping.is_set():
+            raise CancelledError(STOPPED)
+        self.broker_features = BrokerFeatures(lab.version, lab.has_hash_exchange)
+        settings.plan(self.broker_features)  # refuses what this RabbitMQ lacks
+        with contextlib.ExitStack() as cleanup:
+            if self.screen is not None or not self.observers:
+                faults: list[str] | None = [] if settings.crew == "threads" else None
+                view = cleanup.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
+                view.buttons.injected = self._note_button
+                self._view = view
+            session.run(self.observers)
 
-    def _wait_for_the_broker(self) -> None:
-        if self._broker_fault is not None:
-            self._broker_fault.__exit__()
-
-    def stop(self, timeout: float = END_TIMEOUT) -> None:
-        """End the comparison, and return when it has ended. Finished runs stay in ``results``."""
-        self._stopping.set()
-        if (lab := self._lab) is not None:
-            lab.cancel()
-        if self._thread is not None and self._thread is not threading.current_thread():
-            self._thread.join(timeout)
+    def _follow_session(self) -> None:
+        session = self._session
+        if session is None or session.race is None or session.turn is None:
+            return
+        self.race = session.race
+        self.results = session.results
+        lanes = len(session.race.lanes)
+        if session.race.in_turn:
+            turn = f"{session.turn.strategy.label} ({session.turn.number} of {lanes})"
+            if self._view is not None and (self.screen is not None or session.turn.lab is not session.lab):
+                self._view.title = turn  # such a view shows one run at a time, and doesn't know its strategy
+            self._say(f"Running {turn}.")
+        else:
+            self._say(f"Running {plural(lanes, 'strategy', 'strategies')}.")
 
     def _say(self, text: str) -> None:
         self.message = text
@@ -158,114 +168,77 @@ class Playground:
 
     # --- faults ------------------------------------------------------------------------------
 
+    def _labs(self) -> list[Lab]:
+        session = self._session
+        return session.labs() if session else []
+
     @property
     def workers(self) -> list[str]:
-        """Return the names of the workers, also before they run."""
-        return self.settings.workers
+        """The names of the workers, including any that have joined; also before they run."""
+        settings = self.ran if self.running and self.ran else self.settings
+        joined = [worker.name for lab in self._labs() for worker in lab.active]
+        return sorted({*settings.workers, *joined}, key=natural)
 
     def paused(self, worker: str) -> bool:
-        """Return True if ``act("pause", …)`` has paused this worker."""
-        if (lab := self._lab) is None:
-            return False
-        if (program := lab.programs.get(worker)) is not None:
-            return program.state == "frozen"
-        return any(one.name == worker and one.paused for one in lab.active)
+        """Return True if this worker has been paused."""
+        for lab in self._labs():
+            if worker in lab.programs and lab.programs[worker].state == "frozen":
+                return True
+            if any(thread.name == worker and thread.paused for thread in lab.active):
+                return True
+        return False
 
     @property
     def at_work(self) -> bool:
-        """Return True if there are workers into which faults can be injected."""
-        return (lab := self._lab) is not None and bool(lab.active or lab.programs)
+        """True while tasks are being processed, so that a fault can be injected."""
+        session = self._session
+        return session is not None and session.seconds_since_start() is not None
 
-    def act(self, what: str, worker: str | None = None) -> None:
-        """Inject a fault now (see ``happen``); one of the broker as soon as there is a task.
+    def act(self, what: str, worker: str | None = None, *, repeat: bool = False) -> None:
+        """Inject a fault into all running strategies now; see ``ScheduledFault``.
 
-        Raises UsageError if no comparison or worker of this name is running.
+        If they run in turn, that is only one of them. With ``repeat``, it must be the first, and the others get the
+        fault at the same point of their runs. Raises UsageError if nothing, or no such worker, is running.
         """
-        if (lab := self._lab) is None or not self.at_work:
+        if (session := self._session) is None:
             raise UsageError("Nothing is running.", do="Press Run first.")
-        if what not in TO_THE_BROKER:
-            act(lab, what, worker)
-        elif self._broker_fault is not None and self._broker_fault.is_alive():
-            raise UsageError("The broker is already being restarted.")
-        else:
-            self._broker_fault = happen(lab, what, after=0, which=1)
-            self._broker_fault.start()
-        self._note(what, worker)
+        self.happened += (session.inject(what, worker, repeat=repeat),)
+        self.on_change()
 
-    def _note(self, what: str, worker: str | None = None) -> None:
-        """Record a fault that was injected by hand."""
-        if (lab := self._lab) is not None:
-            now = lab.ledger.now()
-            first = lab.ledger.first_task_time()
-            after = round(0.0 if first is None else now - first, 1)
-            self.happened += (ScheduledFault(what, worker, after, self._number),)
+    def _note_button(self, what: str, worker: str) -> None:
+        """Record a fault that one of the picture's own buttons has injected."""
+        session = self._session
+        if session is not None and session.turn is not None:
+            after = round(session.seconds_since_start() or 0.0, 1)
+            self.happened += (ScheduledFault(what, worker, after, session.turn.number),)
             self.on_change()
 
     # --- save and load -----------------------------------------------------------------------
 
     def code(self) -> str:
-        """Return a program for these settings, with the faults that were injected by hand in the last run."""
-        return self.settings.code(self.happened if self._ran in (None, self.settings) else ())
+        """Return a program for the settings, with the faults that were injected by hand in their latest run."""
+        return self.settings.code(self.happened if self.ran in (None, self.settings) else ())
 
     def save(self, directory: str | Path | None = None) -> Path:
-        """Write runs, table, chart and settings into the directory (default: a new one in ``runs``); return it."""
+        """Write the runs, table, charts, settings and program to a folder (default: a new one), and return it."""
         if self.results is None:
             raise UsageError("There are no results to save yet.", do="Run a comparison first.")
-        directory = Path(directory or run_folders()[0] / time.strftime("%Y-%m-%d %H.%M.%S"))
-        for earlier in directory.glob("[1-9]-*.jsonl"):  # of a comparison that was saved here
-            earlier.unlink()
-        save(self.results, directory)
-        settings = (self._ran or self.settings).to_dict() | {"happened": [vars(one) for one in self.happened]}
-        (directory / SETTINGS_FILE).write_text(json.dumps(settings, indent=1), encoding="utf-8")
-        (directory / "program.py").write_text(self.code(), encoding="utf-8")
-        return directory
+        return SavedComparison(self.results, self.ran, self.happened).write(directory)
 
     def load(self, path: str | Path) -> Comparison:
-        """Load a directory of ``save``, or a single saved run. Raises SavedRunError for anything else."""
-        self._require_end()
-        path = Path(path)
-        files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
-        if not files:
-            raise SavedRunError(f"{path} has no saved runs.", do="Choose a folder that the playground saved.")
-        runs, settings, happened = [Run.load(file) for file in files], None, tuple[ScheduledFault, ...]()
-        if (file := path / SETTINGS_FILE).exists():
-            try:
-                saved = json.loads(file.read_text(encoding="utf-8"))
-                happened = tuple(ScheduledFault(**one) for one in saved.pop("happened", ()))
-                settings = Settings.from_dict(saved)
-            except (OSError, ValueError, TypeError, AttributeError) as error:
-                raise SavedRunError(
-                    f"{file} cannot be read: {error}.", do="Choose another folder."
-                ) from error
-        self.results = Comparison(tuple(_measured(run, settings) for run in runs))
-        strategies = tuple(Strategy(**result.settings) for result in self.results)
-        self.settings = self._ran = settings or replace(self.settings, strategies=strategies)
-        self.happened, self.problem = happened, None
-        self._say(f"Loaded {path.name}: {self.results.text}")
-        return self.results
+        """Load a folder that ``save`` wrote, or a single saved run. Raises SavedRunError for anything else."""
+        self._require_idle()
+        results, self.ran, self.happened = saved_comparison.read(Path(path))
+        strategies = tuple(Strategy.from_settings(result.settings) for result in results)
+        self.settings = self.ran or replace(self.settings, strategies=strategies)
+        self.results = results
+        self.race = None
+        self.problem = None
+        self._say(f"Loaded {Path(path).name}: {results.text}")
+        return results
 
     def playback(self, number: int = 1, *, speed: float = 1.0) -> Playback:
-        """Play the run with this number, from 1, in place of the live picture."""
+        """Replay the run of the strategy with this number, from 1."""
         if self.results is None or not 1 <= number <= len(self.results):
-            raise UsageError("There is no such run to play back.", do="Run or load a comparison first.")
+            raise UsageError("There is no such run to replay.", do="Run or load a comparison first.")
         return Playback(self.results[number - 1].run, speed=speed, screen=self.screen)
-
-
-def run_folders() -> list[Path]:
-    """Return the folders with saved comparisons; new ones are saved in the first.
-
-    ``labkit playground`` runs the lab's own notebook, which shares them with the learner's copy.
-    """
-    beside = [paths.work_folder() / paths.COPIES, paths.FILES / "notebooks"]
-    return [folder / "runs" for folder in beside] if Path.cwd() in beside else [Path("runs")]
-
-
-def _measured(run: Run, settings: Settings | None) -> Result:
-    """Return the result of a saved run; values that are missing in it are taken from the settings."""
-    strategy = Strategy(**run.about.get("strategy", {"name": run.name}))
-    workload = [task for task in map(run.ledger.task, run.ledger.task_ids()) if task is not None]
-    speeds = settings.speeds if settings else [one["speed"] for one in run.about.get("workers", ())] or [1.0]
-    pace = settings.seconds_per_dot if settings else run.about.get("seconds_per_dot", 0.0)
-    if settings and settings.crew == "command":
-        pace = 0.0  # the lab does not know how long a command takes for a task
-    return measure(run, strategy, workload, strategy.team(speeds), pace)

@@ -1,98 +1,103 @@
-"""Inject faults while a comparison runs: at a scheduled moment, or now."""
+"""Inject a fault into the experiment that a lab is running, whatever its workers are: now, or on a schedule."""
 
 from __future__ import annotations
 
-import json
 import math
 import threading
-from collections.abc import Callable
 from dataclasses import dataclass
 
-from labkit import checks
 from labkit.clients.program import Program
-from labkit.clients.worker import Worker
-from labkit.errors import LabError, NotOurBrokerError, UsageError
+from labkit.compare import Fault, Lane, Race, RaceObserver
+from labkit.compare.fault_clock import check_broker_fault
+from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES, WORKER_FAULTS
+from labkit.compare.pika_lines import literal
+from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Ledger
-from labkit.live.faults import FAULTS, inject
+from labkit.live.faults import FAULTS as TAP_FAULTS
+from labkit.live.faults import inject
 
 POLL_INTERVAL = 0.02  # seconds
-MAX_AFTER = 3600.0  # seconds
-
-TO_A_WORKER: dict[str, Callable[[Worker], object]] = {
-    "crash": Worker.crash,
-    "pause": Worker.pause,
-    "resume": Worker.resume,
-    "slow down": lambda worker: setattr(worker, "speed", worker.speed / 2),
-    "speed up": lambda worker: setattr(worker, "speed", worker.speed * 2),
-}
-TO_A_PROCESS = {"crash": Program.kill, "pause": Program.freeze, "resume": Program.thaw}
-TO_THE_BROKER: dict[str, Callable[[Lab], object]] = {
-    "restart broker": Lab.restart_broker,
-    "kill broker": Lab.kill_broker,
-}
+PROCESS_FAULTS = {"crash": Program.kill, "pause": Program.freeze, "resume": Program.thaw}
 
 
 @dataclass(frozen=True)
-class ScheduledFault:
-    """A fault, ``what``, for a ``worker`` or the broker, this many seconds ``after`` the first task was published.
+class ScheduledFault(Fault):
+    """A ``Fault`` that can also hit a process or its connection (see ``labkit.live.faults``), or only one strategy.
 
-    ``which`` is the number of the run, from 1; None: in every run.
+    ``which`` is the number of that strategy, from 1; None means all of them.
     """
 
-    what: str
-    worker: str | None = None
-    after: float = 1.0
     which: int | None = None
 
     def problem(self) -> str:
-        """Return what is wrong with it; "" if nothing is."""
-        if self.what not in (known := [*TO_A_WORKER, *FAULTS, *TO_THE_BROKER]):
+        """Return what is wrong with it, as advice; "" if nothing is."""
+        known = [*PHRASES, *TAP_FAULTS]
+        if self.what not in known:
             return f"Use one of {', '.join(known)}."
-        if self.what not in TO_THE_BROKER and not self.worker:
-            return f"Name the worker for this: {self.what}."
-        if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
-            return f"Use 0 to {MAX_AFTER:g} seconds."
-        return ""
+        if self.what not in TAP_FAULTS:
+            return super().problem()
+        if not self.worker:
+            return f"Name the worker that the fault {self.what!r} should hit."
+        return Fault(JOIN, after=self.after).problem()
+
+    def plain(self) -> Fault:
+        """Return it as a ``Fault``, without ``which``."""
+        return Fault(self.what, self.worker, self.after)
+
+    def arguments(self) -> str:
+        """Return the Python arguments that describe it to ``Fault`` or ``happen``."""
+        worker = f", {literal(self.worker)}" if self.worker else ""
+        which = f", which={self.which}" if self.which else ""
+        return f"{literal(self.what)}{worker}, after={self.after:g}{which}"
 
     def code(self) -> str:
-        """Return the code of the call of ``happen`` that does the same."""
-        who = f", {json.dumps(self.worker, ensure_ascii=False)}" if self.worker else ""
-        which = f", which={self.which}" if self.which else ""
-        return f'happen(lab, "{self.what}"{who}, after={self.after:g}{which})'
+        """Return the call of ``happen`` that injects it."""
+        return f"happen(lab, {self.arguments()})"
 
 
 def act(lab: Lab, what: str, worker: str | None = None) -> None:
-    """Inject a fault now. Raises UsageError for an unknown fault, or a worker that is not running."""
+    """Inject a fault now. Raises UsageError for an unknown fault, or a worker that isn't running."""
     if problem := ScheduledFault(what, worker).problem():
         raise UsageError(problem)
     program = lab.programs.get(worker or "")
-    running = {each.name: each for each in lab.active if each.is_alive() and each.state != "crashed"}
-    if what in TO_THE_BROKER:
-        TO_THE_BROKER[what](lab)
-    elif what in FAULTS:
+    threads = {
+        thread.name: thread for thread in lab.active if thread.is_alive() and thread.state != "crashed"
+    }
+    if what == "restart broker":
+        lab.restart_broker()
+    elif what == "kill broker":
+        lab.kill_broker()
+    elif what == JOIN:
+        raise UsageError("A worker can only join a comparison whose workers are threads.")
+    elif what in TAP_FAULTS:
         inject(lab, what, worker or "")
     elif program is not None and program.exit_code is None:
-        if what not in TO_A_PROCESS:
-            why = f"{worker} is a process, whose speed cannot be changed."
-            raise UsageError(why, do="Limit its network instead.")
-        TO_A_PROCESS[what](program)
-    elif worker in running:
-        TO_A_WORKER[what](running[worker])
+        if what not in PROCESS_FAULTS:
+            raise UsageError(
+                f"{worker} is a process, so its speed can't be changed.", do="Limit its network instead."
+            )
+        PROCESS_FAULTS[what](program)
+    elif worker in threads:
+        WORKER_FAULTS[what](threads[worker])
     else:
-        raise UsageError(f"{worker} is not running.", do=f"Running workers: {', '.join(running) or 'none'}.")
+        raise UsageError(f"{worker} isn't running.", do="Choose another worker.")
 
 
-class happen(threading.Thread):
-    """A context in which a fault is injected, ``after`` this many seconds from the first task of a run::
+def running_lane(race: Race | None) -> Lane | None:
+    """Return the lane whose turn it is."""
+    return next((lane for lane in race.lanes if lane.running), None) if race else None
 
-        with happen(lab, "crash", "worker-1", after=1.5):
-            lab.compare(strategies, workload)
 
-    ``what`` is "crash", "pause", "resume", "slow down" or "speed up" (a ``worker``, by its name), a fault of
-    ``labkit.live.faults`` (a connection or process, by its name), "restart broker" or "kill broker". ``which``
-    is the number of the run, from 1; without it the fault is injected in every run. Raises UsageError for an
-    unknown fault, and NotOurBrokerError for a broker that cannot be restarted.
+class happen(threading.Thread, RaceObserver):
+    """A context in which a fault is injected into each run, ``after`` this many seconds from its first task::
+
+        with happen(lab, "cut", "worker-1", after=1.5):
+            compare(WorkerPool(lab, "processes"), strategies, workload)
+
+    ``what`` is any ``ScheduledFault``. With ``which``, only the run with that number (from 1) gets it. Strategies run
+    in turn while the context is open; to hit all strategies of a race, use ``lab.compare(faults=...)`` instead.
+    Raises UsageError for an unknown fault, and NotOurBrokerError for a broker that can't be restarted.
     """
 
     def __init__(
@@ -102,33 +107,59 @@ class happen(threading.Thread):
         self.happening = ScheduledFault(what, worker, after, which)
         if problem := self.happening.problem():
             raise UsageError(problem)
-        if what in TO_THE_BROKER and not lab.broker.can_restart:
-            why = "This broker cannot be restarted or killed from here."
-            raise NotOurBrokerError(why, do="Choose another fault, or unset LABKIT_AMQP_URL.")
-        self.problem: LabError | None = None  # why the fault could not be injected
-        self._lab, self._over = lab, threading.Event()
+        check_broker_fault(lab, what)
+        self.problem: LabError | None = None  # why the fault couldn't be injected
+        self._lab = lab
+        self._race: Race | None = None
+        self._over = threading.Event()
 
     def __enter__(self) -> happen:
+        self._lab.follows_one_experiment += 1
+        self._lab.race_observers.append(self)
         self.start()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._over.set()
-        self.join()  # also until a broker that is restarting is running again
+        if self in self._lab.race_observers:
+            self._lab.race_observers.remove(self)
+            self._lab.follows_one_experiment -= 1
+        self.join()  # this also waits for a broker that is restarting
+
+    def race_begins(self, race: Race) -> None:
+        """Remember the comparison, so that its verdict can mention the fault."""
+        self._race = race
 
     def run(self) -> None:
-        """Inject the fault when it is due; it ends with the context, or after the only run that is meant."""
-        fault, number, due = self.happening, 0, math.inf
-        ledger: Ledger | None = None  # of the run, once something was published
+        """Inject the fault whenever it is due, until the context ends or the only run that gets it has had it."""
+        fault = self.happening
+        number = 0
+        due = math.inf
+        ledger: Ledger | None = None  # of the latest run that has tasks
         while not self._over.wait(POLL_INTERVAL):
-            if self._lab.ledger is not ledger and self._lab.ledger.counts().published:
-                ledger, number = self._lab.ledger, number + 1
-                due = ledger.now() + fault.after if fault.which in (None, number) else math.inf
-            if ledger is self._lab.ledger and ledger.now() >= due:
+            current = self._lab.ledger
+            if current is not ledger and current.counts().published:
+                ledger = current
+                number += 1
+                due = current.now() + fault.after if fault.which in (None, number) else math.inf
+            if current is ledger and current.now() >= due:
                 due = math.inf
                 try:
-                    act(self._lab, fault.what, fault.worker)
+                    self._inject(fault.plain())
                 except LabError as error:
                     self.problem = error
                 if fault.which:
                     return
+
+    def _inject(self, fault: Fault) -> None:
+        lane = running_lane(self._race)
+        if lane is None:
+            act(self._lab, fault.what, fault.worker)
+        elif fault.what == JOIN and lane.lab is self._lab:
+            lane.inject(fault)
+        elif fault.what in BROKER_FAULTS:
+            lane.faults.append(fault)  # first, because the run may end before the call returns
+            act(self._lab, fault.what)
+        else:
+            act(self._lab, fault.what, fault.worker)
+            lane.faults.append(fault)

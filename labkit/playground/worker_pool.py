@@ -1,61 +1,105 @@
-"""Start the workers of a comparison: threads of the lab, processes behind a tap, or a command of the learner's."""
+"""Start the workers of a comparison as threads, as processes behind a tap, or with the user's own command."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
+from labkit.compare import Strategy
+from labkit.compare.catalog import RoundRobin
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.words import split_words
 
-WORKER_KINDS = ("threads", "processes", "command")
+WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}
 QUEUE = "{queue}"  # placeholder in a command
+USE_THREADS = "Run the workers as threads instead."
 
 
 class WorkerPool:
-    """Takes the place of the lab in ``compare``, with workers of this ``kind``: "threads", "processes" or "command".
+    """Stands in for the ``lab`` in ``compare``, with workers of this ``kind``: "threads", "processes" or "command".
 
-    Processes and commands need a tap, to be visible and to get faults. A ``command`` is started for each worker, with
-    the broker's address in its environment, and the queue's name in place of ``{queue}`` or as its last argument. It
-    decides itself about prefetch, acknowledgements and speed. ``ready`` is called when the workers have started.
+    Processes and commands need an open tap to be recorded and to receive faults. A ``command`` is started once for each
+    worker, with the broker's address in its environment, and the queue's name in place of ``{queue}`` or as its last
+    argument. It chooses its own prefetch count, acknowledgements and speed. ``ready`` is called when workers have
+    started. The strategies run in turn.
     """
 
     def __init__(
         self, lab: Lab, kind: str, command: str = "", ready: Callable[[], object] = lambda: None
     ) -> None:
-        if problem := problem_with(kind, command):
-            raise UsageError(problem)
-        self._lab, self._kind, self._command, self._ready = lab, kind, command, ready
-        # The lab does not know how long a command takes for a task, so there is no best possible time to compare with.
+        check_kind(kind, command)
+        self.lab = lab
+        # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
         self.seconds_per_dot = 0.0 if kind == "command" else lab.seconds_per_dot
-        self.queue, self.publish, self.finish = lab.queue, lab.publish, lab.finish
+        self.queue = lab.queue
+        self.publish = lab.publish
+        self.finish = lab.finish
+        self._kind = kind
+        self._command = command
+        self._ready = ready
+
+    def __getattr__(self, name: str) -> Any:
+        """Let a picture follow the pool as if it were the lab. It has no lanes, so its strategies can't race."""
+        if name in ("lab", "lane"):
+            raise AttributeError(name)
+        return getattr(self.lab, name)
 
     @takes_settings
     def workers(
         self,
         count: int,
-        queue: str,
+        queue: str | Sequence[str],
         *,
         speed: Sequence[float] = (),
         names: Sequence[str] | None = None,
         **settings: Any,
     ) -> None:
-        """Start ``count`` workers; by default they are called worker-1, worker-2, …"""
-        named = list(names or (f"worker-{number}" for number in range(1, count + 1)))
-        speed = list(speed) or [1.0] * count
+        """Start ``count`` workers, by default named worker-1, worker-2 and so on.
+
+        Raises UsageError for a setting that only threads can honor.
+        """
+        names = list(names or (f"worker-{number}" for number in range(1, count + 1)))
+        speeds = list(speed) or [1.0] * count
+        queues = [queue] if isinstance(queue, str) else list(queue)
         if self._kind == "threads":
-            self._lab.workers(count, queue, names=named, speed=speed, **settings)
+            self.lab.workers(count, queue, names=names, speed=speeds, **settings)
+        elif feature := needs_threads(queues, settings):
+            raise UsageError(f"Only worker threads support {feature}.", do=USE_THREADS)
         elif self._kind == "processes":
-            options = {one.name: settings[one.name] for one in worker_options() if one.name in settings}
-            for name, own in zip(named, speed, strict=True):
-                self._lab.processes(1, queue, names=[name], speed=own, **options)
+            options = {
+                field.name: settings[field.name] for field in worker_options() if field.name in settings
+            }
+            for name, own_speed in zip(names, speeds, strict=True):
+                self.lab.processes(1, queues[0], names=[name], speed=own_speed, **options)
         else:
-            words = command_words(self._command, queue)
-            self._lab.program(words, count, names=named, consumers=queue)
+            self.lab.program(command_words(self._command, queues[0]), count, names=names, consumers=queues[0])
         self._ready()
+
+
+def needs_threads(queues: Sequence[str], settings: Mapping[str, Any]) -> str:
+    """Return the feature that a worker with these queues and settings can only have as a thread; "" if none."""
+    if len(queues) > 1:
+        return "consuming from several queues"
+    if settings.get("poll_interval") is not None:
+        return "polling with basic_get"
+    if settings.get("priority") is not None:
+        return "consumer priorities"
+    if settings.get("latency"):
+        return "simulated latency"
+    return ""
+
+
+def as_command_runs_it(strategy: Strategy) -> Strategy:
+    """Return the strategy without the settings that a command chooses itself, so that its label doesn't claim them."""
+    defaults = Strategy().team_settings()
+    if type(strategy) not in (Strategy, RoundRobin):
+        return replace(strategy, **{**defaults, "prefetch": strategy.usual_prefetch})
+    plain = Strategy(**{**vars(strategy), **defaults})
+    return replace(plain, name=plain.label.replace(Strategy().label, "one queue"))
 
 
 def command_words(command: str, queue: str) -> list[str]:
@@ -64,15 +108,17 @@ def command_words(command: str, queue: str) -> list[str]:
     return [word.replace(QUEUE, queue) for word in words] if QUEUE in command else [*words, queue]
 
 
-def problem_with(kind: str, command: str) -> str:
-    """Return what is wrong with this kind of workers or their command; "" if nothing is."""
+def check_kind(kind: str, command: str) -> None:
+    """Raise UsageError for an unknown kind of worker, or a command that can't be run."""
     if kind not in WORKER_KINDS:
-        return f"Workers are {', '.join(WORKER_KINDS[:-1])} or a {WORKER_KINDS[-1]}."
+        do = 'Use "threads", "processes" or "command".'
+        raise UsageError(f"Workers can't run as {kind!r}.", do=do, field="command")
     if kind != "command":
-        return ""
+        return
     try:
-        return (
-            "" if split_words(command) else "Type the command that starts a worker, as in: python worker.py"
-        )
-    except ValueError:  # an unclosed quotation mark
-        return "A quotation mark is missing in the command."
+        words = split_words(command)
+    except ValueError as error:
+        raise UsageError("The command has an unclosed quotation mark.", field="command") from error
+    if not words:
+        do = "Type the command that starts one worker, such as: python worker.py"
+        raise UsageError("There is no command yet.", do=do, field="command")

@@ -16,8 +16,7 @@ from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.playground import Playground, Settings, WorkerPool, happen
-from labkit.playground.panel import Panel
-from labkit.playground.presets import CARDS
+from labkit.playground.page import Page
 
 TIMEOUT = 90  # seconds, generous for a busy machine
 WORKER = shlex.join([sys.executable, str(Path(__file__).with_name("worker.py"))])
@@ -39,8 +38,7 @@ def playground(broker):
 
 
 def done(playground):
-    lab = playground._lab
-    return lab is not None and lab.ledger.counts().done >= 2
+    return playground.at_work and playground._session.lab.ledger.counts().done >= 2
 
 
 def events(result, kind):
@@ -52,22 +50,25 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
     until(lambda: done(playground), "tasks are done")
     playground.act("pause", "worker-2")
     assert playground.paused("worker-2")
-    assert playground._lab.programs["worker-2"].state == "frozen"
+    assert playground._session.lab.programs["worker-2"].state == "frozen"
     playground.act("resume", "worker-2")
     assert not playground.paused("worker-2")
     with pytest.raises(UsageError, match="is a process"):
         playground.act("slow down", "worker-2")
     playground.screen.press("cut", "worker-2")
     # A run ends when no worker has been connected for a while.
-    ledger = playground._lab.ledger
+    ledger = playground._session.lab.ledger
     until(lambda: len(list(ledger.events({Kind.CONNECTED}))) == 3, "worker-2 to reconnect")
     playground.act("crash", "worker-1")
-    assert playground._lab.programs["worker-1"].state == "killed"
+    assert playground._session.lab.programs["worker-1"].state == "killed"
     playground._thread.join(TIMEOUT)
     (result,) = playground.results
     assert "worker-1" in events(result, Kind.CRASHED)
     assert "worker-2" in events(result, Kind.DISCONNECTED)
     assert result.done == 30 and result.makespan > 1.0
+    assert "worker-1 crashes" in [
+        fault["text"].partition(" after")[0] for fault in result.run.about["faults"]
+    ]
     code = playground.code()
     assert 'WorkerPool(lab, "processes")' in code and "lab.tap()" in code
     assert 'happen(lab, "cut", "worker-2"' in code and 'happen(lab, "crash", "worker-1"' in code
@@ -95,29 +96,17 @@ def test_a_fault_is_injected_on_schedule(broker):
     assert "worker-1" in events(result, Kind.DISCONNECTED)
 
 
-def test_the_three_presets_select_valid_settings():
-    panel = Panel(Playground(SETTINGS))
-    assert len(CARDS) == 3
-    for card in CARDS:
-        panel._select(card)
-        assert panel.controls.settings == card.settings
-        assert card.look_for in panel.message.value
-        card.settings.validate()
+def test_the_page_shows_processes_in_turn_and_says_why(broker):
+    strategies = (Strategy.named("reserved-workers"), Strategy.named("priority-queue"))
+    settings = replace(SETTINGS, workload="costs", costs="4, 1, 1", options={}, strategies=strategies)
+    page = Page(Playground(settings, broker=broker))
+    results = page.playground.run()
+    assert [result.done for result in results] == [3, 3]
+    assert results[0].tasks_per_worker == {"worker-1": 2, "worker-2": 1}
+    assert page.race.problem is None
+    assert "only the lab&#39;s own worker threads can race" in page.widget.state
 
 
-def test_fault_buttons_are_disabled_before_there_are_workers(broker):
-    playground = Playground(SETTINGS, broker=broker)
-    panel = Panel(playground)
-    crash, seen = panel.acts["crash"], []
-    assert crash.disabled
-    crash.observe(lambda change: seen.append((change["new"], playground.at_work)), "disabled")
-    panel._run()
-    try:
-        until(lambda: not crash.disabled, "the workers are there")
-        assert (False, True) in seen and (False, False) not in seen
-        crash.click()
-        until(lambda: playground.happened, "the crash happened")
-        assert playground.happened[0].what == "crash"
-    finally:
-        playground.stop()
-    until(lambda: crash.disabled, "the workers have ended")
+def test_a_pool_refuses_what_its_processes_would_ignore(lab):
+    with pytest.raises(UsageError, match="polling"):
+        compare(WorkerPool(lab, "processes"), ["polling"], tasks.equal(2), timeout=TIMEOUT)

@@ -1,7 +1,5 @@
-"""The playground: from code, with its controls, and in a browser."""
+"""The playground on a real broker: from code, and in a browser."""
 
-import ast
-import json
 import os
 import re
 import signal
@@ -14,20 +12,18 @@ from pathlib import Path
 import pytest
 from browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
 from conftest import opened_page
-from films import Replay, statuses
+from films import Replay
 from waiting import until
 
 from labkit import management, tasks
 from labkit.commands import jupyter_servers
 from labkit.commands import playground_command as command
-from labkit.compare import Strategy
+from labkit.compare import SCENARIOS, Strategy
 from labkit.errors import SavedRunError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
-from labkit.playground import Playground, ScheduledFault, Settings, happen, uploaded_workload
-from labkit.playground.panel import Panel
-from labkit.setup import paths
-from labkit.tasks import WORKLOADS
+from labkit.playground import Playground, ScheduledFault, Settings, happen
+from labkit.playground.page import Page
 
 TIMEOUT = 90  # seconds, generous for a busy machine
 SHORT = Settings(
@@ -50,15 +46,23 @@ def screen():
 
 
 @pytest.fixture
-def playground(broker, screen):
-    made = Playground(SHORT, screen=screen, broker=broker)
+def playground(broker):
+    made = Playground(SHORT, broker=broker)
     yield made
     made.stop()
 
 
 def wait_until_tasks_are_done(playground):
-    """Wait until tasks are being done."""
-    until(lambda: playground._lab is not None and playground._lab.ledger.counts().done >= 2, "tasks are done")
+    """Wait until every running strategy has finished some tasks."""
+
+    def are_done():
+        return playground.at_work and all(lab.ledger.counts().done >= 2 for lab in playground._labs())
+
+    until(are_done, "tasks are done")
+
+
+def crashed(ledger):
+    return [event.worker for event in ledger.events({Kind.CRASHED})]
 
 
 def left_behind(broker):
@@ -79,21 +83,26 @@ def left_behind(broker):
 # ---------------------------------------------------------------- from code
 
 
-def test_every_strategy_runs_on_the_same_tasks_and_is_shown(playground, screen):
+def test_strategies_race_on_the_same_tasks(playground):
     results = playground.run()
-    assert [result.name for result in results] == ["no prefetch limit", "prefetch 1"]
-    assert [result.done for result in results] == [8, 8]
-    titles = {scene["title"] for scene in screen.scenes}
-    assert {"no prefetch limit  (1 of 2)", "prefetch 1  (2 of 2)"} <= titles
+    assert [(result.name, result.done) for result in results] == [("no prefetch limit", 8), ("prefetch 1", 8)]
+    assert (results.title, results.in_turn) == ("The alternating workload", "")
     assert playground.message == results.text
+
+
+def test_a_custom_screen_follows_one_strategy_at_a_time(playground, screen):
+    playground.screen = screen
+    assert playground.run().in_turn
+    assert {"no prefetch limit (1 of 2)", "prefetch 1 (2 of 2)"} <= {
+        scene["title"] for scene in screen.scenes
+    }
 
 
 def test_a_scheduled_fault_is_injected_in_every_run(playground):
     crash = ScheduledFault("crash", "worker-1", after=0.2)
     playground.run(replace(SHORT, happenings=(crash,), strategies=(Strategy(), Strategy(ack="automatic"))))
     for result in playground.results:
-        crashed = list(result.run.ledger.events({Kind.CRASHED}))
-        assert [event.worker for event in crashed] == ["worker-1"]
+        assert crashed(result.run.ledger) == ["worker-1"]
     assert [result.lost > 0 for result in playground.results] == [False, True]
 
 
@@ -109,22 +118,45 @@ def test_a_fault_can_be_scheduled_for_one_run(broker):
             results = lab.compare(strategies, tasks.equal(10, cost=2), timeout=TIMEOUT)
     paused = [[event.worker for event in one.run.ledger.events({Kind.PAUSED})] for one in results]
     assert paused == [[], ["worker-2"]]
+    assert results.in_turn and lab.follows_one_experiment == 0
+    assert "pause" in [fault["what"] for fault in results[1].run.about["faults"]], "for the verdict"
 
 
-def test_a_fault_by_hand_is_injected_and_added_to_the_code(playground, screen):
+def test_a_fault_button_hits_every_strategy_and_is_added_to_the_code(playground):
     with pytest.raises(UsageError, match="Nothing is running"):
         playground.act("crash", "worker-1")
+    page = Page(playground)
     playground.start(LONG)
+    assert page.tab == "results" and page.form.settings == LONG
     wait_until_tasks_are_done(playground)
-    playground.act("crash", "worker-1")
-    with pytest.raises(UsageError, match="worker-1 is not running"):
-        playground.act("slow down", "worker-1")
-    playground.act("slow down", "worker-2")
-    until(lambda: any("crashed" in statuses(one) for one in screen.scenes), "the crash is seen")
-    assert playground._lab.active[1].speed == 0.5
+    page.receive({"action": "fault", "value": "crash"})
+    page.receive({"action": "fault", "value": "join"})
+    ledgers = [lab.ledger for lab in playground._labs()]
+    until(lambda: list(map(crashed, ledgers)) == [["worker-1"]] * 2, "worker-1 to crash in both strategies")
+    until(lambda: "worker-3" in playground.workers, "a worker to join")
+    page.receive({"action": "fault", "value": "slow down"})
+    assert page.notice_is_problem and "worker-1 isn't running" in page.notice
     playground.stop()
-    assert re.search(r'happen\(lab, "crash", "worker-1", after=\d+\.?\d*, which=1\)', playground.code())
-    assert 'happen(lab, "slow down", "worker-2"' in playground.code()
+    assert re.search(
+        r'faults=\[Fault\("crash", "worker-1", after=[\d.]+\), Fault\("join", ', playground.code()
+    )
+
+
+def test_in_turn_a_fault_by_hand_is_repeated_for_the_later_strategies(playground):
+    playground.start(replace(LONG, in_turn=True))
+    wait_until_tasks_are_done(playground)
+    playground.act("crash", "worker-1", repeat=True)
+    playground.act("crash", "worker-2")  # this ends the first turn
+    first, second = playground.race.lanes
+    until(lambda: second.running and crashed(second.lab.ledger), "the crash to be repeated")
+    until(lambda: second.faults and playground.at_work, "the crash to be recorded")
+    assert [fault.worker for fault in second.faults] == ["worker-1"]
+    assert second.faults[0].after == pytest.approx(playground.happened[0].after)
+    with pytest.raises(UsageError, match="can't hit all of them"):
+        playground.act("pause", "worker-2", repeat=True)
+    playground.stop()
+    assert list(playground.results) == [first.result]
+    assert [fault.which for fault in playground.happened] == [None, 1]
 
 
 def test_the_printed_code_does_the_same(tmp_path, broker):
@@ -135,7 +167,6 @@ def test_the_printed_code_does_the_same(tmp_path, broker):
     assert done.returncode == 0, done.stderr
     assert "no prefetch limit" in done.stdout
     assert "prefetch 1" in done.stdout
-    assert "crashed" in done.stdout  # the live view, as text
 
 
 def test_stopping_in_the_middle_leaves_nothing_and_another_comparison_can_start_at_once(playground, broker):
@@ -159,7 +190,7 @@ def test_an_interrupt_ends_the_whole_comparison(playground, in_background):
     if in_background:
         playground.start(LONG)
         wait_until_tasks_are_done(playground)
-        playground._lab.abandon()  # what a notebook does after an interrupt, with every lab
+        playground._session.lab.abandon()  # what a notebook does after an interrupt, with every lab
         until(lambda: not playground.running, "the end of the comparison")
     else:
         threading.Thread(target=interrupt).start()
@@ -172,7 +203,7 @@ def test_an_interrupt_ends_the_whole_comparison(playground, in_background):
 def test_abandoning_a_lab_that_another_thread_closes_leaves_no_virtual_host(playground, broker, monkeypatch):
     playground.start(LONG)
     wait_until_tasks_are_done(playground)
-    lab = playground._lab
+    lab = playground._session.lab
     running = lab.broker.running
 
     def running_after_the_close():
@@ -186,11 +217,10 @@ def test_abandoning_a_lab_that_another_thread_closes_leaves_no_virtual_host(play
 
 
 def test_a_restart_of_the_broker_is_shown_and_no_task_is_lost(playground, broker, screen):
+    playground.screen = screen
     playground.start(replace(LONG, options={"count": 12, "cost": 8}, strategies=(Strategy(prefetch=1),)))
     wait_until_tasks_are_done(playground)
     playground.act("restart broker")
-    with pytest.raises(UsageError, match="already being restarted"):
-        playground.act("kill broker")
     until(lambda: not playground.running, "the end of the comparison", 2 * TIMEOUT)
     assert playground.problem is None
     assert playground.results[0].run.counts.done == 12
@@ -233,189 +263,6 @@ def test_a_missing_broker_is_reported_and_ends_the_comparison(playground, monkey
     assert len(playground.run()) == 2
 
 
-# ---------------------------------------------------------------- settings
-
-
-@pytest.mark.parametrize("name", WORKLOADS)
-def test_every_workload_has_valid_default_options(name):
-    settings = Settings(workload=name, options=WORKLOADS[name].example)
-    assert settings.problems() == {}
-    assert f"tasks.{name}(" in settings.code()
-    assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
-
-
-@pytest.mark.parametrize(
-    ("changes", "wrong"),
-    [
-        ({"options": {"count": 0, "heavy": "x", "light": 1}}, {"heavy"}),
-        ({"workload": "random", "options": {"count": 3, "seed": 1, "low": 5, "high": 2}}, {"low"}),
-        ({"workload": "nonsense"}, {"workload"}),
-        ({"options": {"count": 5, "taste": 1}}, {"taste"}),
-        ({"options": {"count": 10_000_000}}, {"count"}),
-        ({"options": {"count": 10_000}}, {"count"}),
-        ({"speeds": ()}, {"speeds"}),
-        ({"speeds": (1,) * 65}, {"speeds"}),
-        ({"speeds": (1, 0)}, {"speeds"}),
-        ({"speeds": (1, "fast")}, {"speeds"}),
-        ({"strategies": ()}, {"strategies"}),
-        ({"strategies": (Strategy(),) * 2}, {"strategies"}),
-        ({"strategies": tuple(Strategy(prefetch=n) for n in range(1, 6))}, {"strategies"}),
-        ({"seconds_per_dot": -1}, {"seconds_per_dot"}),
-        ({"seconds_per_dot": float("nan")}, {"seconds_per_dot"}),
-        ({"happenings": (ScheduledFault("dance"),)}, {"happenings"}),
-        ({"happenings": (ScheduledFault("crash"),)}, {"happenings"}),
-        ({"crew": "elves"}, {"command"}),
-        ({"crew": "command"}, {"command"}),
-        ({"crew": "command", "command": "python 'worker.py"}, {"command"}),
-        ({"happenings": (ScheduledFault("crash", "worker-1", after=-1),)}, {"happenings"}),
-        ({"happenings": (ScheduledFault("crash", "worker-1", after="soon"),)}, {"happenings"}),
-        # Each is right by itself.
-        ({"crew": "processes", "strategies": (Strategy(priorities=(1, 0)),)}, {"strategies"}),
-        ({"crew": "processes", "speeds": (1,) * 60}, {"speeds"}),
-        ({"crew": "command", "command": "w", "speeds": (1, 0.5), "strategies": (Strategy(),)}, {"speeds"}),
-        ({"crew": "command", "command": "w"}, {"strategies"}),
-        ({"happenings": (ScheduledFault("cut", "worker-1"),)}, {"happenings"}),
-        ({"happenings": (ScheduledFault("crash", "worker-5"),)}, {"happenings"}),
-        ({"happenings": (ScheduledFault("crash", "worker-1", which=3),)}, {"happenings"}),
-        ({"crew": "processes", "happenings": (ScheduledFault("slow down", "worker-1"),)}, {"happenings"}),
-    ],
-)
-def test_a_bad_setting_is_named_and_refused(changes, wrong):
-    settings = Settings(**changes)
-    assert set(settings.problems()) == wrong
-    with pytest.raises(UsageError, match=next(iter(settings.problems()))):
-        Playground(settings).start()
-
-
-def test_a_run_that_is_too_long_is_refused_with_the_settings_that_make_it_short():
-    long = Settings(workload="bursts", options={"count": 800, "size": 10, "pause": 60.0, "cost": 2})
-    problem = long.problems()["count"]
-    assert "79.0 min" in problem
-    dot, pause = map(float, re.search(r"With 1 dot = (\S+) s and pause = (\S+) s", problem).groups())
-    short = replace(long, seconds_per_dot=dot, options={**long.options, "pause": pause})
-    assert max(short.estimate()) == pytest.approx(60, rel=0.1)
-
-
-# ---------------------------------------------------------------- the controls, without a browser
-
-
-@pytest.fixture
-def panel(playground):
-    made = Panel(playground)
-    yield made
-    made._end_playback()
-
-
-def test_a_wrong_value_is_explained_beside_its_field_and_disables_run(panel):
-    form, prefetch = panel.controls, panel.controls.rows[1].settings["prefetch"]
-    form["count"].value = "many"
-    assert "Use a whole number" in form.options["count"].problem
-    assert panel.run.disabled
-    prefetch.value = "-3"
-    assert "prefetch is -3" in form.rows[1].problem
-    form["speeds"].value = "1, fast"
-    assert "above 0" in form.fields["speeds"].problem
-    form["count"].value, form["speeds"].value, prefetch.value = "4", "1, 2", "3"
-    assert not panel.run.disabled and form.options["count"].problem == ""
-    assert form.settings.strategies[1] == Strategy(prefetch=3)
-
-
-@pytest.mark.parametrize(
-    ("typed", "speeds"), [("3", (1, 1, 1)), ("1, 2, 0.5", (1, 2, 0.5)), ("1 2", (1, 2)), ("0.5", (0.5,))]
-)
-def test_workers_are_given_by_their_number_or_by_the_speed_of_each(panel, typed, speeds):
-    panel.controls["speeds"].value = typed
-    assert panel.controls.settings.speeds == speeds
-    panel.controls.put(panel.controls.settings)
-    assert panel.controls.settings.speeds == speeds
-
-
-def test_each_workload_has_its_own_options(panel):
-    for name, recipe in WORKLOADS.items():
-        panel.controls["workload"].value = name
-        assert list(panel.controls.options) == list(recipe.example)
-        assert panel.controls.settings.workload == name
-
-
-def test_an_uploaded_file_is_a_workload(tmp_path, monkeypatch):
-    monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
-    panel = Panel(Playground(SHORT))
-    panel.controls["workload"].value = uploaded_workload.FILE
-    assert "Choose a file" in panel.controls.fields["workload"].problem and panel.run.disabled
-    content = b"arrived,took\n" + b"".join(b"%d,60\n" % (3600 * (row // 4)) for row in range(12))
-    panel.controls._file = uploaded_workload.keep("C:\\jobs.csv", content)
-    panel.controls.read()
-    problem = panel.controls.options["speed_up"].problem
-    panel.controls["speed_up"].value = re.search(r"(\S+) times as fast it takes", problem)[1]
-    settings = panel.controls.settings
-    assert max(settings.estimate()) == pytest.approx(60, rel=0.1)
-    assert [round(task.delay) for task in settings.tasks()].count(0) == 10, "two pauses"
-    assert "tasks.read(" in settings.code() and ".faster(" in settings.code()
-    assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
-    assert uploaded_workload.keep("jobs.csv", b"another") != panel.controls._file
-    Path(panel.controls._file).write_text("hello")
-    panel.controls.read()
-    assert panel.controls.fields["workload"].problem and panel.run.disabled
-
-
-def test_during_a_comparison_neither_a_preset_nor_the_last_charts_are_offered(panel):
-    panel.run.click()
-    until(lambda: "<img" in panel.pages["Timeline"].value and not panel.run.disabled, "the first charts")
-    panel.controls.put(LONG)
-    panel.run.click()
-    assert all(preset.disabled for preset in panel.presets)
-    assert not any("<img" in page.value or "<table" in page.value for page in panel.pages.values())
-    panel.playground.stop()
-    assert not any(preset.disabled for preset in panel.presets)
-
-
-def test_the_page_and_the_learners_notebook_list_each_others_runs(playground, tmp_path, monkeypatch):
-    monkeypatch.setattr(paths, "FILES", tmp_path)
-    monkeypatch.setattr(paths, "ROOT", tmp_path)
-    playground.run(replace(SHORT, strategies=(Strategy(),)))
-    earlier = playground.save(tmp_path / "notebooks" / "runs" / "2026-01-01 09.00.00")
-    monkeypatch.chdir(tmp_path / "notebooks")  # where the kernel of `labkit playground` works
-    saved = playground.save()
-    assert saved.parent == tmp_path / "mine" / "runs"
-    monkeypatch.chdir(tmp_path / "mine")
-    assert Panel(playground).saved.options == ((saved.name, saved), (earlier.name, earlier))
-
-
-def test_the_page_code_follows_the_controls(panel):
-    panel.controls.rows[2].used.value = True
-    panel.controls.rows[2].settings["ack"].value = "automatic"
-    panel.controls["happenings"].value = "worker-1 crashes"
-    code = panel.pages["Code"].value.replace("&quot;", '"')
-    assert 'Strategy(ack="automatic")' in code
-    assert 'happen(lab, "crash", "worker-1", after=1)' in code
-
-
-@pytest.mark.parametrize(
-    "faults",
-    [
-        (ScheduledFault("crash", "worker-2", 2.0),),
-        (ScheduledFault("crash", "worker-1"), ScheduledFault("restart broker", after=3.0)),
-    ],
-)
-def test_faults_that_the_form_cannot_show_stay_until_another_is_chosen(panel, faults):
-    panel.controls.put(replace(SHORT, happenings=faults))
-    assert panel.controls.settings.happenings == faults
-    panel.controls["happenings"].value = "the broker restarts"
-    assert panel.controls.settings.happenings == (ScheduledFault("restart broker"),)
-
-
-def test_the_name_of_a_client_stays_text_in_the_program():
-    name = 'x", after=print("this runs"), which="'
-    program = ast.parse(SHORT.code((ScheduledFault("cut", name),)))
-    assert name in [node.value for node in ast.walk(program) if isinstance(node, ast.Constant)]
-
-
-def test_a_strategy_keeps_settings_without_a_field(broker):
-    strategy = Strategy(prefetch=1, priorities=(5, 0), confirms=False, name="mine")
-    panel = Panel(Playground(Settings(strategies=(strategy,)), broker=broker))
-    assert panel.controls.settings.strategies == (strategy,)
-
-
 # ---------------------------------------------------------------- in a browser
 
 
@@ -443,151 +290,110 @@ def page(browser, request, site, unreachable):
 
 
 def press(page, name):
-    page.get_by_role("button", name=name).click()
+    page.locator(".lkp").get_by_role("button", name=name).click(timeout=RUN)
 
 
-def run_with(page, seconds_per_dot):
-    field = page.get_by_label("1 dot is")
-    field.fill(str(seconds_per_dot), timeout=RUN)
-    field.press("Tab")
-    press(page, "▶ Run")
+def open_tab(page, name):
+    tab = page.locator(".lkp").get_by_role("tab", name=name, exact=True)
+    tab.click(timeout=RUN)
+    tab.and_(page.locator("[aria-selected=true]")).wait_for(timeout=RUN)
 
 
-def frames(page):
-    return int(page.locator(".lk-live").first.get_attribute("data-frames"))
+def wait_for_banner(page, text):
+    page.locator(".lkp-banner", has_text=text).wait_for(timeout=RUN)
 
 
-def wait_for_message(page, pattern):
-    page.wait_for_function(
-        f"() => /{pattern}/.test(document.querySelector('.lkp-message').innerText)", timeout=RUN
-    )
+# What is partly outside the window, or has to be scrolled
+OUTSIDE = """() => [...document.querySelectorAll('.lkp, .lkp-race, .lkp-page *')].filter((element) => {
+  const box = element.getBoundingClientRect();
+  if (!box.width || !box.height) return false;
+  const scrolls = /auto|scroll/.test(getComputedStyle(element).overflowY);
+  return box.left < -1 || box.top < -1 || box.right > innerWidth + 1 || box.bottom > innerHeight + 1
+    || (scrolls && element.scrollHeight > element.clientHeight + 1);
+}).map((element) => `${element.tagName} ${element.className} ${element.textContent.slice(0, 40)}`)"""
 
 
-def choose(page, row, prefetch, ack="manual"):
-    line = page.locator(".lkp-strategy").nth(row)
-    line.locator("input[type=checkbox]").set_checked(True)
-    line.get_by_role("textbox", name=f"prefetch of strategy {row + 1}").fill(prefetch)
-    line.locator("select").first.select_option(ack)
+def wait_until_everything_fits(page):
+    until(lambda: not page.evaluate(OUTSIDE), lambda: f"these to fit: {page.evaluate(OUTSIDE)}")
 
 
 @pytest.mark.timeout(600)
-def test_a_class_compares_two_strategies_on_the_page(page, unreachable, broker):
-    page.locator(".lkp").wait_for(timeout=READY)
-    # It fits on a projector: the live view is at the top of a page that does not scroll.
-    view = page.locator(".lk-picture").first.bounding_box()
-    assert view["y"] >= 0
-    assert view["y"] + view["height"] <= 720
-    assert page.evaluate("document.documentElement.scrollHeight <= innerHeight")
-    assert page.get_by_text("import show").count() == 0  # no code
-    until(
-        lambda: not page.evaluate(UNREADABLE), lambda: f"readable settings: {page.evaluate(UNREADABLE)}", 10
-    )
-    assert not [
-        url for url in unreachable if "fontawesome" in url
-    ]  # nothing that the page needs is on the network
+def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
+    page.locator(".lkp-header").wait_for(timeout=READY)
+    wait_until_everything_fits(page)
+    assert page.get_by_text("import show").count() == 0
+    assert not [url for url in unreachable if "fontawesome" in url], "the page needs nothing from the network"
 
-    # A bad setting is refused beside its control.
-    choose(page, 0, "-1")
-    page.get_by_text("prefetch is -1").wait_for(timeout=RUN)
-    page.locator("button:disabled", has_text="▶ Run").wait_for(timeout=RUN)
+    # With the keyboard: the next scenario, one strategy fewer, and two tabs to the right.
+    page.get_by_label("Uneven tasks").press("ArrowDown")
+    wait_for_banner(page, SCENARIOS["slow-worker"].question)
+    page.get_by_label("Consumer priorities").press("Space")
+    page.get_by_text("2 picked").wait_for(timeout=RUN)
+    page.get_by_role("tab", name="Setup").focus()
+    page.keyboard.press("ArrowRight")
+    page.keyboard.press("ArrowRight")
+    page.get_by_role("textbox", name="Latency").fill("-1", timeout=RUN)
+    wait_for_banner(page, "Use a latency of")
+    page.get_by_role("textbox", name="Latency").fill("")
 
-    # Two strategies, so slow that the first one lasts until it is stopped, however busy the browser is.
-    choose(page, 0, "")
-    choose(page, 1, "1")
-    page.get_by_text("prefetch is -1").wait_for(state="hidden", timeout=RUN)
-    run_with(page, seconds_per_dot=5)
-    page.locator(".lk-task.work").first.wait_for(timeout=RUN)
-    before = frames(page)
-    page.wait_for_function(
-        f"() => document.querySelector('.lk-live').dataset.frames > {before + 5}", timeout=RUN
-    )
-    press(page, "✕ Crash")
-    page.locator(".lk-worker.trouble").wait_for(timeout=RUN)
-    page.locator(".lk-task.again").first.wait_for(timeout=RUN)
-    press(page, "■ Stop")
-    wait_for_message(page, "Stopped")
-    page.get_by_role("tab", name="Code").click()
-    page.get_by_text('happen(lab, "crash", "worker-1"').wait_for(timeout=RUN)
+    # These tasks last until the race is stopped, however busy the browser is.
+    page.get_by_role("combobox", name="Tasks").select_option("costs")
+    page.get_by_label("Costs in dots").fill("", timeout=RUN)
+    page.keyboard.type("4x900, 1, 1")
+    page.keyboard.press("Enter")
+    press(page, "Crash")
+    wait_for_banner(page, "Injected: worker-1 crashes")
+    wait_for_banner(page, "6 tasks")
+    for lane in range(2):
+        page.locator(".lk-worker.trouble").nth(lane).wait_for(timeout=RUN)
+    wait_until_everything_fits(page)
+    press(page, "Stop")
+    wait_for_banner(page, "Stopped")
+    open_tab(page, "Python")
+    page.get_by_text('Fault("crash", "worker-1"').wait_for(timeout=RUN)
 
-    # A second one at once, to its end.
-    run_with(page, seconds_per_dot=0.05)
-    wait_for_message(page, "Fastest")
-    page.get_by_role("tab", name="Timeline").click()
-    page.locator(".lkp-results img[alt]").first.wait_for(timeout=RUN)
-    page.get_by_role("tab", name="Table").click()
+    # A second race, on an uploaded file, runs to its end.
+    open_tab(page, "Workload & faults")
+    page.get_by_role("combobox", name="Tasks").select_option("your file")
+    upload = {"name": "jobs.csv", "mimeType": "text/csv", "buffer": b"seconds\n0.2\n0.1\n0.2\n"}
+    page.locator("[type=file]").set_input_files(upload, timeout=RUN)
+    wait_for_banner(page, "jobs.csv: 3 tasks")
+    press(page, "▶ Run")
+    page.locator(".lkp-result img").first.wait_for(timeout=RUN)
+    wait_until_everything_fits(page)
+    files = {}
+    for kind in ("PNG", "SVG"):
+        with page.expect_download(timeout=RUN) as started:
+            press(page, f"Download this chart as {kind}")
+        files[started.value.suggested_filename] = Path(started.value.path()).read_bytes()
+    assert files["jobs-csv-verdict.png"].startswith(b"\x89PNG")
+    assert b"<svg" in files["jobs-csv-verdict.svg"] and b"jobs.csv" in files["jobs-csv-verdict.svg"]
+    open_tab(page, "Table")
     page.get_by_role("columnheader", name="prefetch 1").wait_for(timeout=RUN)
-    # The text for screen readers follows a few seconds after the drawing.
-    page.locator(".lk-live [role=status]", has_text="32 of 32 tasks done").wait_for(
-        state="attached", timeout=RUN
-    )
     until(lambda: not left_behind(broker), "nothing is left")
 
 
-# Visible elements that are partly outside the window or have to be scrolled, except for the content of the tabs.
-OUTSIDE = """() => [...document.querySelectorAll('.lkp *')].filter((one) => {
-  const box = one.getBoundingClientRect(), look = getComputedStyle(one);
-  if (!box.width || !box.height || look.clipPath !== 'none') return false;
-  if (one.closest('.lk-hidden, .widget-tab-contents')) return false;
-  return box.left < -1 || box.top < -1 || box.right > innerWidth + 1 || box.bottom > innerHeight + 1
-    || (/auto|scroll/.test(look.overflowY) && one.scrollHeight > one.clientHeight + 1);
-}).map((one) => `${one.tagName} ${one.getAttribute('class')} ${one.textContent.slice(0, 40)}`)"""
-# Controls and labels of the settings that are too small for the last row, too narrow for their text, or overlap.
-UNREADABLE = """() => {
-  const shown = [...document.querySelectorAll('.lkp-left :is(.widget-label, input[type=text], select)')]
-    .filter((one) => one.getClientRects().length && getComputedStyle(one).clipPath === 'none');
-  const pen = document.createElement('canvas').getContext('2d');
-  return shown.filter((one) => {
-    const box = one.getBoundingClientRect(), look = getComputedStyle(one);
-    pen.font = `${look.fontSize} ${look.fontFamily}`;
-    const room = box.width - parseFloat(look.paddingLeft) - parseFloat(look.paddingRight);
-    const text = one.selectedOptions?.[0]?.text ?? one.value ?? one.textContent;
-    return parseFloat(look.fontSize) < 16 || pen.measureText(text).width > room + 1 || shown.some((other) => {
-      const beside = other.getBoundingClientRect();
-      const sameLine = other !== one && Math.abs(beside.top - box.top) < 10;
-      return sameLine && beside.left >= box.left && beside.left < box.right - 1;
-    });
-  }).map((one) => one.outerHTML.slice(0, 160));
-}"""
-SMALLEST = """() => Math.min(...[...document.querySelectorAll('.lk-caption span')].map(
-  (one) => parseFloat(getComputedStyle(one).fontSize)))"""
-
-
 @pytest.mark.night
-@pytest.mark.timeout(600)
-def test_eight_workers_fit_on_a_projector_of_either_size(page, broker):
-    page.get_by_label("workers", exact=True).fill("8", timeout=READY)
-    page.get_by_label("workers", exact=True).press("Tab")
-    page.get_by_label("what workers are").select_option(
-        "processes"
-    )  # the faults of the tap are there as well
-    press(page, "▶ Run")
-    page.locator(".lk-worker").nth(7).wait_for(timeout=RUN)
-    for width, height in ((1920, 1080), (1280, 720)):
-        page.set_viewport_size({"width": width, "height": height})
-        until(lambda: page.evaluate(OUTSIDE) == [], f"everything is seen at {width}×{height}")
-        until(lambda: page.evaluate(SMALLEST) >= 13.9, "letters that are read from the last row")
-    page.get_by_role("button", name="Inject a fault").click()
-    for name in ("↻ Restart broker", "✕ Kill broker", "Drop the next ack"):
-        assert page.get_by_role("button", name=name).is_visible()
-    press(page, "■ Stop")
-    wait_for_message(page, "Stopped")
-
-
-@pytest.mark.night
-@pytest.mark.timeout(600)
-def test_after_a_restart_of_the_kernel_the_next_run_works(page, site, broker):
+@pytest.mark.timeout(900)
+def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, site, broker):
     open_notebook(page, site.replace("voila/render", "lab/tree"), "playground")
     run_all(page)
-    page.locator(".lkp").wait_for(timeout=RUN)
     press(page, "▶ Run")
-    page.locator(".lk-task.work").first.wait_for(timeout=RUN)
-    assert left_behind(broker)
+    page.locator("button:enabled", has_text="Crash").wait_for(timeout=RUN)
     page.get_by_role("menuitem", name="Kernel", exact=True).click()
     page.get_by_role("menuitem", name="Restart Kernel and Run All Cells…").click()
     page.locator(".jp-Dialog button.jp-mod-accept").click()
-    page.get_by_text("Choose the settings, then press Run.").wait_for(timeout=RUN)
-    press(page, "▶ Run")
-    wait_for_message(page, "Fastest")
+    page.get_by_text("Pick a scenario", exact=False).and_(page.locator("legend")).wait_for(timeout=RUN)
+    for scenario in SCENARIOS.values():
+        open_tab(page, "Setup")
+        page.get_by_label(scenario.title).check()
+        wait_for_banner(page, scenario.question)
+        wait_until_everything_fits(page)
+        press(page, "▶ Run")
+        page.locator(".lkp-result img").first.wait_for(timeout=RUN)
+        wait_until_everything_fits(page)
+        open_tab(page, "Table")
+        wait_until_everything_fits(page)
     until(lambda: not left_behind(broker), "nothing is left")
 
 

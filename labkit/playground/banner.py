@@ -1,0 +1,70 @@
+"""Write the lines at the top of the page: the question before a run, and the verdict after it."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from labkit.compare import ComparisonPlan
+from labkit.playground.form import Form
+from labkit.playground.playground import STOPPED, Playground
+from labkit.playground.settings import Settings
+from labkit.playground.workload import Workload
+from labkit.results.circumstances import about_text
+from labkit.words import listed, plural
+
+OWN_QUESTION = "Which strategy handles this workload best?"
+
+
+class Banner(NamedTuple):
+    """A ``headline``, a line about the ``workload``, and a ``note``, which is an error if ``is_problem``."""
+
+    headline: str
+    workload: str = ""
+    note: str = ""
+    is_problem: bool = False
+
+
+def for_settings(form: Form) -> Banner:
+    """Return the question and the workload that the controls are set to, or what is wrong with them."""
+    headline = _question(Workload(form.workload, {}, "", ""))
+    if form.settings is None or form.plan is None:
+        return Banner(headline, note=str(form.problem), is_problem=True)
+    return Banner(headline, _workload(form.settings, form.plan), form.plan.in_turn)
+
+
+def for_results(playground: Playground) -> Banner:
+    """Return the question while the comparison runs, and then its verdict."""
+    race = playground.race
+    results = playground.results
+    question = _question(playground.ran.source) if playground.ran else OWN_QUESTION
+    if playground.running and race is None:
+        return Banner(question, playground.message)
+    if playground.running and race is not None:
+        return Banner(question, f"{race.title}: {race.description}", race.in_turn)
+    if playground.problem is not None:
+        return Banner("The comparison didn't finish", note=str(playground.problem), is_problem=True)
+    if results is None:
+        return Banner(
+            "Stopped before any strategy had finished" if playground.message == STOPPED else "No results yet"
+        )
+    description = about_text(results.results, "description")
+    workload = f"{results.title}: {description}" if description else results.title
+    if race is not None and len(results) < len(race.lanes):
+        finished = f"{len(results)} of {plural(len(race.lanes), 'strategy', 'strategies')}"
+        return Banner(f"Stopped early: only {finished} finished", workload)
+    return Banner(results.headline, workload, results.in_turn)
+
+
+def _question(workload: Workload) -> str:
+    return workload.scenario.question if workload.scenario else OWN_QUESTION
+
+
+def _workload(settings: Settings, plan: ComparisonPlan) -> str:
+    scenario = settings.source.scenario
+    text = plan.description
+    # A scenario's own description already mentions its faults.
+    if settings.faults and (scenario is None or plan.description != scenario.description):
+        text += (
+            f" {plural(len(settings.faults), 'fault')}: {listed([str(fault) for fault in settings.faults])}."
+        )
+    return text if scenario is not None and plan.title == scenario.title else f"{plan.title}: {text}"

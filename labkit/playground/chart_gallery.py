@@ -1,0 +1,58 @@
+"""Draw the charts of a comparison for the page, and turn them into files to download."""
+
+from __future__ import annotations
+
+import html
+import re
+from typing import NamedTuple
+
+from labkit import charts
+from labkit.compare import Comparison
+from labkit.log import logger
+
+MEDIA_TYPES = {"png": "image/png", "svg": "image/svg+xml"}
+MAX_FILE_STEM = 80  # characters
+
+
+class Drawing(NamedTuple):
+    """A chart as HTML, and its title, which states the finding."""
+
+    markup: str
+    finding: str
+
+
+class Download(NamedTuple):
+    """A file for the browser to save."""
+
+    name: str
+    media_type: str
+    content: bytes
+
+
+class ChartGallery:
+    """The charts of these ``results``, by their tab's title; ``drawn`` has those that are ready."""
+
+    def __init__(self, results: Comparison) -> None:
+        self.results = results
+        self.drawn: dict[str, Drawing] = {}
+        self._compact = charts.comparison_charts(results, compact=True)
+        self.titles = list(self._compact)
+
+    def draw(self, title: str) -> None:
+        """Draw a chart for the page, unless it is ready. This takes a moment."""
+        if title in self.drawn:
+            return
+        try:
+            chart = self._compact[title]()
+            self.drawn[title] = Drawing(chart._repr_mimebundle_()["text/html"], chart.title)
+        except Exception as error:  # the other charts are still worth showing
+            logger.debug("Could not draw the chart %r", title, exc_info=True)
+            self.drawn[title] = Drawing(f"<p>This chart couldn't be drawn: {html.escape(str(error))}</p>", "")
+
+    def download(self, title: str, extension: str) -> Download:
+        """Return the full-size chart, with its title and the workload's name, as a "png" or "svg" file."""
+        chart = charts.comparison_charts(self.results)[title]()
+        words = re.findall(r"\w+", f"{self.results.title[:MAX_FILE_STEM]} {title}".lower())
+        return Download(
+            f"{'-'.join(words)}.{extension}", MEDIA_TYPES[extension], charts.to_bytes(chart, extension)
+        )

@@ -1,0 +1,77 @@
+"""Render the page as HTML from the templates in ``front``, which escape everything that they insert."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from typing import Any
+
+import jinja2
+
+from labkit.compare import SCENARIOS
+from labkit.playground import fault_menu, workload
+from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
+from labkit.playground.worker_pool import WORKER_KINDS
+from labkit.words import duration
+
+FOLDER = Path(__file__).with_name("front")
+TABS = {
+    "setup": "Setup",
+    "strategies": "Strategy settings",
+    "workload": "Workload & faults",
+    "python": "Python",
+    "results": "Results",
+    "help": "Help",
+}
+RACE = "Race"  # the first tab of the results; the charts follow
+TABLE = "Table"
+# The label and the unit of each workload option
+OPTIONS = {
+    "count": ("Number of tasks", ""),
+    "cost": ("Cost", "dots"),
+    "first": ("First cost", "dots"),
+    "step": ("Increase", "dots per task"),
+    "heavy": ("Heavy cost", "dots"),
+    "light": ("Light cost", "dots"),
+    "seed": ("Random seed", ""),
+    "low": ("Lowest cost", "dots"),
+    "high": ("Highest cost", "dots"),
+    "size": ("Burst size", "tasks"),
+    "pause": ("Pause", "s between bursts"),
+    "every": ("One task every", "s"),
+    workload.SPEED_UP: ("Speed-up", "times as fast"),
+}
+
+
+@functools.cache
+def _layout() -> jinja2.Template:
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(FOLDER),
+        autoescape=True,
+        auto_reload=False,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.globals.update(
+        COSTS=workload.COSTS,
+        FILE=workload.FILE,
+        FILE_TYPES=workload.FILE_TYPES,
+        MAX_FAULTS=MAX_FAULTS,
+        OPTIONS=OPTIONS,
+        OWN_WORKLOAD=OWN_WORKLOAD,
+        RACE=RACE,
+        SCENARIOS=SCENARIOS,
+        TABLE=TABLE,
+        TABS=TABS,
+        WORKER_KINDS=WORKER_KINDS,
+        duration=duration,
+        fault_menu=fault_menu,
+        zip=zip,
+    )
+    return environment.get_template("layout.html.j2")
+
+
+def render(**context: Any) -> str:
+    """Return the HTML of everything except the race and the chart."""
+    return _layout().render(context)

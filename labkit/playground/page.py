@@ -1,0 +1,296 @@
+"""The playground's page: react to what the user does, and keep the browser up to date."""
+
+from __future__ import annotations
+
+import html
+import threading
+import time
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from labkit import live
+from labkit.compare import Comparison, Strategy
+from labkit.errors import LabError, UsageError
+from labkit.log import ignoring, logger
+from labkit.notebook import show_widget
+from labkit.playground import banner, fault_menu, markup
+from labkit.playground.chart_gallery import ChartGallery
+from labkit.playground.form import FaultRow, Form
+from labkit.playground.markup import RACE, TABLE
+from labkit.playground.playground import Playground
+from labkit.playground.saved_comparison import saved_folders
+from labkit.playground.settings import Settings
+from labkit.playground.widget import Message, PageWidget
+from labkit.playground.workload import FILE
+
+NEEDS_LAB = (
+    "The playground needs a running lab. Start it with python3 -m labkit playground, or run this cell."
+)
+INVITATION = "Press Run to race the strategies, or open a saved comparison."
+REFRESH_INTERVAL = 0.2  # seconds; during a run, the fault buttons follow the workers
+
+_charts_lock = threading.Lock()  # matplotlib can only draw in one thread at a time
+
+
+class Page:
+    """The controls of a ``playground``, which also offer the user's ``own_strategies``."""
+
+    def __init__(self, playground: Playground, own_strategies: Iterable[Strategy] = ()) -> None:
+        self.playground = playground
+        self.form = Form(playground.settings, own_strategies)
+        self.race = live.RaceView(height=None, caption=INVITATION, faults=[], heading=False)
+        self.widget = PageWidget(self.race.widget, self.receive)
+        self.gallery: ChartGallery | None = None
+        self.tab = "setup"
+        self.result_tab = RACE
+        self.target = "worker-1"  # of the fault buttons
+        self.notice = ""  # about the latest click
+        self.notice_is_problem = False
+        self._followed = playground.settings  # the playground's settings when the form last agreed with them
+        self._ran: Settings | None = None  # the form's version of the settings behind the results
+        self._run_in_progress: Settings | None = None
+        self._stopping = False
+        self._saved = saved_folders()
+        self._lock = threading.RLock()
+        self._background = ThreadPoolExecutor(1, thread_name_prefix="charts")
+        self.form.review(playground.broker_features)
+        playground.observers = [self.race]
+        playground.on_change = self.update
+        self.update()
+
+    def show(self) -> None:
+        """Display the page in this notebook."""
+        show_widget(self.widget.frame, NEEDS_LAB, f"<p><em>{html.escape(NEEDS_LAB)}</em></p>")
+
+    # --- what the user does ------------------------------------------------------------------
+
+    def receive(self, message: Message, buffers: Sequence[bytes] = ()) -> None:
+        """Carry out a message from the browser, which has an "action", and perhaps a "name" and a "value"."""
+        with self._lock:
+            self.widget.acknowledge(message)
+            self._notify("")
+            self._attempt(partial(self._carry_out, message, buffers))
+
+    def _attempt(self, action: Callable[[], object]) -> None:
+        """Do something for the user, and show the outcome, which may be an error."""
+        try:
+            action()
+        except (LabError, OSError) as error:
+            self._notify(str(error), is_problem=True)
+        except Exception as error:  # nobody would see a traceback
+            logger.debug("An action in the playground failed", exc_info=True)
+            self._notify(f"That failed unexpectedly: {error!r}", is_problem=True)
+        self.update()
+
+    def _notify(self, text: str, *, is_problem: bool = False) -> None:
+        self.notice = text
+        self.notice_is_problem = is_problem
+
+    def _carry_out(self, message: Message, buffers: Sequence[bytes]) -> None:
+        value = message.get("value", "")
+        match message["action"]:
+            case "tab":
+                self.tab = value
+                self._saved = saved_folders()
+            case "result-tab":
+                self.result_tab = value
+            case "set" if message["name"] == "target":
+                self.target = value
+            case "run":
+                self._run()
+            case "stop":
+                self._stopping = True
+                threading.Thread(target=self.playground.stop, name="stop", daemon=True).start()
+            case "fault":
+                self._inject(value)
+            case "download":
+                if self.gallery is not None and self.result_tab in self.gallery.titles:
+                    self._in_background(partial(self._download, self.gallery, self.result_tab, message))
+            case "save":
+                self._notify("Saving…")
+                self._in_background(self._save)
+            case "open":
+                self._open(value)
+            case _:
+                self._edit(message, buffers)
+
+    def _edit(self, message: Message, buffers: Sequence[bytes]) -> None:
+        value = message.get("value", "")
+        match message["action"]:
+            case "set":
+                self.form.set(message["name"], value)
+            case "duplicate":
+                self.form.picks.duplicate()
+            case "remove":
+                self.form.picks.remove()
+            case "add-fault":
+                self.form.add_fault()
+            case "remove-fault":
+                self.form.remove_fault(int(value))
+            case "upload" if buffers:
+                self.form.upload(value, bytes(buffers[0]))
+            case "upload":
+                raise UsageError(
+                    f"{value} is too large to upload.", do="Compress it as .gz or .zip, or use fewer rows."
+                )
+        self.form.review(self.playground.broker_features)
+        if self.form.settings is not None:
+            self._followed = self.form.settings
+            self.playground.settings = self.form.settings
+
+    def _run(self) -> None:
+        if self.form.settings is None:
+            self.tab = "setup" if self.tab == "results" else self.tab  # where the problem is shown
+        elif not self.playground.running:
+            self._followed = self.form.settings
+            self.playground.start(self.form.settings)
+
+    def _inject(self, what: str) -> None:
+        fault = FaultRow(what, self.target).fault()
+        self.playground.act(what, fault.worker, repeat=True)
+        self._notify(f"Injected: {self.playground.happened[-1]}.")
+
+    def _open(self, name: str) -> None:
+        for folder in self._saved:
+            if folder.name == name:
+                self.playground.load(folder)
+                self._notify(f"Opened {name}.")
+                return
+
+    def _in_background(self, action: Callable[[], object]) -> None:
+        """Do something that draws charts, while the page keeps responding."""
+
+        def draw() -> None:
+            with _charts_lock:
+                action()
+
+        self._background.submit(self._attempt, draw)
+
+    def _download(self, gallery: ChartGallery, title: str, request: Message) -> None:
+        self.widget.download(gallery.download(title, request["value"]), request)
+
+    def _save(self) -> None:
+        folder = self.playground.save()
+        self._saved = saved_folders()
+        self._notify(f"Saved in {folder.resolve()}")
+
+    # --- following the playground, which code can drive too ----------------------------------
+
+    def update(self) -> None:
+        """Show the current state. Safe to call from any thread."""
+        with self._lock:
+            playground = self.playground
+            if playground.settings is not self._followed:
+                self._followed = playground.settings
+                self.form.put(playground.settings)
+                self.form.review(playground.broker_features)
+            if playground.running and playground.ran is not self._run_in_progress:
+                self._run_begins()
+            elif not playground.running:
+                self._run_ends()
+            self._display()
+
+    def _run_begins(self) -> None:
+        self._run_in_progress = self.playground.ran
+        self._ran = self.form.settings
+        self._stopping = False
+        self.gallery = None
+        self.tab = "results"
+        self.result_tab = RACE
+        self.race.clear()
+        threading.Thread(target=self._refresh_during_run, name="page refresh", daemon=True).start()
+
+    def _refresh_during_run(self) -> None:
+        while self.playground.running:
+            self.update()
+            time.sleep(REFRESH_INTERVAL)
+
+    def _run_ends(self) -> None:
+        was_running = self._run_in_progress is not None
+        results = self.playground.results
+        if was_running:
+            self._run_in_progress = None
+            self._notify("")
+            self.form.review(self.playground.broker_features)
+        if results is None or (self.gallery is not None and self.gallery.results is results):
+            return
+        if not was_running:  # they were loaded, or were there before this page
+            self._ran = self.form.settings if self.playground.ran == self.playground.settings else None
+            self.tab = "results"
+            self.result_tab = RACE
+            self._in_background(partial(self._load_replay, results))
+        self.gallery = ChartGallery(results)
+        for title in self.gallery.titles:
+            self._in_background(partial(self._draw, self.gallery, title))
+
+    def _load_replay(self, results: Comparison) -> None:
+        if results is self.playground.results:
+            self.race.show(results)
+
+    def _draw(self, gallery: ChartGallery, title: str) -> None:
+        if gallery is not self.gallery:
+            return
+        gallery.draw(title)
+        with self._lock:
+            if gallery is self.gallery and title == gallery.titles[0] and self.result_tab == RACE:
+                self.result_tab = title
+
+    # --- what is shown -----------------------------------------------------------------------
+
+    @property
+    def is_outdated(self) -> bool:
+        """True if the Results tab shows a comparison that the current settings wouldn't reproduce."""
+        has_content = self.playground.results is not None or self.playground.ran is not None
+        return has_content and (self._ran is None or self._ran != self.form.settings)
+
+    def _display(self) -> None:
+        playground = self.playground
+        gallery = self.gallery
+        result_tabs = [RACE, *gallery.titles, TABLE] if gallery else [RACE]
+        if self.result_tab not in result_tabs:
+            self.result_tab = RACE
+        workers = playground.workers
+        if self.target not in workers and workers:
+            self.target = workers[0]
+        drawing = gallery.drawn.get(self.result_tab) if gallery else None
+        crew = playground.ran.crew if playground.ran else "threads"
+        buttons, more_faults = fault_menu.buttons(crew, is_paused=playground.paused(self.target))
+        page = markup.render(
+            page=self,
+            form=self.form,
+            playground=playground,
+            banner=banner.for_results(playground)
+            if self.tab == "results"
+            else banner.for_settings(self.form),
+            stopping=self._stopping,
+            result_tabs=result_tabs,
+            drawing=drawing,
+            workers=workers,
+            buttons=buttons,
+            more_faults=more_faults,
+            can_inject=self._can_inject(),
+            saved=[folder.name for folder in self._saved],
+            file_contents=self._file_contents(),
+            code=self._code() if self.tab == "python" else "",
+        )
+        self.widget.display(page, drawing.markup if drawing else "")
+
+    def _can_inject(self) -> bool:
+        """Return True while a fault can still hit every strategy."""
+        race = self.playground.race
+        if race is None or not self.playground.at_work:
+            return False
+        return not race.in_turn or race.lanes[0].running
+
+    def _file_contents(self) -> str:
+        """Return what was read from which columns of the uploaded file."""
+        if self.form.settings is not None and self.form.workload == FILE and self.tab == "workload":
+            with ignoring(UsageError):  # the file was deleted a moment ago
+                return self.form.settings.source.recorded().understood
+        return ""
+
+    def _code(self) -> str:
+        if self.form.settings is None:
+            return ""
+        return self.form.settings.code(() if self.is_outdated else self.playground.happened)

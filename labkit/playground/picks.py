@@ -1,0 +1,201 @@
+"""Keep track of the strategies that are picked on the page, and of what has been typed into their settings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import Field, dataclass, field, replace
+from typing import Any, NamedTuple
+
+from labkit import checks
+from labkit.clients.worker_settings import yes_or_no
+from labkit.compare import STRATEGIES, Strategy
+from labkit.errors import UsageError
+from labkit.playground.settings import MAX_STRATEGIES
+
+PREFETCH_SUMMARY = (
+    "Each worker holds at most N unacknowledged tasks; the rest wait in the queue for a free worker."
+)
+# Where the command line's explanation of a setting would be wrong on a form
+HINTS = {
+    "prefetch": "how many unacknowledged tasks a worker may hold; leave it empty for no limit",
+    "ack": "automatic is auto_ack=True, which ignores the prefetch count; forgotten never acks",
+    "queue_type": "",
+    "priorities": "one for each worker, such as 10/0; leave it empty to prefer the fastest workers",
+}
+PLACEHOLDERS = {"prefetch": "no limit"}
+
+
+class Option(NamedTuple):
+    """The control for one setting of a strategy: a menu if it has ``choices``, and otherwise a text field."""
+
+    name: str
+    label: str
+    text: str
+    choices: Sequence[str]
+    hint: str
+    placeholder: str
+
+
+@dataclass
+class Pick:
+    """One strategy in the comparison: the ``kind`` that is checked for it, and the settings ``typed`` since."""
+
+    kind: str
+    original: Strategy
+    typed: dict[str, str] = field(default_factory=dict)
+
+    def strategy(self) -> Strategy:
+        """Return the strategy with the typed settings. Raises UsageError if one of them is invalid."""
+        settings = {setting.name: setting for setting in self.original.options()}
+        changes = {name: self._parse(settings[name], text.strip()) for name, text in self.typed.items()}
+        try:
+            return replace(self.original, **changes)
+        except UsageError as error:
+            raise UsageError(
+                f"{title_of(self.original)}: {error.what}", do=error.do, field="strategies"
+            ) from error
+
+    def _parse(self, setting: Field[Any], text: str) -> Any:
+        if not text:
+            return setting.default
+        try:
+            return _parser(setting)(text)
+        except (ValueError, KeyError):
+            if setting.metadata.get("check"):
+                return text  # the check says what is wrong with it
+            what = f"{title_of(self.original)}: {text!r} isn't a valid {setting.name}."
+            raise UsageError(
+                what, do=f"Use a value like {_as_text(setting.default)}.", field="strategies"
+            ) from None
+
+    def latest(self) -> Strategy:
+        """Return the strategy, or the original one while a typed setting is invalid."""
+        try:
+            return self.strategy()
+        except UsageError:
+            return self.original
+
+    def options(self) -> list[Option]:
+        """Return the controls for its settings."""
+        options = []
+        for setting in self.original.options():
+            name = setting.name
+            text = self.typed.get(name, _as_text(getattr(self.original, name)))
+            choices = ("no", "yes") if _parser(setting) is yes_or_no else setting.metadata.get("choices", ())
+            hint = HINTS.get(name, setting.metadata.get("explanation", ""))
+            placeholder = PLACEHOLDERS.get(name, _as_text(setting.default))
+            options.append(
+                Option(name, name.replace("_", " ").capitalize(), text, choices, hint, placeholder)
+            )
+        return options
+
+
+class Choice(NamedTuple):
+    """One checkbox in the list of strategies; ``variants`` are the labels of its picks, if they add anything."""
+
+    kind: str
+    title: str
+    summary: str
+    variants: list[str]
+    checked: bool
+
+
+class Picks:
+    """The strategies on offer, by kind, and those that are picked. The ``edited`` one has its settings shown."""
+
+    def __init__(self, own: Iterable[Strategy] = ()) -> None:
+        self.offered = dict(STRATEGIES)
+        self.picked: list[Pick] = []
+        self.edited = 0
+        self._own: dict[str, Strategy] = {}
+        for strategy in own if isinstance(own, Iterable) and not isinstance(own, str) else [own]:
+            if not isinstance(strategy, Strategy):
+                raise checks.refused(
+                    "A strategy", strategy, "Pass instances, as in strategies=[VipLane(prefetch=1)]."
+                )
+            self._offer(strategy)
+
+    def _offer(self, strategy: Strategy) -> str:
+        kind = f"own-{len(self._own) + 1}"
+        self._own[kind] = strategy
+        self.offered[kind] = strategy
+        return kind
+
+    def _kind_of(self, strategy: Strategy) -> str:
+        """Return the kind that a strategy belongs to; one of an unknown class is offered from now on."""
+        equal = [kind for kind, offered in self.offered.items() if offered == strategy]
+        similar = [kind for kind, offered in self.offered.items() if type(offered) is type(strategy)]
+        return (equal or similar or [self._offer(strategy)])[0]
+
+    def put(self, strategies: Iterable[Strategy]) -> None:
+        """Pick exactly these strategies."""
+        self.picked = [Pick(self._kind_of(strategy), strategy) for strategy in strategies]
+        self.edited = 0
+
+    @property
+    def is_full(self) -> bool:
+        """True if no more strategies can be picked."""
+        return len(self.picked) >= MAX_STRATEGIES
+
+    @property
+    def current(self) -> Pick | None:
+        """The pick whose settings are shown."""
+        return self.picked[self.edited] if self.picked else None
+
+    def choices(self) -> list[Choice]:
+        """Return a checkbox for each strategy on offer."""
+        choices = []
+        for kind, offered in self.offered.items():
+            strategies = [pick.latest() for pick in self.picked if pick.kind == kind]
+            title = offered.label if kind in self._own else title_of(offered)
+            labels = [strategy.label for strategy in strategies]
+            variants = [] if [label.lower() for label in labels] == [title.lower()] else labels
+            is_prefetch = type(offered) is Strategy and kind not in self._own
+            summary = PREFETCH_SUMMARY if is_prefetch else offered.summary
+            choices.append(Choice(kind, title, summary, variants, bool(strategies)))
+        return choices
+
+    def check(self, kind: str, checked: bool) -> None:
+        """Pick a kind of strategy if there is room, or drop all of its picks."""
+        if not checked:
+            self.picked = [pick for pick in self.picked if pick.kind != kind]
+            self.edited = 0
+        elif not self.is_full and all(pick.kind != kind for pick in self.picked):
+            self.picked.append(Pick(kind, self.offered[kind]))
+            self.edited = len(self.picked) - 1
+
+    def duplicate(self) -> None:
+        """Pick the current strategy once more, and show the copy's settings."""
+        if self.current is not None and not self.is_full:
+            self.picked.insert(self.edited + 1, Pick(self.current.kind, self.current.latest()))
+            self.edited += 1
+
+    def remove(self) -> None:
+        """Drop the current strategy."""
+        if self.picked:
+            del self.picked[self.edited]
+            self.edited = max(0, self.edited - 1)
+
+
+def title_of(strategy: Strategy) -> str:
+    """Return what this kind of strategy is called, whatever its settings are."""
+    if type(strategy) is Strategy:
+        return "Prefetch"
+    title = strategy.title or type(strategy).__name__
+    return title[0].upper() + title[1:]
+
+
+def _parser(setting: Field[Any]) -> Any:
+    """Return the function that reads a setting from text; a user's plain field has its default's type."""
+    if "parse" in setting.metadata:
+        return setting.metadata["parse"]
+    parsers: dict[type, Any] = {bool: yes_or_no, int: int, float: float}
+    return parsers.get(type(setting.default), str)
+
+
+def _as_text(value: object) -> str:
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if isinstance(value, tuple):
+        return "/".join(map(str, value))
+    return "" if value is None else str(value)

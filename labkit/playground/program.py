@@ -1,0 +1,74 @@
+"""Write the Python program that runs the same comparison as the playground."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from labkit.compare import Strategy
+from labkit.compare.pika_lines import literal
+from labkit.playground.scheduled_fault import ScheduledFault
+
+INDENT = "    "
+
+
+def program(
+    strategies: Sequence[Strategy],
+    workload: str,
+    arguments: Mapping[str, Any],
+    *,
+    pool: Sequence[str],
+    happenings: Sequence[ScheduledFault],
+) -> str:
+    """Return the program's source code.
+
+    ``workload`` is a Python expression, or "" for a scenario's tasks, and ``arguments`` are those of ``compare``.
+    ``pool`` has the arguments of a ``WorkerPool``, if one is needed. ``happenings`` are injected with ``happen``.
+    """
+    lines = [*_imports(workload, arguments, pool, happenings), "", 'lab = Lab("playground")']
+    expressions = [strategy.code() for strategy in strategies]
+    own_classes = [
+        code.partition("(")[0] for code in expressions if not code.startswith(("Strategy(", "Strategy."))
+    ]
+    lines += [f"# Define or import {name} here." for name in dict.fromkeys(own_classes)]
+    lines += ["strategies = [", *(f"{INDENT}{code}," for code in expressions), "]"]
+    passed = ["strategies"]
+    if workload:
+        lines.append(f"workload = {workload}")
+        passed.append("workload")
+    passed += [f"{name}={_value(name, value)}" for name, value in arguments.items()]
+    contexts = ["live.watch(lab)", *(fault.code() for fault in happenings)]
+    function = "lab.compare"
+    if pool:
+        contexts.insert(0, "lab.tap()")
+        passed.insert(0, f"WorkerPool(lab, {', '.join(map(literal, pool))})")
+        function = "compare"
+    if happenings:
+        lines += ["with (", *(f"{INDENT}{context}," for context in contexts), "):"]
+    else:
+        lines.append(f"with {', '.join(contexts)}:")
+    lines += [f"{INDENT}results = {function}(", *(f"{2 * INDENT}{code}," for code in passed), f"{INDENT})"]
+    return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
+
+
+def _imports(
+    workload: str, arguments: Mapping[str, Any], pool: Sequence[str], happenings: Sequence[ScheduledFault]
+) -> list[str]:
+    is_used = {
+        "labkit": {"charts": True, "live": True, "tasks": bool(workload)},
+        "labkit.compare": {"Fault": bool(arguments.get("faults")), "Strategy": True, "compare": bool(pool)},
+        "labkit.lab": {"Lab": True},
+        "labkit.playground": {"WorkerPool": bool(pool), "happen": bool(happenings)},
+    }
+    lines = []
+    for module, candidates in is_used.items():
+        if names := [name for name, used in candidates.items() if used]:
+            lines.append(f"from {module} import {', '.join(names)}")
+    return lines
+
+
+def _value(name: str, value: Any) -> str:
+    if name == "faults":
+        faults = [ScheduledFault(fault.what, fault.worker, fault.after) for fault in value]
+        return f"[{', '.join(f'Fault({fault.arguments()})' for fault in faults)}]"
+    return literal(value)

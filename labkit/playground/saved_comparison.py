@@ -1,0 +1,101 @@
+"""Save a comparison to a folder, together with its settings and its program, and load it again."""
+
+from __future__ import annotations
+
+import json
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+from labkit.compare import Comparison, Result, Strategy, measure, save
+from labkit.compare.faults import JOIN
+from labkit.errors import SavedRunError, UsageError
+from labkit.log import ignoring
+from labkit.playground.scheduled_fault import ScheduledFault
+from labkit.playground.settings import Settings
+from labkit.results.run import Run
+from labkit.setup import paths
+
+SETTINGS_FILE = "settings.json"
+
+
+class SavedComparison(NamedTuple):
+    """The ``results``, the ``settings`` that produced them (if known), and the faults that ``happened`` by hand."""
+
+    results: Comparison
+    settings: Settings | None
+    happened: tuple[ScheduledFault, ...]
+
+    def write(self, directory: str | Path | None) -> Path:
+        """Write everything to the directory (default: a new one, named after the time), and return its path."""
+        folder = Path(directory or run_folders()[0] / time.strftime("%Y-%m-%d %H.%M.%S"))
+        for earlier in folder.glob("[1-9]-*.jsonl"):
+            earlier.unlink()
+        save(self.results, folder)
+        if self.settings is None:
+            (folder / SETTINGS_FILE).unlink(missing_ok=True)
+        else:
+            data = self.settings.to_dict() | {"happened": [vars(fault) for fault in self.happened]}
+            (folder / SETTINGS_FILE).write_text(json.dumps(data, indent=1), encoding="utf-8")
+            (folder / "program.py").write_text(self.settings.code(self.happened), encoding="utf-8")
+        return folder
+
+
+def read(path: Path) -> SavedComparison:
+    """Load a saved folder, or a single saved run. Raises SavedRunError for anything else."""
+    files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
+    if not files:
+        raise SavedRunError(f"{path} has no saved runs.", do="Choose a folder that the playground saved.")
+    runs = [Run.load(file) for file in files]
+    settings = None
+    happened: tuple[ScheduledFault, ...] = ()
+    if (file := path / SETTINGS_FILE).exists():
+        try:
+            data = json.loads(file.read_text(encoding="utf-8"))
+            happened = tuple(ScheduledFault(**fault) for fault in data.pop("happened", ()))
+            settings = Settings.from_dict(data)
+        except (OSError, ValueError, TypeError, AttributeError) as error:
+            raise SavedRunError(f"{file} can't be read: {error}.", do="Choose another folder.") from error
+        _name_workload(runs, settings)
+    return SavedComparison(Comparison(tuple(_measured(run, settings) for run in runs)), settings, happened)
+
+
+def run_folders() -> list[Path]:
+    """Return the folders that hold saved comparisons; new ones go into the first.
+
+    ``labkit playground`` runs the lab's own notebook, which shares them with the learner's copy.
+    """
+    notebook_folders = [paths.work_folder() / paths.COPIES, paths.FILES / "notebooks"]
+    if Path.cwd() in notebook_folders:
+        return [folder / "runs" for folder in notebook_folders]
+    return [Path("runs")]
+
+
+def saved_folders() -> list[Path]:
+    """Return the saved comparisons, newest first."""
+    folders = {file.parent for parent in run_folders() for file in parent.glob("*/*.jsonl")}
+    return sorted(folders, key=lambda folder: folder.name, reverse=True)
+
+
+def _name_workload(runs: list[Run], settings: Settings) -> None:
+    """Give the runs of earlier releases the title and description that their charts need."""
+    if all("title" in run.about for run in runs):
+        return
+    with ignoring(UsageError):  # the workload's file may be gone
+        plan = settings.plan()
+        for run in runs:
+            run.about |= {"title": plan.title, "description": plan.description}
+
+
+def _measured(run: Run, settings: Settings | None) -> Result:
+    """Return the result of a saved run; what the run doesn't say comes from the settings."""
+    strategy = Strategy.from_settings(run.about.get("strategy", {"name": run.name}))
+    workload = [task for task in map(run.ledger.task, run.ledger.task_ids()) if task is not None]
+    if settings is None:
+        speeds = strategy.team([worker["speed"] for worker in run.about.get("workers", ())] or [1.0])
+        pace = run.about.get("seconds_per_dot", 0.0)
+    else:
+        joined = [1.0 for fault in run.about.get("faults", ()) if fault["what"] == JOIN]
+        speeds = strategy.team(settings.speeds) + joined
+        pace = 0.0 if settings.crew == "command" else settings.seconds_per_dot
+    return measure(run, strategy, workload, speeds, pace)

@@ -1,0 +1,51 @@
+"""Connect the page to the browser; ``front/widget.js`` is the other end."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+import anywidget
+import ipywidgets
+import traitlets
+
+from labkit.notebook import heard_at_once
+from labkit.playground.chart_gallery import Download
+from labkit.playground.markup import FOLDER
+
+Message = Mapping[str, Any]
+
+
+class PageWidget(anywidget.AnyWidget):
+    """Shows HTML, and passes what the user does to ``receive``. The ``frame`` holds it together with the race."""
+
+    _esm = (FOLDER / "widget.js").read_text(encoding="utf-8")
+    _css = (FOLDER / "page.css").read_text(encoding="utf-8")
+    state = traitlets.Unicode().tag(sync=True)  # JSON: the markup, and the messages that it accounts for
+    chart = traitlets.Unicode().tag(sync=True)  # separate, because it is large and rarely changes
+    seen = traitlets.Bool(False).tag(sync=True)  # True once the browser has scrolled to it
+
+    def __init__(self, race: Any, receive: Callable[[Message, Sequence[bytes]], object]) -> None:
+        super().__init__()
+        self._handled: dict[str, int] = {}
+        stage = ipywidgets.Box([race])
+        stage.add_class("lkp-race")
+        self.frame = ipywidgets.Box([self, stage])
+        self.frame.add_class("lkp")
+        heard_at_once(self)
+        self.on_msg(lambda _, message, buffers: receive(message, buffers))
+
+    def acknowledge(self, message: Message) -> None:
+        """Note that the next ``display`` accounts for this message."""
+        self._handled[message.get("view", "")] = message.get("number", 0)
+
+    def display(self, markup: str, chart: str) -> None:
+        """Send whatever has changed to the browser."""
+        with self.hold_sync():
+            self.chart = chart
+            self.state = json.dumps({"markup": markup, "handled": self._handled})
+
+    def download(self, file: Download, request: Message) -> None:
+        """Make the browser that sent the ``request`` save a file."""
+        self.send({"view": request.get("view"), "file": file.name, "type": file.media_type}, [file.content])

@@ -1,0 +1,288 @@
+"""The playground's page, driven by the messages that a browser would send. Nothing here needs a broker."""
+
+import json
+import re
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+import simulated_runs
+from bs4 import BeautifulSoup
+from waiting import until
+
+from labkit.compare import SCENARIOS, STRATEGIES, Strategy
+from labkit.errors import UsageError
+from labkit.playground import Playground, ScheduledFault, Settings, show
+from labkit.playground.chart_gallery import ChartGallery
+from labkit.playground.markup import TABS
+from labkit.playground.page import Page
+from labkit.setup import paths
+from labkit.tasks import WORKLOADS
+
+RELEASED = Path(__file__).parents[1] / "released"
+
+
+@dataclass(frozen=True)
+class VipLane(Strategy):
+    """Reserve <b>some</b> workers for one customer."""
+
+    controls = ("vips", "prefetch")
+    vips: int = 1
+
+    def queue_for(self, task, workers):
+        return "vip" if task.key == "Bakery" else "standard"
+
+    def queues_for(self, worker, queues):
+        return ["vip"] if worker / self.vips < 1 else ["standard"]
+
+
+@pytest.fixture
+def page(tmp_path, monkeypatch):
+    monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(ChartGallery, "draw", lambda gallery, title: None)  # drawing is slow
+    return Page(Playground(Settings.for_scenario("uneven")), [VipLane(prefetch=1)])
+
+
+def shown(page):
+    return BeautifulSoup(json.loads(page.widget.state)["markup"], "html.parser")
+
+
+def text(page, selector):
+    return " ".join(" ".join(element.get_text() for element in shown(page).select(selector)).split())
+
+
+def press(page, action, value=""):
+    page.receive({"action": action, "value": value})
+
+
+def enter(page, name, value):
+    """Change a control, which has to be on the page."""
+    control = shown(page).find(attrs={"name": name})
+    assert control is not None and not control.has_attr("disabled"), name
+    page.receive({"action": "set", "name": name, "value": value})
+
+
+def labels(page):
+    return [strategy.label for strategy in page.form.settings.strategies]
+
+
+def can_run(page):
+    return shown(page).select_one(".lkp-run")["aria-disabled"] == "false"
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_a_scenario_picks_its_strategies_and_asks_its_question(page, name):
+    scenario = SCENARIOS[name]
+    enter(page, "scenario", name)
+    assert page.playground.settings == Settings.for_scenario(name)
+    assert text(page, ".lkp-headline") == scenario.question
+    assert scenario.description in text(page, ".lkp-banner")
+    assert ("one after another because" in text(page, ".lkp-banner")) == (name == "latency")
+    checked = shown(page).select(".lkp-strategy [checked]")
+    assert len(checked) == len(set(map(type, scenario.strategies)))
+    for tab in TABS:
+        press(page, "tab", tab)
+        assert text(page, ".lkp-header [aria-selected=true]") == TABS[tab]
+
+
+def test_up_to_four_of_all_strategies_can_be_picked(page):
+    names = [box["name"] for box in shown(page).select(".lkp-strategy input")]
+    assert names == [f"strategy.{name}" for name in [*STRATEGIES, "own-1"]]
+    enter(page, "strategy.polling", True)
+    assert labels(page) == ["round-robin", "prefetch 4", "prefetch 1", "polling"]
+    assert shown(page).find(attrs={"name": "strategy.priority-queue"}).has_attr("disabled")
+    page.receive({"action": "set", "name": "strategy.priority-queue", "value": True})  # a quick second click
+    enter(page, "strategy.prefetch", False)
+    assert labels(page) == ["round-robin", "polling"]
+
+
+def test_a_strategy_can_race_itself_with_other_settings(page):
+    press(page, "tab", "strategies")
+    enter(page, "edited", "2")
+    press(page, "duplicate")
+    assert "'prefetch 1' is picked twice" in text(page, "[role=alert]") and not can_run(page)
+    enter(page, "setting.prefetch", "-3")
+    assert "prefetch is -3" in text(page, "[role=alert]") and not can_run(page)
+    enter(page, "setting.prefetch", "20")
+    enter(page, "setting.queue_type", "quorum")
+    assert "prefetch_count=20" in text(page, "pre") and "quorum" in text(page, "pre")
+    enter(page, "edited", "0")
+    enter(page, "setting.ack", "automatic")
+    enter(page, "edited", "1")
+    press(page, "remove")
+    assert labels(page) == ["round-robin, automatic ack", "prefetch 1", "prefetch 20, quorum"]
+    assert can_run(page)
+
+
+@pytest.mark.parametrize("name", STRATEGIES)
+def test_retyping_the_settings_of_a_strategy_leaves_it_unchanged(page, name):
+    page.playground.settings = Settings.for_scenario("short-behind-long", strategies=(STRATEGIES[name],))
+    press(page, "tab", "strategies")
+    for setting in STRATEGIES[name].options():
+        control = shown(page).find(attrs={"name": f"setting.{setting.name}"})
+        enter(page, control["name"], (control.find(selected=True) or control)["value"])
+    assert page.form.settings.strategies == (STRATEGIES[name],)
+
+
+def test_a_strategy_keeps_settings_that_have_no_control():
+    strategy = Strategy(prefetch=1, priorities=(5, 0), confirms=False, name="mine")
+    assert Page(Playground(Settings(strategies=(strategy,)))).form.settings.strategies == (strategy,)
+
+
+def test_your_own_strategy_is_offered_with_its_settings(page):
+    assert "Reserve <b>some</b> workers" in text(page, ".lkp-strategy"), "as text"
+    enter(page, "scenario", "flood")
+    enter(page, "strategy.own-1", True)
+    press(page, "tab", "strategies")
+    enter(page, "setting.vips", "two")
+    assert "'two' isn't a valid vips" in text(page, "[role=alert]")
+    enter(page, "setting.vips", "0")
+    assert "division by zero" in text(page, "[role=alert]")
+    enter(page, "setting.vips", "2")
+    press(page, "tab", "python")
+    assert "VipLane(prefetch=1, vips=2)" in text(page, "pre")
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [{"playground": "flood"}, {"scenario": "flod"}, {"strategies": [VipLane]}, {"strategies": "polling"}],
+)
+def test_show_refuses_invalid_arguments(arguments):
+    with pytest.raises(UsageError):
+        show(**arguments)
+
+
+def test_an_impossible_combination_is_refused_by_name_and_nothing_runs(page):
+    enter(page, "scenario", "own")
+    enter(page, "strategy.queue-per-customer", True)
+    press(page, "tab", "results")
+    press(page, "run")
+    assert "'queue per customer' routes tasks by customer" in text(page, "[role=alert]")
+    assert page.playground.ran is None
+
+
+@pytest.mark.parametrize(
+    ("typed", "speeds"), [("3", (1, 1, 1)), ("1, 2, 0.5", (1, 2, 0.5)), ("1 2", (1, 2)), ("2.0", (2,))]
+)
+def test_workers_are_a_number_or_a_list_of_speeds(page, typed, speeds):
+    press(page, "tab", "workload")
+    enter(page, "speeds", typed)
+    assert page.form.settings.speeds == speeds
+    assert Page(page.playground).form.settings.speeds == speeds
+
+
+@pytest.mark.parametrize("name", ["speeds", "latency", "seconds_per_dot", "costs"])
+@pytest.mark.parametrize("typed", ["-1", "nan", "1e999", "9" * 30, '"><b>x'])
+def test_an_invalid_value_is_marked_and_explained(page, name, typed):
+    press(page, "tab", "workload")
+    enter(page, "workload", "costs")
+    enter(page, name, typed)
+    invalid = [(control["name"], control["value"]) for control in shown(page).select("[aria-invalid=true]")]
+    assert invalid == [(name, typed)]
+    assert text(page, "[role=alert]") and not can_run(page)
+
+
+def test_the_workload_tab_reaches_the_program(page):
+    press(page, "tab", "workload")
+    for name, recipe in WORKLOADS.items():
+        enter(page, "workload", name)
+        enter(page, "option.count", "7")
+        assert page.form.settings.options == {**recipe.example, "count": 7}
+    enter(page, "workload", "costs")
+    enter(page, "costs", "5, 2x1")
+    enter(page, "latency", "50")
+    enter(page, "in_turn", True)
+    for _ in range(3):
+        press(page, "add-fault")
+    enter(page, "worker.1", "worker-2")
+    enter(page, "what.2", "join")
+    enter(page, "after.2", "0.5")
+    press(page, "remove-fault", "0")
+    assert "worker-2 crashes after 1 s" in text(page, ".lkp-banner")
+    press(page, "tab", "python")
+    for code in (
+        'tasks.from_costs("5, 2x1")',
+        "latency=0.025",
+        "in_turn=True",
+        'faults=[Fault("crash", "worker-2", after=1), Fault("join", after=0.5)]',
+    ):
+        assert code in text(page, "pre")
+
+
+def test_a_fault_for_one_strategy_survives_the_form():
+    settings = Settings(happenings=(ScheduledFault("crash", "worker-2", 2.0, which=2),))
+    assert Page(Playground(settings)).form.settings == settings
+
+
+def test_an_uploaded_file_is_a_workload(page):
+    press(page, "tab", "workload")
+    enter(page, "workload", "your file")
+    assert "no file yet" in text(page, "[role=alert]")
+    page.receive({"action": "upload", "value": "C:\\jobs.csv"}, [b"seconds\n900\n60\n900\n60\n"])
+    enter(page, "option.speed_up", re.search(r"speed-up of ([\d.]+),", text(page, "[role=alert]"))[1])
+    assert text(page, ".lkp-banner .lkp-detail").startswith("jobs.csv: 4 tasks")
+    assert max(page.form.settings.estimate()) == pytest.approx(60, rel=0.1)
+    first = page.form.file
+    page.receive({"action": "upload", "value": "jobs.csv"}, [b"hello"])
+    assert text(page, "[role=alert]") and not can_run(page)
+    assert Path(first).read_bytes().startswith(b"seconds"), "a saved comparison may need the earlier file"
+    page.receive({"action": "upload", "value": "huge.csv"})
+    assert "huge.csv is too large" in text(page, "[role=alert]")
+
+
+def test_results_of_previous_settings_are_marked(page):
+    playground = page.playground
+    playground.results = simulated_runs.uneven()
+    playground.ran = playground.settings
+    page.update()
+    assert text(page, ".lkp-headline") == playground.results.headline
+    for checked, mark in ((True, "Previous settings:"), (False, "")):
+        press(page, "tab", "setup")
+        enter(page, "strategy.polling", checked)
+        assert playground.results.headline not in text(page, "*")
+        press(page, "tab", "results")
+        assert text(page, "mark") == mark
+
+
+def test_a_folder_of_an_earlier_release_opens(page):
+    folder = Path("runs", "2026-01-01 09.00.00")
+    folder.mkdir(parents=True)
+    shutil.copy(RELEASED / "run-format-3-012149a.jsonl", folder / "1-prefetch-1.jsonl")
+    settings = {
+        "workload": "equal",
+        "options": {"count": 24, "cost": 4},
+        "speeds": [1.0, 1.0],
+        "strategies": [{"prefetch": 1, "ack": "manual", "queue_type": "classic", "priorities": []}],
+        "seconds_per_dot": 0.1,
+        "happenings": [{"what": "crash", "worker": "worker-1", "after": 1.0, "which": None}],
+        "happened": [],
+    }
+    (folder / "settings.json").write_text(json.dumps(settings))
+    press(page, "tab", "results")
+    press(page, "open", text(page, "[data-action=open]"))
+    assert page.form.settings.workload == "equal" and labels(page) == ["prefetch 1"]
+    assert page.playground.results.title == "The equal workload"
+    assert not text(page, "mark")
+    until(lambda: page.race.scene != Page(Playground()).race.scene, "the replay to load")
+    (folder / "settings.json").write_text("[]")
+    press(page, "open", folder.name)
+    assert "can't be read" in text(page, "[role=alert]")
+    (folder / "settings.json").unlink()
+    press(page, "open", folder.name)
+    assert text(page, "mark"), "nobody knows which settings these results had"
+
+
+def test_the_page_and_the_learners_notebook_list_each_others_runs(page, tmp_path, monkeypatch):
+    monkeypatch.setattr(paths, "FILES", tmp_path)
+    monkeypatch.setattr(paths, "ROOT", tmp_path)
+    monkeypatch.setattr("labkit.charts.comparison_charts", lambda results, compact=False: {})
+    page.playground.results = simulated_runs.uneven()
+    earlier = page.playground.save(tmp_path / "notebooks" / "runs" / "2026-01-01 09.00.00")
+    monkeypatch.chdir(tmp_path / "notebooks")  # where the kernel of `labkit playground` works
+    saved = page.playground.save()
+    assert saved.parent == tmp_path / "mine" / "runs"
+    monkeypatch.chdir(tmp_path / "mine")
+    press(page, "tab", "results")
+    assert text(page, "[data-action=open]") == f"{saved.name} {earlier.name}"

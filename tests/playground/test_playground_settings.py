@@ -1,0 +1,145 @@
+"""The playground's settings: what is refused, the program that they turn into, and saving them."""
+
+import ast
+import json
+import re
+from dataclasses import replace
+
+import pytest
+
+from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy
+from labkit.compare.layout import BrokerFeatures
+from labkit.errors import UsageError
+from labkit.playground import Playground, ScheduledFault, Settings
+from labkit.tasks import WORKLOADS
+
+ALL_WORKLOADS = [
+    *map(Settings.for_scenario, SCENARIOS),
+    *(Settings(workload=name, options=recipe.example) for name, recipe in WORKLOADS.items()),
+    Settings(workload="costs", options={}, costs="5, 1, 3x0.5", speeds=(1, 0.5), latency=0.01, in_turn=True),
+    Settings.for_scenario("crash", happenings=(), speeds=(1, 1)),
+    Settings.for_scenario(
+        "flood", happenings=(ScheduledFault("join"), ScheduledFault("pause", "worker-5", 2))
+    ),
+]
+
+
+def described(plan):
+    tasks = [(task.cost, task.delay, task.key) for task in plan.tasks]
+    teams = [entry.speeds for entry in plan.entries]
+    return plan.strategies, tasks, teams, plan.pace, plan.latency, plan.faults, plan.title, plan.in_turn
+
+
+@pytest.mark.parametrize("settings", ALL_WORKLOADS, ids=lambda settings: settings.workload)
+def test_the_program_and_the_saved_settings_describe_the_same_comparison(settings):
+    assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
+    # The program, with a plan in place of the lab
+    source = settings.code().replace("lab.compare(", "plan_comparison(").replace('Lab("playground")', "None")
+    source = source.replace("with live.watch(lab):", "if True:").partition("print(")[0]
+    names = {}
+    exec(f"from labkit.compare import plan_comparison\n{source}", names)
+    assert described(names["results"]) == described(settings.plan())
+
+
+def test_a_changed_scenario_says_so_in_its_title():
+    assert Settings.for_scenario("crash").plan().title == "A worker crashes"
+    without_crash = Settings.for_scenario("crash", happenings=()).plan()
+    assert without_crash.title == "A worker crashes (modified)"
+    assert "crash" not in without_crash.description
+
+
+def test_plain_faults_can_be_scheduled():
+    fault = Fault("crash", "worker-2", after=0.5)
+    assert Settings(happenings=(fault,)).plan().faults == (fault,)
+
+
+@pytest.mark.parametrize(
+    ("changes", "wrong"),
+    [
+        ({"options": {"count": 0, "heavy": "x", "light": 1}}, "heavy"),
+        ({"workload": "random", "options": {"count": 3, "seed": 1, "low": 5, "high": 2}}, "low"),
+        ({"workload": "nonsense"}, "workload"),
+        ({"workload": "costs", "costs": "5, many"}, "costs"),
+        ({"workload": "your file"}, "workload"),
+        ({"workload": "your file", "file": "no such file.csv"}, "workload"),
+        ({"options": {"count": 5, "taste": 1}}, "taste"),
+        ({"options": {"count": 10_000_000}}, "count"),
+        ({"options": {"count": 10_000}}, "count"),
+        ({"speeds": ()}, "speeds"),
+        ({"speeds": (1,) * 65}, "speeds"),
+        ({"speeds": (1, 0)}, "speeds"),
+        ({"speeds": (1, "fast")}, "speeds"),
+        ({"strategies": ()}, "strategies"),
+        ({"strategies": (Strategy(),) * 2}, "strategies"),
+        ({"strategies": tuple(Strategy(prefetch=count) for count in range(1, 6))}, "strategies"),
+        ({"seconds_per_dot": -1}, "seconds_per_dot"),
+        ({"seconds_per_dot": float("nan")}, "seconds_per_dot"),
+        ({"latency": -1}, "latency"),
+        ({"latency": "far"}, "latency"),
+        ({"happenings": (ScheduledFault("dance"),)}, "happenings"),
+        ({"happenings": (ScheduledFault("crash"),)}, "happenings"),
+        ({"happenings": (ScheduledFault("crash", "worker-1", after=-1),)}, "happenings"),
+        ({"happenings": (ScheduledFault("crash", "worker-1", after="soon"),)}, "happenings"),
+        ({"crew": "elves"}, "command"),
+        ({"crew": "command"}, "command"),
+        ({"crew": "command", "command": "python 'worker.py"}, "command"),
+        # Each of these would be fine on its own.
+        ({"crew": "processes", "speeds": (1,) * 60}, "speeds"),
+        ({"crew": "processes", "latency": 0.01}, "latency"),
+        ({"crew": "command", "command": "w", "speeds": (1, 0.5), "strategies": (Strategy(),)}, "speeds"),
+        ({"crew": "command", "command": "w"}, "strategies"),
+        ({"happenings": (ScheduledFault("cut", "worker-1"),)}, "happenings"),
+        ({"happenings": (ScheduledFault("crash", "worker-5"),)}, "happenings"),
+        ({"happenings": (ScheduledFault("crash", "worker-1", which=3),)}, "happenings"),
+        ({"crew": "processes", "happenings": (ScheduledFault("slow down", "worker-1"),)}, "happenings"),
+        ({"crew": "processes", "happenings": (ScheduledFault("join"),)}, "happenings"),
+        ({"crew": "processes", "happenings": (ScheduledFault("crash", "worker-5"),)}, "happenings"),
+    ],
+)
+def test_an_invalid_setting_is_named_and_refused(changes, wrong):
+    settings = Settings(**changes)
+    assert list(settings.problems()) == [wrong]
+    with pytest.raises(UsageError, match=wrong):
+        Playground(settings).start()
+
+
+@pytest.mark.parametrize("crew", ["processes", "command"])
+def test_strategies_that_need_threads_are_refused_by_name(crew):
+    refused = []
+    for name, strategy in STRATEGIES.items():
+        settings = Settings.for_scenario("short-behind-long", strategies=(strategy,), crew=crew, command="w")
+        if problems := settings.problems():
+            assert strategy.label in problems["strategies"]
+            refused.append(name)
+    assert refused == ["consumer-priorities", "queue-per-customer", "polling"]
+
+
+def test_labels_do_not_claim_settings_that_a_command_ignores():
+    texts = ("prefetch=5", "round-robin,queue_type=quorum", "priority-queue,ack=automatic")
+    settings = Settings(strategies=tuple(map(Strategy.parse, texts)), crew="command", command="w")
+    labels = [strategy.label for strategy in settings.plan().strategies]
+    assert labels == ["one queue", "one queue, quorum", "priority queue"]
+
+
+def test_what_the_broker_lacks_is_refused_once_it_is_known():
+    settings = Settings(strategies=(Strategy.named("priority-queue", queue_type="quorum"),))
+    assert settings.problems() == {}
+    with pytest.raises(UsageError, match=r"priority queue, quorum.*RabbitMQ 3\.10"):
+        settings.plan(BrokerFeatures((3, 10), False))
+
+
+def test_a_run_that_is_too_long_is_refused_with_settings_that_make_it_short():
+    long = Settings(workload="bursts", options={"count": 800, "size": 10, "pause": 60.0, "cost": 2})
+    problem = long.problems()["count"]
+    assert "79.0 min" in problem
+    dot, pause = map(float, re.search(r"With 1 dot = (\S+) s and pause = (\S+) s", problem).groups())
+    short = replace(long, seconds_per_dot=dot, options={**long.options, "pause": pause})
+    assert max(short.estimate()) == pytest.approx(60, rel=0.1)
+
+
+def test_names_stay_text_in_the_program():
+    name = 'x", after=print("this runs"), which="'
+    settings = Settings(workload="your file", file=name, crew="command", command=f"{name} 2")
+    program = ast.parse(settings.code((ScheduledFault("cut", f"{name} 3"),)))
+    constants = {node.value for node in ast.walk(program) if isinstance(node, ast.Constant)}
+    assert {name, f"{name} 2", f"{name} 3"} <= constants
