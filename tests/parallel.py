@@ -38,7 +38,13 @@ SINGLE = (
 WITH_BROWSER = {
     name: first
     for first, *others in (
-        ("test_browser.py", "test_site.py", "test_report.py", "test_management_proxy.py"),
+        (
+            "test_browser.py",
+            "test_site.py",
+            "test_playground_page.py",
+            "test_report.py",
+            "test_management_proxy.py",
+        ),
         ("test_playground.py", "test_live.py", "test_lesson_14.py", "test_clickable.py", "test_foreign.py"),
     )
     for name in others

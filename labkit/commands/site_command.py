@@ -1,7 +1,8 @@
 """Run all lessons, and write a website of the course and the manual, for any web server.
 
-Its pages have the lessons with their outputs, charts for a light and a dark theme, and runs that play. They load
-nothing from other servers. docs/website.md says how to publish them.
+Its pages have the lessons with their outputs, charts for a light and a dark theme, and runs that play. The
+Playground page races recordings of every scenario. The pages load nothing from other servers.
+docs/website.md says how to publish them.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from labkit.commands import arguments
-from labkit.errors import SetupError
+from labkit.errors import LabError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.lesson_copies import NOTEBOOKS, Copies
 from labkit.setup.paths import INSTALLED
@@ -24,6 +25,7 @@ EXECUTED = bootstrap.STATE / "site"  # has the lessons with their outputs
 EXAMPLES = EXECUTED / "examples"
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
+SECONDS_PER_SCENARIO = 30  # to record it with every strategy, and to draw its charts
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -47,7 +49,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    """Write the website. Return 0 if every lesson ran to its end without a failure, else 1."""
+    """Write the website. Return 0 if every lesson and scenario ran without a failure, else 1."""
     if INSTALLED:
         raise SetupError(
             "The manual is not installed with the package.",
@@ -61,19 +63,55 @@ def run(args: argparse.Namespace) -> int:
 
     arguments.create_folder(args.to)
     EXECUTED.mkdir(parents=True, exist_ok=True)
-    with _brokers(min(len(chosen), os.cpu_count() or 1), yes=args.yes) as homes:
-        minutes = max(1, round(len(chosen) * SECONDS_EACH / len(homes) / 60))
-        say(f"Running {plural(len(chosen), 'lesson')} takes about {plural(minutes, 'minute')}.")
-        alone = [_runnable(name) for name in chosen if name.startswith(MEASURES)]
-        together = [_runnable(name) for name in chosen if not name.startswith(MEASURES)]
-        failed = _run_lessons(together, homes) + _run_lessons(alone, homes[:1])
-        if failed and len(homes) > 1:  # some lessons measure time, and the others were running, too
-            say("Retrying the lessons that failed, one at a time.")
-            failed = _run_lessons(failed, homes[:1])
+    lessons = [name for name in chosen if Path(name).stem != site.PLAYGROUND]
+    failures = 0
+    with _brokers(min(len(lessons), os.cpu_count() or 1) or 1, yes=args.yes) as homes:
+        if lessons:
+            failures += _run_and_retry(lessons, homes)
+        # The races need the machine to themselves.
+        if lessons != chosen:
+            failures += _record_scenarios(EXECUTED / site.PLAYGROUND, homes[0])
     say("Writing the pages…")
     site.write_website(EXECUTED, args.to, args.repository.removesuffix("/").removesuffix(".git"))
     say(f"\n{args.to / 'index.html'}")
-    return 1 if failed else 0
+    return 1 if failures else 0
+
+
+def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
+    """Run the lessons with these file names, and return how many failed."""
+    minutes = max(1, round(len(names) * SECONDS_EACH / len(homes) / 60))
+    say(f"Running {plural(len(names), 'lesson')} takes about {plural(minutes, 'minute')}.")
+    alone = [_runnable(name) for name in names if name.startswith(MEASURES)]
+    together = [_runnable(name) for name in names if not name.startswith(MEASURES)]
+    failed = _run_lessons(together, homes) + _run_lessons(alone, homes[:1])
+    if failed and len(homes) > 1:  # some lessons measure time, and the others were running, too
+        say("Retrying the lessons that failed, one at a time.")
+        failed = _run_lessons(failed, homes[:1])
+    return len(failed)
+
+
+def _record_scenarios(recordings: Path, home: Path | None) -> int:
+    """Replace the Playground page's recordings, using the broker in ``home``. Return how many scenarios failed."""
+    from labkit.brokers.private_broker import PrivateBroker
+    from labkit.compare import SCENARIOS
+    from labkit.lab import Lab
+    from labkit.site import playground
+
+    minutes = max(1, round(len(SCENARIOS) * SECONDS_PER_SCENARIO / 60))
+    say(f"Recording {plural(len(SCENARIOS), 'scenario')} takes about {plural(minutes, 'minute')}.")
+    failures = 0
+    broker = None if home is None else PrivateBroker(root=home)
+    with Lab("site", broker=broker, progress=False, say=say) as lab:
+        for scenario in SCENARIOS.values():
+            try:
+                recording = playground.record(lab, scenario)
+            except LabError as error:
+                say(f"  ✘ {scenario.title} · {error.what}")
+                failures += 1
+            else:
+                playground.write_scenario(recording, recordings)
+                say(f"  ✔ {scenario.title} · {plural(len(recording.results), 'strategy', 'strategies')}")
+    return failures
 
 
 def _runnable(name: str) -> Path:

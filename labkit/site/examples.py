@@ -1,4 +1,4 @@
-"""Give the interactive notebooks, Playground and On call, an example that runs without a user.
+"""Give the interactive notebook On call an example that runs without a user.
 
 The website shows the recorded example in place of controls that would need a kernel.
 """
@@ -10,35 +10,6 @@ from pathlib import Path
 import nbformat
 from nbformat import NotebookNode
 from nbformat.v4 import new_code_cell, new_markdown_cell
-
-PLAYGROUND_NOTE = """\
-```{admonition} This page shows two recorded examples
-The playground's controls need a running broker. To choose your own tasks, workers and faults, run
-`python3 -m labkit playground` in a clone of the repository ([how to install](../docs/installing.md)).
-```"""
-DISPATCH_TEXT = """\
-## Example: round-robin or fair dispatch?
-
-The same tasks run once for each strategy. Watch how the tasks are shared out, and compare how long each run takes."""
-DISPATCH_CODE = """\
-from labkit import charts
-from labkit.compare import Strategy
-from labkit.playground import Playground, ScheduledFault, Settings
-
-results = Playground().run(Settings())
-charts.comparison(results)"""
-CRASH_TEXT = """\
-## Example: a worker crashes
-
-`worker-1` crashes after one second, first with automatic acknowledgements and then with manual ones."""
-CRASH_CODE = """\
-results = Playground().run(Settings(
-    workload="equal", options={"count": 24, "cost": 4},
-    speeds=(1, 1),
-    strategies=(Strategy(ack="automatic"), Strategy(prefetch=2)),
-    happenings=(ScheduledFault("crash", "worker-1", after=1.0),),
-))
-charts.comparison(results)"""
 
 ON_CALL_NOTE = """\
 ```{admonition} This page shows one recorded incident
@@ -75,16 +46,6 @@ def _output_only(source: str) -> NotebookNode:
 
 def _replacements(name: str) -> dict[str, list[NotebookNode]]:
     """Return the example's cells, by the id of the notebook's cell that they replace."""
-    if name == "playground":
-        return {
-            "show": [
-                new_markdown_cell(PLAYGROUND_NOTE),
-                new_markdown_cell(DISPATCH_TEXT),
-                new_code_cell(DISPATCH_CODE),
-                new_markdown_cell(CRASH_TEXT),
-                new_code_cell(CRASH_CODE),
-            ]
-        }
     if name == "on_call":
         return {
             "call": [new_markdown_cell(ON_CALL_NOTE), new_markdown_cell("## The call")],

@@ -9,6 +9,7 @@ from labkit.live import front_end
 
 PICTURE = 'class="lk-film'  # occurs in the HTML of every picture
 _SCRIPT = re.compile(r'<script type="module">.*?\nplayFilm\("([\w-]+)", "([\w+/=]+)"\);</script>', re.DOTALL)
+_EXPORTS = "globalThis.labkitPicture = { playRace, unpack };\n"  # for the Playground page
 
 
 def without_player(markup: str) -> str:
@@ -21,7 +22,7 @@ def write_player(folder: Path) -> None:
     """Write picture.js and picture.css into the folder."""
     autoplay = Path(__file__).with_name("autoplay.js").read_text(encoding="utf-8")
     # A classic script rather than a module, which browsers don't load from a file:// address.
-    script = f'(() => {{\n"use strict";\n{front_end.script("page.js")}\n{autoplay}}})();\n'
+    script = f'(() => {{\n"use strict";\n{front_end.script("page.js")}\n{autoplay}{_EXPORTS}}})();\n'
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "picture.js").write_text(script, encoding="utf-8")
     (folder / "picture.css").write_text(front_end.style(), encoding="utf-8")

@@ -16,8 +16,10 @@ from labkit.setup.paths import ROOT
 from labkit.site.examples import with_example
 from labkit.site.lesson_page import lesson_page
 from labkit.site.pictures import without_player, write_player
+from labkit.site.playground import copy_assets, playground_page
 
 HERE = Path(__file__).parent
+PLAYGROUND = "playground"  # the name of its notebook, its page, and the folder with its recordings
 # A link to a file that is in the repository alone.
 OUTSIDE = re.compile(r"\[([^\]]+)\]\(\.\./(?!docs/|notebooks/|index|SECURITY)([^)]+)\)")
 
@@ -41,12 +43,22 @@ def write_website(executed: Path, target: Path, repository: str = "") -> None:
             link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
             page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")
         lessons = list(source.glob("notebooks/*.ipynb"))
+        names = [lesson.stem for lesson in lessons]
         for lesson in lessons:
+            if lesson.stem == PLAYGROUND:
+                continue
             with_outputs = executed / lesson.name
             notebook = (
                 nbformat.read(with_outputs, as_version=4) if with_outputs.exists() else with_example(lesson)
             )
-            nbformat.write(lesson_page(notebook, [each.stem for each in lessons]), lesson)
-        settings = {"html_context": {"repository": repository}}
-        Sphinx(folder, HERE, target, source / ".doctrees", "html", settings, status=None).build()
+            nbformat.write(lesson_page(notebook, names), lesson)
+        build_pages(source, executed / PLAYGROUND, target, repository)
+
+
+def build_pages(source: Path, recordings: Path, target: Path, repository: str = "") -> None:
+    """Add the Playground page for the ``recordings`` to the folder ``source``, and build all of its pages."""
+    nbformat.write(playground_page(recordings), source / "notebooks" / f"{PLAYGROUND}.ipynb")
+    settings = {"html_context": {"repository": repository}}
+    Sphinx(source, HERE, target, source / ".doctrees", "html", settings, status=None).build()
     write_player(target / "_static")
+    copy_assets(recordings, target)

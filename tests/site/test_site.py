@@ -10,6 +10,8 @@ from urllib.parse import unquote, urljoin, urlsplit
 import pytest
 from terminal import labkit
 
+from labkit.compare import SCENARIOS, STRATEGIES
+
 pytestmark = pytest.mark.timeout(2400)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do
 
@@ -163,9 +165,40 @@ def test_charts_follow_the_theme_and_fit_a_phone(lesson):
     assert lesson.evaluate("document.documentElement.scrollWidth") <= 390
 
 
-@pytest.mark.parametrize("name", ["playground", "on_call"])
-def test_an_interactive_notebook_shows_an_example_and_how_to_run_it(site, request, name):
-    text = (site[0] / "notebooks" / f"{name}.html").read_text(encoding="utf-8")
+def test_on_call_shows_an_example_and_how_to_run_it(site, request):
+    text = (site[0] / "notebooks" / "on_call.html").read_text(encoding="utf-8")
     assert "This page shows" in text and "installing.html" in text
     if request.config.getoption("--night"):
         assert 'class="lk-film' in text
+
+
+def test_the_home_page_leads_to_the_playground(site, page):
+    page.goto(site[1])
+    page.get_by_role("link", name="in the Playground").click()
+    page.get_by_role("heading", name="Playground").wait_for()
+    page.get_by_text(SCENARIOS["flood"].title).wait_for()
+
+
+@pytest.mark.night
+@pytest.mark.parametrize("scenario", SCENARIOS.values(), ids=SCENARIOS)
+def test_the_playground_races_every_scenario_on_one_screen(site, page, scenario):
+    page.goto(f"{site[1]}notebooks/playground.html#{scenario.name}")
+    page.get_by_role("button", name="Run", exact=True).click()
+    verdict = page.locator(".playground .pg-verdict")
+    verdict.wait_for(timeout=120_000)
+    assert page.locator(".pg-choices :checked").count() == len(scenario.strategies)
+    offered = page.locator(".pg-choices").inner_text()
+    assert all(strategy.label in offered for strategy in STRATEGIES.values())
+    for part in (verdict, page.locator(".pg-controls"), page.locator(".pg-race")):
+        box = part.bounding_box()
+        assert box["y"] >= 0 and box["y"] + box["height"] <= 720
+
+
+@pytest.mark.night
+def test_the_lesson_on_strategies_plays_its_races(site, page):
+    page.goto(f"{site[1]}notebooks/05b_dispatch_strategies.html")
+    show_all(page)
+    races = page.locator(".lk-film:has(.lk-live.race):visible")
+    races.first.scroll_into_view_if_needed()
+    races.first.get_by_role("button", name="Pause").wait_for()
+    assert races.count() >= 3

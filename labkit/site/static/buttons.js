@@ -28,7 +28,7 @@ for (const program of document.querySelectorAll(".lk-program")) {
 }
 
 // The style sheet shows this button on narrow screens only.
-for (const chart of document.querySelectorAll(".lk-chart")) {
+function addEnlargeButton(chart) {
   const enlargeButton = Object.assign(document.createElement("button"), {
     className: "lk-button lk-enlarge",
     textContent: "Enlarge chart",
@@ -39,3 +39,5 @@ for (const chart of document.querySelectorAll(".lk-chart")) {
   };
   chart.before(enlargeButton);
 }
+
+document.querySelectorAll(".lk-chart").forEach(addEnlargeButton);

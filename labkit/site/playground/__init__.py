@@ -1,0 +1,11 @@
+"""The website's Playground page, which replays scenarios that were recorded on a real broker.
+
+``recording`` runs a scenario with every strategy, ``scenario_files`` saves what the browser needs to show it, and
+``page`` turns the saved scenarios into the page.
+"""
+
+from labkit.site.playground.page import copy_assets, playground_page
+from labkit.site.playground.recording import Recording, record
+from labkit.site.playground.scenario_files import write_scenario
+
+__all__ = ["Recording", "copy_assets", "playground_page", "record", "write_scenario"]

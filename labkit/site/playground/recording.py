@@ -1,0 +1,60 @@
+"""Run a scenario on a real broker with every strategy that readers can pick for it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import date
+
+from labkit.compare import STRATEGIES, Comparison, Result, Scenario, Strategy, plan_comparison
+from labkit.compare.layout import BrokerFeatures
+from labkit.errors import UsageError
+from labkit.lab import Lab
+
+MAX_LANES = 4  # strategies that race at the same time, both on the broker and on the page
+
+
+@dataclass(frozen=True)
+class Recording:
+    """The results of one scenario. The scenario's own strategies come first."""
+
+    scenario: Scenario
+    results: dict[Strategy, Result]
+    refusals: dict[Strategy, str]  # why a strategy can't run this scenario
+    version: str  # of RabbitMQ
+    day: date
+
+    @property
+    def origin(self) -> str:
+        """A sentence that says when it was recorded, and on which broker."""
+        return f"Recorded on RabbitMQ {self.version} on {self.day:%B} {self.day.day}, {self.day.year}."
+
+    def comparison(self, strategies: Sequence[Strategy]) -> Comparison:
+        """Return the comparison of some of the recorded strategies."""
+        return Comparison(tuple(self.results[strategy] for strategy in strategies))
+
+
+def record(lab: Lab, scenario: Scenario) -> Recording:
+    """Race the scenario's own strategies and then all other built-in ones, a few at a time."""
+    others = []
+    refusals = {}
+    broker = BrokerFeatures(lab.version, lab.has_hash_exchange)
+    own_labels = {strategy.label for strategy in scenario.strategies}
+    for strategy in STRATEGIES.values():
+        if strategy.label in own_labels:
+            continue
+        try:
+            plan_comparison([strategy], scenario=scenario, broker=broker)
+        except UsageError as error:
+            refusals[strategy] = error.what
+        else:
+            others.append(strategy)
+    results: dict[Strategy, Result] = {}
+    for batch in [scenario.strategies, *_batches(others)]:
+        results.update(zip(batch, lab.compare(batch, scenario=scenario), strict=True))
+    return Recording(scenario, results, refusals, ".".join(map(str, lab.version)), date.today())
+
+
+def _batches(strategies: Sequence[Strategy]) -> list[Sequence[Strategy]]:
+    """Split the strategies into as few races as possible."""
+    return [strategies[start : start + MAX_LANES] for start in range(0, len(strategies), MAX_LANES)]
