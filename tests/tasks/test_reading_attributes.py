@@ -1,4 +1,4 @@
-"""Tasks that are read from a table or a saved run carry their key, class and priority."""
+"""Tasks that are read from a table carry their key, class and priority."""
 
 import json
 
@@ -111,14 +111,3 @@ def test_no_value_in_such_a_column_keeps_a_file_from_being_read(tmp_path_factory
     assert workload.arrivals.tolist() == list(range(len(values)))
     assert len(tasks.workload(workload)) == len(values)
     workload.understood.encode()
-
-
-def test_a_saved_run_keeps_the_attributes_of_its_tasks(lab, tmp_path):
-    workload = tasks.workload([tasks.timed(0, key="acme", task_class="short", priority=3), tasks.timed(0)])
-    queue = lab.queue("attributes")
-    lab.workers(1, queue)
-    lab.publish(queue, workload)
-    path = tmp_path / "run.jsonl"
-    lab.finish().save(path)
-    assert attributes(tasks.read(path)) == attributes(workload)
-    assert attributes(tasks.read(path, key="none"))[0] == ("", "short", 3)

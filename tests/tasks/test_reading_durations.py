@@ -80,6 +80,8 @@ def test_a_guess_about_commas_is_reported_and_can_be_overruled(
         ("duration\n1,234\n2,345\n", "a fraction or thousands"),
         ("duration\n1\nsoon\n2\n3\n", "Row 3 has 'soon'"),
         ("duration\n#DIV/0!\n2\n3\n", "Row 2 has '#DIV/0!'"),
+        ("zeit,state,duration\n1763283600,done,1\n1763283660,done,2\n", "when a task arrived"),
+        (",customer,received\n0,a,2026-11-16\n1,b,2026-11-17\n", "how long a task took"),
         ("duration\n-1\n", "No row has a duration"),
     ],
 )

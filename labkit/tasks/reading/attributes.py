@@ -156,6 +156,7 @@ def _add_priorities(
 ) -> None:
     """Read a column of priorities: all numbers, all words such as "high", or all levels such as "P1"."""
     filled = [value for value in values if value]
+    default: float | None
     parse, default, meaning = max(
         (
             (_parse_number, None, "higher numbers first"),

@@ -117,7 +117,7 @@ def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str, reserved: Col
     if arrival == took and not chosen.arrival:
         arrival = ""
     # Dates that were left unread would turn a day's traffic into one burst.
-    if not arrival and any(_holds(sample[name]) for name in names if name != took):
+    if not arrival and any(_may_hold_arrivals(name, sample[name]) for name in names if name != took):
         raise _unnamed(all_names, "when a task arrived", "arrival", "arrived")
     day = ""
     arrivals_hold = _holds(sample[arrival]) if arrival else ""
@@ -167,9 +167,7 @@ def _guess_by_content(sample: pd.DataFrame, arrival: str, took: str) -> tuple[st
         unknown.remove(arrival)
     has_header = not all(re.fullmatch(r"column \d+|\d+", name) for name in filled)
     candidates = [
-        name
-        for name in unknown
-        if _has_times(sample[name]) and not _is_count(name, sample[name], has_header and not arrival)
+        name for name in unknown if _has_times(sample[name]) and not _is_count(name, sample[name], has_header)
     ]
     known = bool(arrival) + bool(took)
     # Beside a key and a duration, unsorted numbers are more likely a size or a count of retries than arrivals.
@@ -179,11 +177,28 @@ def _guess_by_content(sample: pd.DataFrame, arrival: str, took: str) -> tuple[st
         return arrival or candidates.pop(0), took or candidates.pop()
     if took or known + len(candidates) != 1:
         return arrival, took
-    if arrival and _split(arrival)[0] == "time" and _could_be_durations(sample[arrival], True):
+    if (
+        arrival
+        and _split(arrival)[0] == "time"
+        and _could_be_durations(sample[arrival], is_named_as_time=True)
+    ):
         return "", arrival
-    if candidates and not find(candidates, *END) and _could_be_durations(sample[candidates[0]], False):
+    if (
+        candidates
+        and not find(candidates, *END)
+        and _could_be_durations(sample[candidates[0]], is_named_as_time=False)
+    ):
         return "", candidates[0]
     return arrival, took
+
+
+def _may_hold_arrivals(name: str, column: pd.Series) -> bool:
+    """Return True for dates, times of day, and sorted numbers that are large enough to be timestamps."""
+    if not values.are_numbers(column):
+        return bool(_holds(column))
+    if is_attribute(name) or _is_count(name, column, has_header=False):
+        return False
+    return _is_sorted(column) and not _could_be_durations(column, is_named_as_time=False)
 
 
 def _is_sorted(column: pd.Series) -> bool:
@@ -197,12 +212,12 @@ def _has_times(column: pd.Series) -> bool:
     return bool(len(filled) and (filled.str.fullmatch(values.VALUE).mean() >= 0.5 or _holds(column)))
 
 
-def _is_count(name: str, column: pd.Series, may_number_rows: bool) -> bool:
+def _is_count(name: str, column: pd.Series, has_header: bool) -> bool:
     """Return True if the column holds IDs, sizes or row numbers, and so no times."""
     word, unit = _split(name)
     if word in COUNTS or ID_COLUMN.fullmatch(word):
         return True
-    if not may_number_rows or unit or not re.fullmatch(r"column1|unnamed0|task|job|row|n|", word):
+    if not has_header or unit or not re.fullmatch(r"column1|unnamed0|task|job|row|n|", word):
         return False
     numbers = pd.to_numeric(column, errors="coerce").dropna()
     return bool(len(numbers) > 1 and numbers.iloc[0] in (0, 1) and (numbers.diff().iloc[1:] == 1).all())
