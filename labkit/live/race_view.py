@@ -48,6 +48,7 @@ class RaceView(Races):
         self._view = EmbeddedView()
         self._view.press = self.press
         self.widget: Any = self._view.widget
+        self.widget.layout.width = "100%"  # the picture has no width of its own that a flex box could go by
         self.height = height
         self.problem: Exception | None = None  # why it stopped drawing, if it did
         self._race_over = threading.Event()
@@ -62,6 +63,7 @@ class RaceView(Races):
     @height.setter
     def height(self, height: int | None) -> None:
         self._height = valid_height(height)
+        self.widget.layout.height = "100%" if height is None else None
         self.widget.options = json.dumps({"height": self._height or "100%", "heading": self._heading})
 
     def race_begins(self, race: Race) -> None:

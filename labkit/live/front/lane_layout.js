@@ -152,7 +152,7 @@ export class LaneLayout extends Layout {
     let x = room.x;
     return worker.tray.map(toToken).map((token) => {
       const w = scale * workOf(token, this.scene);
-      const look = w < 7 + LETTER_WIDTH * token.label.length ? `${token.look} sliver` : token.look;
+      const look = w < 7 + LETTER_WIDTH * Math.max(2, token.label.length) ? `${token.look} sliver` : token.look;
       x += w;
       return { ...token, ...room, x: x - w, w: Math.max(2, w - 1), look };
     });

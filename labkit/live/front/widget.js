@@ -11,13 +11,7 @@ function render({ model, el }) {
       globalThis.labkitPlayhead = playhead;
     },
     "change:faults": () => picture.faults.update(JSON.parse(model.get("faults"))),
-    "change:options": () => {
-      const options = JSON.parse(model.get("options") ?? "{}");
-      // The picture has no size of its own that a flex box could go by.
-      if (options.height) el.style.width = "100%";
-      if (options.height === "100%") el.style.height = "100%";
-      picture.configure(options);
-    },
+    "change:options": () => picture.configure(JSON.parse(model.get("options") ?? "{}")),
     "msg:custom": ({ scenes, cue, history }) => {
       if (scenes) playhead.addEarlier(JSON.parse(scenes));
       if (cue) playhead.cue(cue);
