@@ -10,7 +10,7 @@ from matplotlib.lines import Line2D
 
 from labkit import checks
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
-from labkit.charts.colours import ALARM, GREY, INK, PAPER
+from labkit.charts.colours import ALARM, FAINT, GREY, INK, PAPER
 from labkit.charts.comparison_columns import DONE, MEDIAN, NEVER_FINISHED, WORKER, Cell, Column, columns_of
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
@@ -28,6 +28,7 @@ from labkit.results.measures import time_text
 from labkit.results.strategy_result import TIMING_ERROR
 
 WINNER = "★"
+TINY_BAR = 0.04  # of a column's width
 IDEAL_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (3, 1.5)), "linewidth": 2}
 MAX_TALL_ROWS = {
     False: 5,
@@ -40,7 +41,7 @@ MIN_ROW_HEIGHT = 0.26
 NOTE_GAP = 0.07
 LABEL_LINE = 0.24
 COLUMN_GAP = 0.15
-MIN_BAR_LENGTH = 1.6  # for the longest bar; in a narrower column, the labels go above the bars
+MIN_BAR_LENGTH = 1.1  # for the longest bar; in a narrower column, the labels go above the bars
 
 
 def comparison(
@@ -69,12 +70,16 @@ def comparison(
         panel.head("Wg", fontsize=SMALL)
     _name_rows(panels[0], results, TWO_LINES if tall else MIN_ROW_HEIGHT)
     chart.arrange(ROW_HEIGHT * len(results), (TWO_LINES if tall else MIN_ROW_HEIGHT) * len(results))
-    cramped = any(
-        _bar_room(panel, column) < MIN_BAR_LENGTH for panel, column in zip(panels, columns, strict=True)
+    rooms = [_bar_room(panel, column) for panel, column in zip(panels, columns, strict=True)]
+    labels_above = tall and min(rooms) < MIN_BAR_LENGTH
+    if labels_above:
+        rooms = [panel.inches[0] - COLUMN_GAP for panel in panels]
+    shared_room = min(
+        (room for room, column in zip(rooms, columns, strict=True) if column.shared), default=0.0
     )
-    for panel, column in zip(panels, columns, strict=True):
+    for panel, column, room in zip(panels, columns, rooms, strict=True):
         panel.head(shorten(column.heading, panel.inches[0] + COLUMN_GAP, bold=True), fontsize=SMALL)
-        _draw_column(panel, column, labels_above=tall and cramped)
+        _draw_column(panel, column, shared_room if column.shared else room, labels_above)
     return chart
 
 
@@ -132,7 +137,7 @@ def _name_rows(panel: Panel, results: Comparison, row_height: float) -> None:
     names = row_names(results, row_height)
     if len(results.winners) < len(results):
         names = [
-            f"{WINNER} {name}" if results.verdict.is_winner(result) else name
+            f"{WINNER} {name}" if result.is_among(results.winners) else name
             for name, result in zip(names, results, strict=True)
         ]
     panel.name_rows(range(len(names)), names, linespacing=1.0)
@@ -149,31 +154,31 @@ def _bar_room(panel: Panel, column: Column) -> float:
     return panel.inches[0] - labels - LABEL_GAP
 
 
-def _draw_column(panel: Panel, column: Column, labels_above: bool) -> None:
+def _draw_column(panel: Panel, column: Column, room: float, labels_above: bool) -> None:
+    """Draw a column whose longest bar takes ``room`` inches."""
     width, height = panel.inches
     row_height = height / len(column.cells)
-    room = width - COLUMN_GAP if labels_above else max(_bar_room(panel, column), 0.1 * width)
-    limit = column.scale * width / room
+    limit = column.scale * width / max(room, 0.1 * width)
     panel.set_xlim(0, limit)
     # From here on, heights are fractions of a row.
     text_height = LABEL_LINE / row_height if labels_above else 0.0
     thickness = min(0.66, 0.88 - text_height)
     for row, cell in enumerate(column.cells):
         middle = row + text_height / 2
-        end = _draw_bars(panel, cell, middle, thickness, limit)
-        if labels_above and not end and not cell.never_finished:
-            # Without a bar below it, a raised label would seem to belong to the previous row.
-            _write_label(panel, cell, 0.0, row)
+        end = _draw_bars(panel, cell, middle, thickness, column.scale)
+        if labels_above and end <= TINY_BAR * limit and not cell.never_finished and not cell.per_worker:
+            # Without a visible bar below it, a raised label would seem to belong to the previous row.
+            _write_label(panel, cell, end, middle)
         elif labels_above:
             _write_label(panel, cell, 0.0, middle - (thickness + text_height) / 2)
         else:
             _write_label(panel, cell, end, middle)
 
 
-def _draw_bars(panel: Panel, cell: Cell, middle: float, thickness: float, limit: float) -> float:
+def _draw_bars(panel: Panel, cell: Cell, middle: float, thickness: float, scale: float) -> float:
     """Draw a cell's bars, and return where its label may start."""
     if cell.never_finished:
-        panel.barh(middle, limit, thickness, **{**NEVER_FINISHED.patch_style(), "linewidth": 0})
+        panel.barh(middle, panel.get_xlim()[1], thickness, **{**NEVER_FINISHED.patch_style(), "linewidth": 0})
         return 0.0
     for length, style in cell.bars:
         if length:
@@ -183,12 +188,14 @@ def _draw_bars(panel: Panel, cell: Cell, middle: float, thickness: float, limit:
     if cell.per_worker:
         step = thickness / len(cell.per_worker)
         tops = [middle - thickness / 2 + step * number for number in range(len(cell.per_worker))]
+        panel.barh(tops, scale, step * 0.8, align="edge", facecolor=FAINT, linewidth=0)
         panel.barh(tops, cell.per_worker, step * 0.8, align="edge", facecolor=WORKER.colour, linewidth=0)
+        return scale
     if cell.ideal:
-        edges = [middle - thickness * 0.62, middle + thickness * 0.62]
+        edges = [middle - thickness / 2, middle + thickness / 2]
         panel.plot([cell.ideal] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
         panel.plot([cell.ideal] * 2, edges, zorder=4, **IDEAL_LINE)
-    return max([cell.ideal or 0.0, *cell.per_worker, *(length for length, _ in cell.bars)])
+    return max([cell.ideal or 0.0, *(length for length, _ in cell.bars)])
 
 
 def _write_label(panel: Panel, cell: Cell, x: float, y: float) -> None:

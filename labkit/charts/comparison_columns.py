@@ -72,7 +72,8 @@ class Column:
     heading: str
     cells: Sequence[Cell]
     weight: float = 1.0
-    min_scale: float = 0.0  # a value that must fit, so that related columns share a scale
+    min_scale: float = 0.0  # a value that must fit even if no bar reaches it
+    shared: bool = False  # all such columns have one scale, so that their bars can be compared
 
     @property
     def scale(self) -> float:
@@ -102,16 +103,16 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     timings = [measure for measure in verdict.measures[1:] if measure is not TOTAL_TIME]
     weight = 1.0 if leading or timings else 2.0
     columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals)]
-    columns += [_times(verdict, measure, TIME, 1.15) for measure in timings if len(leading) < 2]
+    columns += [_times(verdict, measure, TIME, 1.3) for measure in timings if len(leading) < 2]
     return [*columns, _busy(results)] if len(columns) < MAX_COLUMNS else columns
 
 
 def _is_best(verdict: Verdict, measure: Measure, result: Result) -> bool:
     """Return True if the result leads on this measure, and at least one other result doesn't."""
-    if not verdict.complete or verdict.uneven_fault:
+    if not verdict.complete or verdict.unfair:
         return False
     leaders = measure.leaders(verdict.complete)
-    return len(leaders) < len(verdict.results) and any(result is leader for leader in leaders)
+    return len(leaders) < len(verdict.results) and result.is_among(leaders)
 
 
 def _unfinished(result: Result) -> Cell:
@@ -145,7 +146,7 @@ def _waits(verdict: Verdict, group: Group, longest: float) -> Column:
             cells.append(Cell(time_text(waits.median), bars, f"/ {time_text(waits.p95)}", best))
         else:
             cells.append(_unfinished(result))
-    return Column(f"Wait: {group.name.removeprefix('the ')}", cells, 1.15, longest)
+    return Column(f"Wait: {group.name.removeprefix('the ')}", cells, 1.15, longest, shared=True)
 
 
 def _out_of_order(verdict: Verdict) -> Column:

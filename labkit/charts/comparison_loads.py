@@ -6,6 +6,8 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from matplotlib.lines import Line2D
+
 from labkit.charts import loads_findings, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, value_range, with_names
@@ -30,6 +32,7 @@ from labkit.words import plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
+MIN_RUN = 3.5  # seconds; the API's lag hides half or more of a shorter run
 MAX_IN_ROW = 5  # strategies side by side
 EVEN_SPREAD = 0.1  # of a worker's fair share: counts that differ by no more are called even
 
@@ -67,18 +70,21 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     if caveat := _load_caveat(runs, series):
         chart.footnote(caveat, ALARM)
         chart.sentence += f" {caveat}"
-    chart.key([QUEUED, HELD, Style("no data yet", NO_DATA.colour, NO_DATA.hatch, NO_DATA.edge)])
+    else:
+        chart.footnote("The API's numbers change once per second and lag by 1 to 2 s.")
+    peaks = Line2D([], [], linestyle="", label="number: peak")
+    chart.key([QUEUED, HELD, NO_DATA, peaks])
     workers = _workers(runs, [list(course.workers) for course in series])
     grid = _grid(chart, runs, ["queue", *workers], time_axis=True)
     duration = max(course.duration for course in series)
     held_top = max(1, *map(_peak, series))
     ready_top = max(1, *(course.ready.peak for course in series))
-    label_width = width_of(f"≤{max(held_top, ready_top):,}", bold=True) + LABEL_GAP if grid.has_text else 0.0
+    label_width = width_of(f"{max(held_top, ready_top):,}", bold=True) + LABEL_GAP if grid.has_text else 0.0
     for panel, course in zip(grid.panels, series, strict=True):
         width = panel.inches[0]
         panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
         panel.spines["bottom"].set_bounds(0, duration)
-        end = math.floor(duration)
+        end = math.floor(duration) or round(duration, 1)
         panel.set_xticks([0, end], ["0", f"{end:,} s"])
         _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, grid.has_text)
         for lane, worker in enumerate(workers, start=1):
@@ -162,7 +168,7 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str], time_axis:
         if time_axis:
             # This tick reserves the line for the real ones.
             panel.set_xticks([0], ["0"])
-            panel.tick_params(axis="x", pad=3, labelbottom=number + columns >= len(runs))
+            panel.tick_params(axis="x", pad=3, labelbottom=number // columns == rows - 1)
     min_height = min(MIN_LANES_HEIGHT, TEXT_LINE * len(lanes))
     chart.arrange(LANE_HEIGHT * len(lanes) * rows, min_height * rows)
     grid = _Grid(panels, lanes)
@@ -190,7 +196,7 @@ def _draw_curve(
         panel.plot(curve.gone_at, lane + 0.55, markersize=11, zorder=5, **CROSS)
     if has_text:
         known = curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN
-        label = (f"≤{curve.peak:,}" if curve.peak else "0") if known else "?"
+        label = f"{curve.peak:,}" if known else "?"
         panel.label(duration, lane + 0.55, label, weight="bold" if style is HELD else "normal")
 
 
@@ -208,8 +214,8 @@ def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str
     if low == high:
         return f"RabbitMQ never reported more than {plural(high, 'unacknowledged task')} at any worker"
     return (
-        f"One worker held {high:,} tasks at once with {quoted(high_name)},"
-        f" but none held more than {low:,} with {quoted(low_name)}"
+        f"RabbitMQ reported up to {high:,} tasks at one worker with {quoted(high_name)},"
+        f" but at most {low:,} with {quoted(low_name)}"
     )
 
 
@@ -247,7 +253,7 @@ def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> 
     longest = max(course.duration for course in series)
     if longest >= loads_findings.MIN_RUN:
         return "The management API reported too little about the workers, so this shows totals."
-    return "Too short for the API's one-second statistics (a run needs about 5 s), so this shows totals."
+    return "The runs were too short for the API's one-second statistics, so this shows totals."
 
 
 def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
@@ -257,6 +263,6 @@ def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> st
     if any(course.slow_statistics for course in series):
         return "This broker's statistics refresh only every 5 s, so they miss a lot."
     shortest = min(run.ledger.makespan() or course.duration for run, course in zip(runs, series, strict=True))
-    if shortest < loads_findings.MIN_RUN:
-        return f"The API's one-second statistics lag, and miss much of a run of only {time_text(shortest)}."
+    if shortest < MIN_RUN:
+        return f"A run of {time_text(shortest)} is too short for the API's one-second statistics."
     return ""

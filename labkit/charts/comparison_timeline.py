@@ -15,6 +15,7 @@ from labkit.charts import timeline_text
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
 from labkit.charts.colours import ALARM, BLUE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, VERMILLION, ink_on
+from labkit.charts.comparison_columns import NEVER_FINISHED
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
     TEXT_LINE,
@@ -26,7 +27,7 @@ from labkit.charts.comparison_frame import (
 )
 from labkit.charts.run_history import RunHistory, style_of
 from labkit.charts.text_metrics import names_in, shorten, width_of
-from labkit.charts.timeline_rows import merge_neighbours
+from labkit.charts.timeline_rows import GROUND, merge_neighbours
 from labkit.charts.timeline_styles import CROSS, STYLES
 from labkit.ledger import Span
 from labkit.results.circumstances import FaultRecord, faults_of, one_line
@@ -36,7 +37,7 @@ from labkit.results.measures import time_text
 from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
-OVERTAKEN = Style("finished out of order", VERMILLION, "xx")
+OVERTAKEN = Style("finished out of order", VERMILLION)
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
@@ -70,7 +71,7 @@ class _Band(NamedTuple):
 
     @property
     def end_label(self) -> str:
-        """Its total time, or else what is missing, so that a band that ends early doesn't read as a win."""
+        """Its total time, or else how many tasks are missing."""
         result = self.result
         missing = result.total - result.done
         if not missing:
@@ -152,7 +153,7 @@ def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style,
 def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist]:
     entries: list[Style | Artist] = list(dict.fromkeys(styles))
     if entries == [STYLES["finished"]]:
-        entries = [Style("a task in progress (one row per worker)", BLUE)]
+        entries = [Style("a task (one row per worker)", BLUE)]
     faults = [fault for band in bands for fault in faults_of(band.result.run)]
     crashes = [
         f"{name} {band.history.crash_word(name)}" for band in bands for name, _ in band.history.crashes
@@ -196,13 +197,23 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
             if has_text and band.result.total <= MAX_NUMBERED:
                 _write_numbers(panel, band, style, spans, per_inch)
         _draw_faults(panel, band, row_height)
-        colour = INK if band.result.complete else ALARM
-        panel.label(history.end, band.number, band.end_label, weight="bold", color=colour)
+        _draw_end(panel, band)
         if has_text:
             for worker, name in zip(
                 history.workers, names_in(history.workers, WORKER_NAME_WIDTH), strict=True
             ):
                 panel.write(0, sum(band.edges(worker)) / 2, name, right=-LABEL_GAP, ha="right", color=GREY)
+
+
+def _draw_end(panel: Panel, band: _Band) -> None:
+    """Write the total time. An incomplete run has none: its band goes on to the edge, and says what is missing."""
+    end = band.history.end
+    if band.result.complete:
+        panel.label(end, band.number, band.end_label, weight="bold")
+        return
+    look = {**NEVER_FINISHED.patch_style(), "linewidth": 0}
+    panel.barh(band.number, panel.get_xlim()[1] - end, BAND_FILL, left=end, zorder=0, **look)
+    panel.label(end, band.number, band.end_label, weight="bold", color=ALARM, bbox=GROUND)
 
 
 def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
@@ -220,7 +231,7 @@ def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], p
         look.update(linewidth=0, hatch="")
     corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
     # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
-    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch
+    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch or style is OVERTAKEN
     panel.add_collection(PolyCollection(list(corners), zorder=2.5 if on_top else 2, **look), autolim=False)
 
 

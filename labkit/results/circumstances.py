@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -14,7 +13,7 @@ from labkit.words import called, plain, plural, seconds, some
 
 MAX_NAME_LENGTH = 40  # characters of a strategy's name in a sentence
 MAX_FAULTS_NAMED = 5
-SAME_MOMENT = 0.25  # seconds: a run that ends this soon after a fault is due may have ended before it
+SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
 OUTAGES = ("restart broker", "kill broker")
 _PAST_TENSE = {
     "crash": "{worker} crashed",
@@ -46,6 +45,12 @@ class FaultRecord(NamedTuple):
         """What happened, as a clause: "worker-1 crashed"."""
         template = _PAST_TENSE.get(self.what, "a fault happened")
         return template.format(worker=called(self.worker) or "a worker")
+
+    def matches(self, other: FaultRecord) -> bool:
+        """Return True if the other fault is the same one in another run."""
+        # A new worker's name depends on the size of the team.
+        same_worker = self.worker == other.worker or self.kind == "join"
+        return self.kind == other.kind and same_worker and abs(self.after - other.after) <= SAME_MOMENT
 
     def __str__(self) -> str:
         return f"{self.event} after {self.after:.1f} s"
@@ -100,29 +105,30 @@ def faults_of(run: Run) -> list[FaultRecord]:
     return sorted(faults, key=lambda fault: fault.after)
 
 
-def uneven_fault(results: Sequence[Result]) -> tuple[FaultRecord, list[Result]] | None:
-    """Return a fault that spared a run although it was still going, with the runs that it hit; None if there is none.
+def faults_were_unequal(results: Sequence[Result]) -> bool:
+    """Return True if a fault hit some runs, and spared another although it was still going.
 
     After such a fault, a difference between the runs says nothing about their strategies.
     """
     for fault, struck in _faults_with_victims(results):
-        for result in results:
-            spared = not any(result is victim for victim in struck)
-            if spared and result.makespan > fault.after + SAME_MOMENT:
-                return fault, struck
-    return None
+        spared = [result for result in results if not result.is_among(struck)]
+        if any(result.makespan > fault.after + SAME_MOMENT for result in spared):
+            return True
+    return False
 
 
 def _faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, list[Result]]]:
-    """Return each fault once, with the runs that it hit. The nth crash of one run matches the nth of another."""
-    faults: dict[tuple[str, int], tuple[FaultRecord, list[Result]]] = {}
+    """Return each fault once, with the runs that it hit."""
+    faults: list[tuple[FaultRecord, list[Result]]] = []
     for result in results:
-        seen = Counter[str]()
         for fault in faults_of(result.run):
-            seen[fault.kind] += 1
-            _, struck = faults.setdefault((fault.kind, seen[fault.kind]), (fault, []))
-            struck.append(result)
-    return sorted(faults.values(), key=lambda pair: pair[0].after)
+            for earlier, struck in faults:
+                if fault.matches(earlier) and not result.is_among(struck):
+                    struck.append(result)
+                    break
+            else:
+                faults.append((fault, [result]))
+    return sorted(faults, key=lambda pair: pair[0].after)
 
 
 def sentences(results: Sequence[Result]) -> Iterator[str]:

@@ -191,7 +191,7 @@ def csv_columns(verdict: Verdict) -> dict[str, Column]:
         "throughput_tasks_per_second": lambda result: result.throughput,
         "stranded": lambda result: result.stranded,
         "out_of_order": lambda result: result.out_of_order if result.waits_by_key else None,
-        "winner": lambda result: int(verdict.is_winner(result)),
+        "winner": lambda result: int(result.is_among(verdict.winners)),
     }
     labels = list(dict.fromkeys(label for result in verdict.results for label in result.waits_by_class))
     groups = {

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from operator import attrgetter
@@ -68,6 +68,10 @@ class Result:
             workers=len(run.workers),
             arrives=any(task.delay for task in measures.tasks),
         )
+
+    def is_among(self, results: Iterable[Result]) -> bool:
+        """Return True if this very result is one of them; two results may have equal names and numbers."""
+        return any(self is result for result in results)
 
     @property
     def total(self) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from labkit.results.circumstances import uneven_fault
+from labkit.results.circumstances import faults_were_unequal
 from labkit.results.focus import focus_of, groups_of
 from labkit.results.measures import Measure, measures_of
 from labkit.results.strategy_result import Result
@@ -30,10 +30,10 @@ class Verdict:
         self.measures = measures_of(results, self.focus)
         self.complete = [result for result in results if result.complete and result.total]
         self.incomplete = [result for result in results if not result.complete]
-        self.uneven_fault = uneven_fault(results)
+        self.unfair = faults_were_unequal(results)
         self.winners: list[Result] = []
         self.trade_off: TradeOff | None = None
-        if self.complete and not self.uneven_fault:
+        if self.complete and not self.unfair:
             self._rank()
 
     @property
@@ -43,10 +43,6 @@ class Verdict:
             if len(measure.leaders(self.complete)) < len(self.complete):
                 return measure
         return None
-
-    def is_winner(self, result: Result) -> bool:
-        """Return True if this result is among the winners."""
-        return any(result is winner for winner in self.winners)
 
     def _rank(self) -> None:
         self.winners = [result for result in self.complete if not self._is_beaten(result)]
@@ -66,7 +62,7 @@ class Verdict:
         return any(measure.beats(other, result) for measure in self.measures for other in self.complete)
 
     def _trade_off_of(self, leader: Result) -> TradeOff | None:
-        """Return what the leader gains and pays, against the rival over which it gains most."""
+        """Return what the leader gains and pays, against the first of the strategies that pay least."""
         for position, gain in enumerate(self.measures):
             for cost in reversed(self.measures[position + 1 :]):
                 rivals = [
@@ -75,5 +71,5 @@ class Verdict:
                     if gain.beats(leader, rival) and cost.beats(rival, leader)
                 ]
                 if rivals:
-                    return TradeOff(leader, max(rivals, key=gain.value), gain, cost)
+                    return TradeOff(leader, rivals[0], gain, cost)
         return None

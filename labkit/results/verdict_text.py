@@ -15,6 +15,7 @@ from labkit.results.verdict import TradeOff, Verdict
 from labkit.words import listed, plural
 
 MAX_IN_HEADLINE = 2  # strategies that are named in one clause
+MAX_LISTED = 3  # strategies behind the winner; with more, the table says it better
 MIN_RATIO = 1.2  # a smaller factor isn't worth stating
 
 
@@ -38,12 +39,8 @@ def _findings(verdict: Verdict) -> Iterator[str]:
         return
     if verdict.incomplete:
         yield from _losses(verdict)
-    if verdict.uneven_fault:
-        fault, struck = verdict.uneven_fault
-        where = (
-            names(struck) if len(struck) == 1 else f"{len(struck)} of the {len(verdict.results)} strategies"
-        )
-        yield f"Not a fair comparison: {fault.event} only with {where}"
+    if verdict.unfair:
+        yield "This wasn't a fair comparison, because the runs weren't hit by the same faults"
     elif len(verdict.complete) == 1:
         yield from _single(verdict)
     elif verdict.trade_off:
@@ -103,39 +100,41 @@ def _single(verdict: Verdict) -> Iterator[str]:
 def _ranking(verdict: Verdict) -> Iterator[str]:
     """Yield who won, or that everyone tied."""
     measure = verdict.deciding
-    first = verdict.measures[0]
-    everyone = _everyone(verdict)
     if measure is None:
-        yield _tie(verdict, everyone)
+        yield _tie(verdict, _everyone(verdict))
         return
     best = min(verdict.winners, key=measure.value)
     worst = max(verdict.complete, key=measure.value)
-    winners = _subject(verdict.winners)
-    if measure is TOTAL_TIME:
-        finding = f"{winners} finished first, in {measure.text(best)}"
-        if len(verdict.winners) > 1:
-            finding = f"{winners} tied for first at about {measure.text(best)}"
-        finding += f"; {quoted(worst.name)} {measure.clause(worst)}"
-    elif isinstance(measure, Count):
-        finding = f"{winners} {measure.clause(best)}; {quoted(worst.name)} {measure.clause(worst)}"
-    else:
-        finding = f"{winners} {_gain(measure, best, worst)}"
-    if verdict.focus == "safety" and not verdict.incomplete:
-        finding = f"Nothing was lost. {finding}"
-    elif verdict.incomplete:
-        finding = f"Among those that finished, {finding}"
-    yield finding
-    if measure is TOTAL_TIME:
-        if measure.value(worst) >= MIN_RATIO * measure.value(best) > 0:
-            yield f"That's {measure.value(worst) / measure.value(best):.1f} times as long"
-    elif not isinstance(measure, Count) and len(verdict.complete) > len(verdict.winners) + 1:
-        yield f"The {measure.text(worst)} was with {quoted(worst.name)}"
+    yield _win(verdict, measure, best, worst)
+    if measure is TOTAL_TIME and measure.value(worst) >= MIN_RATIO * measure.value(best) > 0:
+        yield f"That's {measure.value(worst) / measure.value(best):.1f} times as long"
     if len(verdict.winners) > MAX_IN_HEADLINE:
         yield f"The tie is between {names(verdict.winners)}"
-    if first not in (measure, DUPLICATES):
-        yield _capitalized(_all_alike(first, verdict.complete, everyone))
+    behind = [result for result in verdict.complete if measure.beats(best, result)]
+    if measure is TOTAL_TIME or isinstance(measure, Count):
+        behind = [result for result in behind if result is not worst]  # the headline names it
+    if 0 < len(behind) <= MAX_LISTED:
+        yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in behind])
+    if measure is not TOTAL_TIME and len(TOTAL_TIME.leaders(verdict.complete)) == len(verdict.complete):
+        yield f"{_capitalized(_all_alike(TOTAL_TIME, verdict.complete, _everyone(verdict)))} overall"
     yield from _runners_up(verdict, measure, best)
     yield from _side_effect(verdict, best, worst)
+
+
+def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:
+    winners = _subject(verdict.winners)
+    last = f"{quoted(worst.name)} {measure.clause(worst)}"
+    if measure is TOTAL_TIME and len(verdict.winners) > 1:
+        finding = f"{winners} tied for first at about {measure.text(best)}; {last}"
+    elif measure is TOTAL_TIME:
+        finding = f"{winners} finished first, in {measure.text(best)}; {last}"
+    elif isinstance(measure, Count):
+        finding = f"{winners} {measure.clause(best)}; {last}"
+    else:
+        finding = f"{winners} {_gain(measure, best, worst)}"
+    if verdict.incomplete:
+        return f"Among those that finished, {finding}"
+    return f"Nothing was lost. {finding}" if verdict.focus == "safety" else finding
 
 
 def _tie(verdict: Verdict, everyone: str) -> str:
@@ -164,6 +163,8 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
         yield f"That's a trade-off: {quoted(rival.name)} {cost.clause(rival)}, but {gain.clause(rival)}"
     else:
         yield f"That's a trade-off against {quoted(rival.name)}, so there's no overall winner"
+    yield from _side_effect(verdict, leader, rival)
+    yield from _runners_up(verdict, gain, leader)
     equals = [
         result
         for result in verdict.complete
@@ -177,8 +178,6 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
     if compromises:
         middle = min(compromises, key=gain.value)
         yield f"In between, {quoted(middle.name)} {gain.clause(middle)} and {cost.clause(middle)}"
-    yield from _runners_up(verdict, gain, leader)
-    yield from _side_effect(verdict, leader, rival)
 
 
 def _differ(measure: Measure, result: Result, other: Result) -> bool:
@@ -202,7 +201,7 @@ def _runners_up(verdict: Verdict, measure: Measure, best: Result) -> Iterator[st
     for result in verdict.complete:
         lost_on = [other for other in reversed(verdict.measures) if other.beats(best, result)]
         if lost_on and not _differ(measure, result, best):
-            matched = "was about as fast" if measure is TOTAL_TIME else "did about as well"
+            matched = f"matched {quoted(best.name)} on {measure.noun}"
             if isinstance(measure, Count) and not measure.value(result):
                 matched = f"also {measure.if_none}"
             yield f"{quoted(result.name)} {matched}, but {lost_on[0].clause(result)}"
@@ -214,8 +213,7 @@ def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[s
         return
     measure = median_wait(verdict.groups[1])
     if measure.beats(baseline, best):
-        also = "also " if verdict.trade_off else ""
-        yield f"{quoted(best.name)} {also}{_cost(measure, best, baseline)}"
+        yield f"{quoted(best.name)} also {_cost(measure, best, baseline)}"
 
 
 def _subject(results: Sequence[Result]) -> str:

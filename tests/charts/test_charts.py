@@ -15,6 +15,7 @@ import foreigners
 import numpy as np
 import pytest
 import sampled_runs
+import simulated_runs
 from counting import steps
 from drawings import words, written
 from matplotlib.collections import PolyCollection
@@ -183,6 +184,11 @@ CHARTS = {
     "comparison, two": lambda: charts.comparison([crashed("automatic", "automatic"), crashed()], 2.0),
     "comparison, long names": lambda: charts.comparison({LONG + f" {n}": even(2, n) for n in range(1, 13)}, 1.5),
     "comparison, crowds": lambda: charts.comparison([many(64), many(16)]),
+    "comparison, classes": lambda: charts.comparison(simulated_runs.short_behind_long()),
+    "comparison, order": lambda: charts.comparison(simulated_runs.order()),
+    "comparison, crash": lambda: charts.comparison(simulated_runs.crash()),
+    "comparison, timeline": lambda: charts.timeline(simulated_runs.crash()),
+    "comparison, load": lambda: charts.loads(simulated_runs.uneven()),
     "comparison, none": lambda: charts.comparison([Ledger()]),
     "amounts": lambda: charts.amounts({"a name " * 20: 0, "$other$": [0, 0], "b": [1, 2, 9]}, "tasks"),
     "detection": lambda: charts.detection([Detection("x" * 200, "Y", 0, 0, 0)] + [Detection("y", "Z", 1, 2, 9)] * 8),
@@ -432,19 +438,6 @@ def test_a_line_below_the_bars_compares_the_ledger_with_the_broker():
     assert "messages, as the broker counted" in words(charts.loads(Loads({"a": Load("a", 1, 1)})))
 
 
-def test_a_single_worker_is_singular_and_no_run_beats_the_ideal():
-    chart = charts.comparison({"one": even(1, 4), "two": even(2, 8)}, ideal={"one": 2.5, "two": 1.0})
-    assert "one: 2.0 s, worker busy 100%; two: 4.0 s, 4.0 × ideal, workers busy 100%" in chart.sentence
-    assert chart.title == "one was fastest: 2.0 s"
-    assert "4.0 × ideal" in words(chart)
-
-
-def test_columns_that_only_have_zeros_are_replaced_by_one_line():
-    safe, unsafe = charts.comparison([even(2, 4, "a")]), charts.comparison([crashed("automatic", "a")])
-    assert "Nothing was lost, and nothing done twice." in words(safe) and "lost" not in words(safe)
-    assert {"lost", "done\ntwice"} <= set(words(unsafe))
-
-
 def test_a_chart_has_the_methods_of_a_matplotlib_figure():
     chart = charts.loads(even(2, 3))
     chart.suptitle("in class, on Monday")
@@ -683,61 +676,6 @@ def test_the_backlog_has_a_gap_while_the_broker_is_down():
 )  # fmt: skip
 def test_an_empty_chart_has_the_reason(draw, run, text):
     assert text in draw(run.build()).sentence
-
-
-# Comparison.
-
-
-def test_the_title_names_the_fastest_run_and_compares_it_with_the_ideal():
-    chart = charts.comparison({"slow": even(2, 6), "fast": even(2, 4)}, ideal=2.0)
-    assert chart.title == "fast was fastest: 2.0 s, about the ideal"
-    assert {"3.0 s", "1.5 × ideal", "2.0 s", "1.0 × ideal"} <= set(words(chart))
-    assert any("┆ ideal 2.0 s" in text for text in words(chart))
-    assert [round(patch.get_width(), 2) for patch in chart.axes[0].patches] == [3.0, 2.0]
-    assert chart.sentence == (
-        "Makespan, by strategy: slow: 3.0 s, 1.5 × ideal, workers busy 100%; fast: 2.0 s, 1.0 × ideal, workers busy "
-        "100%. Nothing was lost, and nothing done twice."
-    )
-
-
-def test_no_run_is_called_fastest_if_the_broker_was_down_in_only_one():
-    struck, both = even(2, 6), {"struck": even(2, 6), "spared": even(2, 4)}
-    struck.ledger.record(Kind.BROKER_DOWN)
-    struck.ledger.record(Kind.BROKER_UP)
-    assert charts.comparison(both).title == "spared was fastest: 2.0 s"
-    assert charts.comparison(both | {"struck": struck}).title == "The broker was down only in struck"
-    assert charts.comparison({"one": struck, "two": struck}).title == "All took about the same time"
-
-
-def test_a_run_with_lost_tasks_is_not_called_fastest():
-    chart = charts.comparison([crashed("automatic", "automatic"), crashed(name="manual")])
-    assert chart.title == "Only manual did all its tasks"
-    assert "automatic: 3.1 s, 4 of 6 done" in chart.sentence and "Lost: 2 with automatic." in chart.sentence
-    assert "4 of 6 done" in words(chart)
-
-
-def test_every_run_may_have_an_ideal_of_its_own():
-    runs = {"a": even(2, 4), "b": even(2, 8)}
-    for ideal in ([1.0, 2.0], {"a": 1.0, "b": 2.0}):
-        assert words(charts.comparison(runs, ideal)).count("2.0 × ideal") == 2
-    with pytest.raises(UsageError, match="2 runs and 3"):
-        charts.comparison(runs, [1, 2, 3])
-
-
-def test_every_worker_has_a_bar_for_its_busy_time():
-    builder = RunBuilder("x").joins("a", "b").published(2).does("a", 1, 0.1, 2.1).does("b", 2, 0.1, 0.6)
-    chart = charts.comparison(builder.build())
-    shares = [round(patch.get_width(), 2) for patch in chart.axes[1].patches]
-    assert shares == [1, 1, 1, 0.25]
-    assert "25% to 100%" in words(chart)
-    assert chart.title == "x took 2.0 s"
-
-
-@pytest.mark.parametrize("ideal", ["fast", -1, True, [1.0], [1.0, "x"], {"a": "x"}])
-def test_an_invalid_ideal_time_is_refused(ideal):
-    with pytest.raises(UsageError) as caught:
-        charts.comparison([even(2, 4, "a"), even(2, 4, "b")], ideal=ideal)
-    assert caught.value.field == "ideal"
 
 
 def test_no_sentence_contains_nan_none_or_a_wrong_plural(any_chart):

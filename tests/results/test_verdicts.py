@@ -1,0 +1,304 @@
+"""Who wins a comparison, and how its verdict says so."""
+
+import random
+import re
+from dataclasses import replace
+
+import pytest
+import simulated_runs
+from made_up_runs import done, ledger_of
+from simulated_runs import simulated, took, workload
+
+from labkit.ledger import Kind, Ledger
+from labkit.results.comparison import Comparison, Result
+from labkit.results.run import Run
+from labkit.results.task_measures import Waits
+
+
+def winners(comparison):
+    return [result.name for result in comparison.winners]
+
+
+def with_about(comparison, *abouts):
+    """Return the comparison after adding to each run's ``about``; a single one is added to all."""
+    for result, about in zip(
+        comparison, abouts * len(comparison) if len(abouts) == 1 else abouts, strict=True
+    ):
+        result.run.about.update(about)
+    return Comparison(comparison.results)
+
+
+def crash(after=0.5, worker="worker-1"):
+    return {"faults": [{"what": "crash", "worker": worker, "after": after}]}
+
+
+# What is measured.
+
+
+def test_waits_are_measured_per_class_and_per_key():
+    tasks = workload(
+        {"cost": 2.0, "task_class": "long", "key": "a"},
+        {"cost": 1.0, "task_class": "short", "key": "a"},
+        {"cost": 1.0, "task_class": "short", "key": "b", "delay": 0.5},
+        {"cost": 1.0},
+    )
+    result = simulated("one", tasks, 1)
+    assert result.waits_by_class == {"long": Waits(0, 0, 1), "short": Waits(2.25, 2.5, 2)}
+    assert result.waits_by_key == {"a": Waits(1, 2, 2), "b": Waits(2.5, 2.5, 1)}
+
+
+def test_the_95th_percentile_is_a_wait_that_some_task_had():
+    assert Waits.from_seconds(range(1, 101)) == Waits(50.5, 95, 100)
+    assert Waits.from_seconds([]) == Waits(0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("keys", "finish_order", "expected"),
+    [
+        ("aaa", [1, 2, 3], 0),
+        ("aaa", [2, 3, 1], 1),
+        ("aaa", [3, 1, 2], 2),
+        ("abc", [3, 2, 1], 0),
+        ("aab", [3, 2, 1], 1),
+        ("aaa", [2, 3], 0),  # a task that never finished isn't out of order
+        ("aa", [1, 2, 1], 0),  # a duplicate is counted as a duplicate
+        (["", ""], [2, 1], 0),
+    ],
+)
+def test_a_task_is_out_of_order_if_a_later_one_with_its_key_finished_first(keys, finish_order, expected):
+    tasks = workload(*({"key": key} for key in keys))
+    events = [event for number in finish_order for event in done("Ada", number, Kind.ACKNOWLEDGED)]
+    ledger = ledger_of(tasks, (Kind.CONNECTED, None, "Ada"), *events)
+    exact = Ledger.from_events(
+        (float(step), event.kind, event.task_id, event.worker, event.note)
+        for step, event in enumerate(ledger.events())
+    )
+    exact.add(tasks)
+    assert Result.from_run(Run("run", exact)).out_of_order == expected
+
+
+def test_tasks_per_worker_includes_idle_workers():
+    result = simulated("one", workload(1, 1, 1), 2, assign=lambda index, task: 0)
+    assert result.tasks_per_worker == {"worker-1": 3, "worker-2": 0}
+
+
+def test_a_saved_run_gives_the_same_verdict(tmp_path):
+    comparison = simulated_runs.short_behind_long()
+    runs = [Run.load(result.run.save(tmp_path / "run.jsonl")) for result in comparison]
+    assert Comparison(tuple(map(Result.from_run, runs))).text == comparison.text
+
+
+# The focus.
+
+
+@pytest.mark.parametrize(
+    ("make", "focus"),
+    [
+        (simulated_runs.uneven, "time"),
+        (simulated_runs.short_behind_long, "class"),
+        (simulated_runs.flood, "key"),
+        (simulated_runs.order, "order"),
+        (simulated_runs.crash, "safety"),
+    ],
+)
+def test_the_focus_is_chosen_from_the_tasks_and_faults(make, focus):
+    assert make().focus == focus
+
+
+def test_a_requested_focus_is_used_if_the_tasks_can_show_it():
+    assert with_about(simulated_runs.flood(), {"focus": "time"}).focus == "time"
+    assert with_about(simulated_runs.flood(), {"focus": "class"}).focus == "key"
+
+
+def test_many_customers_are_grouped_into_the_busiest_and_the_others():
+    comparison = simulated_runs.flood(small=[f"shop-{number}" for number in range(10)])
+    others, busiest = comparison.verdict.groups
+    assert busiest.labels == {"megacorp"}
+    assert others.waits(comparison[0]).count == 20
+
+
+# Winners, ties and trade-offs.
+
+
+@pytest.mark.parametrize(
+    ("times", "names", "headline"),
+    [
+        ((2.0,), "a", "“a” finished 6 tasks in 2.0 s"),
+        ((3.0, 2.0), "b", "“b” finished first, in 2.0 s; “a” took 3.0 s"),
+        ((2.0, 2.09), "ab", "It's a tie: both strategies took about 2.0 s"),
+        ((2.0, 2.2), "a", "“a” finished first, in 2.0 s; “b” took 2.2 s"),
+        ((0.2, 0.24, 0.21), "abc", "It's a tie: all 3 strategies took about 0.21 s"),
+        ((1.06, 1.14), "ab", "It's a tie: both strategies took about 1.1 s"),
+        ((2.05, 4.0, 2.0), "ac", "“a” and “c” tied for first at about 2.0 s; “b” took 4.0 s"),
+        ((2.0, 2.0, 2.0, 4.0), "abc", "3 strategies tied for first at about 2.0 s; “d” took 4.0 s"),
+    ],
+)
+def test_total_time_decides_and_noise_is_a_tie(times, names, headline):
+    comparison = took(*times)
+    assert comparison.headline == headline
+    assert winners(comparison) == list(names)
+
+
+def test_the_strategies_between_the_first_and_the_last_are_named_too():
+    assert took(3.0, 1.0, 4.0).text == (
+        "“b” finished first, in 1.0 s; “c” took 4.0 s. That's 4.0 times as long. “a” took 3.0 s."
+    )
+
+
+def test_waits_decide_if_pauses_make_the_total_times_equal():
+    slow, quick = took(60.0, 60.1, arrives=True)
+    comparison = Comparison((replace(slow, waiting_95=4.0), replace(quick, waiting_95=0.2)))
+    assert comparison.headline == "“b” cut the 95th-percentile wait from 4.0 s to 0.20 s"
+    comparison = Comparison((replace(slow, bursts=(2.0, 2.4)), replace(quick, bursts=(4.0, 5.0))))
+    assert comparison.headline == "“a” cut the time per burst from 4.5 s to 2.2 s"
+
+
+def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
+    comparison = simulated_runs.short_behind_long()
+    assert comparison.winners == []
+    assert comparison.text == (
+        "“reserved workers” cut the median wait for short tasks from 1.6 s to 0 s, but took 4.0 s overall instead of"
+        " 3.3 s. That's a trade-off against “prefetch 1”, so there's no overall winner. “reserved workers” also raised"
+        " the median wait for long tasks from 1.0 s to 1.5 s. In between, “priority queue” had a median wait of 0.53 s"
+        " for short tasks and took 3.3 s."
+    )
+
+
+def test_shorter_waits_in_the_same_total_time_win_and_the_verdict_says_who_pays():
+    comparison = simulated_runs.flood()
+    assert winners(comparison) == ["queue per customer"]
+    assert "raised the median wait for the busiest customer from 1.2 s to 1.5 s" in comparison.text
+
+
+def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
+    comparison = simulated_runs.order()
+    assert comparison.winners == []
+    assert comparison.headline == (
+        "“queue per worker” kept every task in order, but took 2.9 s overall instead of 1.8 s"
+    )
+    assert "“prefetch 1” took 1.8 s, but finished 6 tasks out of order." in comparison.text
+    assert "“single active consumer” also kept every task in order, but took 6.8 s." in comparison.text
+    assert winners(Comparison(comparison.results[1:])) == ["queue per worker"]
+
+
+@pytest.mark.parametrize(("duplicates", "names"), [((0, 1), "a"), ((1, 3), "ab"), ((20, 2), "b")])
+def test_small_counts_tie_but_none_beats_any(duplicates, names):
+    results = with_about(took(2.0, 2.0), {"focus": "safety"})
+    comparison = Comparison(
+        tuple(replace(result, done_twice=count) for result, count in zip(results, duplicates, strict=True))
+    )
+    assert winners(comparison) == list(names)
+    assert f"processed {max(duplicates)} task" in comparison.text
+
+
+# Missing tasks.
+
+
+@pytest.mark.parametrize("focus", ["time", "class", "key", "order", "safety"])
+@pytest.mark.parametrize(
+    ("missing", "shortfall"),
+    [
+        ({"lost": 4}, "lost 4 of 8 tasks"),
+        ({"stranded": 4}, "left 4 of 8 tasks stranded"),
+        ({"lost": 1, "stranded": 3}, "lost 1 of 8 tasks and left 3 stranded"),
+    ],
+)
+def test_a_strategy_that_misses_tasks_never_wins_however_fast_it_is(focus, missing, shortfall):
+    tasks = workload(*({"cost": 1.0, "key": key, "task_class": key} for key in "abababab"))
+    about = {"focus": focus}
+    careless = simulated("careless", tasks, 4, about=about, **missing)
+    comparison = Comparison((careless, simulated("careful", tasks, 1, about=about)))
+    assert winners(comparison) == ["careful"]
+    assert comparison.headline == f"“careless” {shortfall}; “careful” finished them all"
+
+
+def test_nobody_wins_if_every_strategy_misses_tasks():
+    lossy, _, stranding = simulated_runs.crash()
+    comparison = Comparison((lossy, stranding))
+    assert comparison.winners == []
+    assert comparison.text.startswith("No strategy finished every task. “auto-ack” lost 10 of 24 tasks; ")
+    assert Comparison((lossy,)).headline == "“auto-ack” lost 10 of 24 tasks"
+    assert Comparison(()).text == "Nothing was compared."
+
+
+# Circumstances.
+
+
+def test_a_fault_that_hit_every_run_is_mentioned_once():
+    comparison = with_about(took(2.0, 3.0), crash(0.5), crash(0.52))
+    assert winners(comparison) == ["a"]
+    assert comparison.headline.startswith("Nothing was lost. “a” finished first")
+    assert comparison.text.endswith("long. In both runs, worker-1 crashed after 0.5 s.")
+
+
+@pytest.mark.parametrize("other", [{}, crash(after=1.4), crash(worker="worker-2")])
+def test_nobody_wins_if_the_runs_had_different_faults(other):
+    comparison = with_about(took(3.0, 2.0), crash(), other)
+    assert comparison.winners == []
+    assert comparison.headline.startswith("This wasn't a fair comparison")
+    assert "With “a”, worker-1 crashed after 0.5 s." in comparison.text
+
+
+def test_finishing_before_a_fault_is_fair():
+    assert winners(with_about(took(5.0, 2.0), crash(after=3.0), {})) == ["b"]
+
+
+def test_an_outage_that_nobody_injected_counts_as_a_fault():
+    comparison = took(9.0, 9.0)
+    for kind in (Kind.BROKER_DOWN, Kind.BROKER_UP):
+        comparison[1].run.ledger.record(kind)
+    assert comparison.winners == []
+    assert "With “b”, the broker went down after " in comparison.text
+
+
+def test_turns_notes_and_doubts_are_mentioned_once_each():
+    about = {"in_turn": "They ran in turn.", "notes": ["The producer hashed the keys"], "speed_up": 20}
+    comparison = with_about(took(2.0, 3.0, too_short=5), about)
+    assert comparison.in_turn == "They ran in turn."
+    for sentence in (
+        "They ran in turn.",
+        "hashed the keys.",
+        "at 20 times the real speed",
+        "5 of 6 tasks took less",
+    ):
+        assert comparison.text.count(sentence) == 1
+
+
+@pytest.mark.parametrize("junk", [None, 7, "x", [None, 7, {"after": "soon"}], {"a": []}])
+def test_a_damaged_description_of_a_run_is_ignored(junk):
+    fields = ("title", "focus", "faults", "in_turn", "notes", "speed_up")
+    assert winners(comparison := with_about(took(2.0, 3.0), dict.fromkeys(fields, junk))) == ["a"]
+    assert comparison.text in str(comparison)
+
+
+def test_any_verdict_is_consistent_and_readable():
+    dice = random.Random(46)
+    for _ in range(150):
+        tasks = workload(
+            *(
+                {
+                    "cost": dice.choice([0.01, 0.3, 1.0]),
+                    "key": dice.choice("aab"),
+                    "task_class": dice.choice(["x", "y"]),
+                    "delay": dice.choice([0, 0, 0.2]),
+                }
+                for _ in range(dice.randint(1, 8))
+            )
+        )
+        about = {"focus": dice.choice(["time", "class", "key", "order", "safety"])}
+        results = [
+            simulated(
+                name, tasks, dice.randint(1, 3), prefer=lambda task: dice.random(), about=about, **missing
+            )
+            for name in "abcde"[: dice.randint(1, 5)]
+            for missing in dice.choices([{}, {"lost": 1}, {"stranded": 1}], [8, 1, 1])
+        ]
+        comparison = Comparison(tuple(results))
+        verdict = comparison.verdict
+        assert all(result.complete for result in comparison.winners)
+        assert bool(comparison.winners) != (not verdict.complete or "trade-off" in comparison.text)
+        assert comparison.text.startswith(f"{comparison.headline}.")
+        assert not re.search(
+            r"\b1 (tasks|strategies)|1\.0+ times|nan|None|  |\.\.|from (\S+ m?s) to \2", comparison.text
+        )
+        assert winners(Comparison(comparison.results[::-1])) == winners(comparison)[::-1]
