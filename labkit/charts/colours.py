@@ -21,7 +21,9 @@ from matplotlib.text import Text
 ORANGE, SKY, GREEN, BLUE, VERMILLION, PURPLE = (
     "#e69f00", "#56b4e9", "#009e73", "#0072b2", "#d55e00", "#cc79a7",
 )  # fmt: skip
-SERIES = (ORANGE, SKY, GREEN, PURPLE, BLUE)  # for classes and customers, in order of first appearance
+YELLOW = "#f0e442"
+# For classes and customers, in order of first appearance; vermillion is kept for trouble.
+SERIES = (BLUE, ORANGE, GREEN, PURPLE, SKY, YELLOW)
 CHALK, COAL = "#fefefe", "#101010"  # text and hatches on a strong colour, and text on a bright one
 OCHRE, MIDDLE, STONE = "#b37b00", "#8a8a8a", "#6b6b6b"  # visible on both pages
 PAPER, INK, GREY, PALE = "#ffffff", "#1a1a1a", "#5f5f5f", "#d9d9d9"
@@ -48,7 +50,7 @@ def ink_on(colour: str) -> str:
     """Return the colour of text on this colour."""
     if colour in (BLUE, GREEN, VERMILLION, STONE):
         return CHALK
-    return COAL if colour in (ORANGE, SKY, PURPLE) else INK
+    return COAL if colour in (ORANGE, SKY, PURPLE, YELLOW) else INK
 
 
 @contextmanager

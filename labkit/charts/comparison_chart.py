@@ -18,6 +18,7 @@ from labkit.charts.comparison_frame import (
     as_comparison,
     framed,
     nothing_to_compare,
+    one_line_footnote,
     row_names,
 )
 from labkit.charts.text_metrics import SMALL, shorten, width_of
@@ -60,7 +61,7 @@ def comparison(
     columns = columns_of(results.verdict, ideals)
     chart = framed(results, results.headline, _sentence(results, columns), FROM_WORKERS, compact)
     if faults := " ".join(fault_sentences(results.results)):
-        chart.footnote(shorten(faults, chart.get_figwidth() - 0.5), INK)
+        one_line_footnote(chart, faults, INK)
     chart.key(_key(columns))
     panels = chart.panels(1, len(columns), width_ratios=[column.weight for column in columns])
     tall = len(results) <= MAX_TALL_ROWS[compact]
@@ -71,7 +72,7 @@ def comparison(
     _name_rows(panels[0], results, TWO_LINES if tall else MIN_ROW_HEIGHT)
     chart.arrange(ROW_HEIGHT * len(results), (TWO_LINES if tall else MIN_ROW_HEIGHT) * len(results))
     rooms = [_bar_room(panel, column) for panel, column in zip(panels, columns, strict=True)]
-    labels_above = tall and min(rooms) < MIN_BAR_LENGTH
+    labels_above = tall and (min(rooms) < MIN_BAR_LENGTH or any(column.shared for column in columns))
     if labels_above:
         rooms = [panel.inches[0] - COLUMN_GAP for panel in panels]
     shared_room = min(

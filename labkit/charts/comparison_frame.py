@@ -71,6 +71,19 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, compa
     return chart
 
 
+def missing_label(result: Result) -> str:
+    """Return how many tasks an incomplete run is missing, and why: "7 lost"."""
+    missing = result.total - result.done
+    reasons = {"lost": result.lost, "stranded": result.stranded, "unknown": result.run.counts.handed_over}
+    reason = next((word for word, count in reasons.items() if count == missing), "not done")
+    return f"{missing:,} {reason}"
+
+
+def one_line_footnote(chart: Chart, text: str, colour: str) -> None:
+    """Add a footnote, shortened to one line."""
+    chart.footnote(shorten(text, chart.get_figwidth() - FOOTNOTE_MARGIN), colour)
+
+
 def row_names(comparison: Comparison, row_height: float) -> list[str]:
     """Return the strategies' names for the left edge, on two lines if the rows are tall enough."""
     names = [one_line(result.name) for result in comparison]

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
+from matplotlib.ticker import MaxNLocator
 
 from labkit.charts import loads_findings, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
@@ -18,14 +20,16 @@ from labkit.charts.comparison_frame import (
     TEXT_LINE,
     framed,
     inputs_of,
+    missing_label,
     nothing_to_compare,
+    one_line_footnote,
     wrapped_names,
 )
 from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline
 from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
 from labkit.charts.timeline_styles import CROSS
 from labkit.loads.series import Curve, LoadSeries
-from labkit.results.circumstances import quoted
+from labkit.results.circumstances import one_line, quoted
 from labkit.results.comparison import Comparison
 from labkit.results.measures import time_text
 from labkit.words import plural
@@ -41,6 +45,7 @@ LANE_HEIGHT = 0.62
 MIN_LANES_HEIGHT = 1.1  # of one strategy, however many workers it has
 NAME_WIDTH = 1.2
 COLUMN_GAP = 0.3
+TICK_GAP = 0.8
 
 
 class _Grid(NamedTuple):
@@ -67,13 +72,22 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     descriptions = map(loads_findings.description, runs, series)
     sentence = " ".join(with_names(runs, descriptions))
     chart = framed(comparison, _load_title(runs, series), sentence, FROM_API, compact)
-    if caveat := _load_caveat(runs, series):
-        chart.footnote(caveat, ALARM)
-        chart.sentence += f" {caveat}"
-    else:
+    # A compact chart has room for only one note.
+    caveats = [text for text in (_incomplete(comparison), _load_caveat(runs, series)) if text]
+    chart.sentence = " ".join([chart.sentence, *caveats])
+    for caveat in caveats[:1] if compact else caveats:
+        one_line_footnote(chart, caveat, ALARM)
+    if not caveats:
         chart.footnote("The API's numbers change once per second and lag by 1 to 2 s.")
-    peaks = Line2D([], [], linestyle="", label="number: peak")
-    chart.key([QUEUED, HELD, NO_DATA, peaks])
+    entries: list[Style | Artist] = [
+        QUEUED,
+        HELD,
+        NO_DATA,
+        Line2D([], [], linestyle="", label="number: peak"),
+    ]
+    if not compact and any(curve.gone_at for course in series for curve in course.workers.values()):
+        entries.insert(-1, Line2D([], [], label="gone", markersize=11, **CROSS))
+    chart.key(entries)
     workers = _workers(runs, [list(course.workers) for course in series])
     grid = _grid(chart, runs, ["queue", *workers], time_axis=True)
     duration = max(course.duration for course in series)
@@ -84,8 +98,9 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
         width = panel.inches[0]
         panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
         panel.spines["bottom"].set_bounds(0, duration)
-        end = math.floor(duration) or round(duration, 1)
-        panel.set_xticks([0, end], ["0", f"{end:,} s"])
+        locator = MaxNLocator(max(2, int(width / TICK_GAP)), steps=[1, 2, 5, 10])
+        ticks = [tick for tick in locator.tick_values(0, duration) if 0 < tick <= duration]
+        panel.set_xticks([0, *ticks], ["0", *(f"{tick:,g} s" for tick in ticks)])
         _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, grid.has_text)
         for lane, worker in enumerate(workers, start=1):
             if worker in course.workers:
@@ -114,6 +129,9 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
     chart = framed(comparison, _totals_title(runs, counts), sentence, source, compact)
     if caveat:
         chart.footnote(caveat, ALARM)
+    if incomplete := _incomplete(comparison):
+        one_line_footnote(chart, incomplete, ALARM)
+        chart.sentence += f" {incomplete}"
     chart.key([Style("tasks delivered to the worker, including redeliveries", BLUE)])
     grid = _grid(chart, runs, workers, time_axis=False)
     top = max([1, *(count or 0 for by_worker in counts for count in by_worker.values())])
@@ -159,7 +177,13 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str], time_axis:
     for number, (panel, heading) in enumerate(zip(panels, headings, strict=True)):
         panel.set(ylim=(len(lanes), 0), xticks=[], yticks=[])
         weight = "bold" if rows == 1 else "normal"
-        style = {"fontsize": SMALL, "weight": weight, "color": INK, "family": FONT, "linespacing": 1.0}
+        style: dict[str, Any] = {
+            "fontsize": SMALL,
+            "weight": weight,
+            "color": INK,
+            "family": FONT,
+            "linespacing": 1.0,
+        }
         panel.set_title(heading, loc="left", parse_math=False, pad=4, **style)
         panel.spines["left"].set(visible=not time_axis, color=GREY)
         panel.spines["bottom"].set_visible(time_axis)
@@ -206,6 +230,8 @@ def _peak(series: LoadSeries) -> int:
 
 def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return how many tasks a single worker held. Runs in which the API saw none held (auto-ack) have no say."""
+    if len(runs) == 1:
+        return loads_findings.finding(runs[0], series[0])
     peaks = [(_peak(course), run.name) for run, course in zip(runs, series, strict=True) if _peak(course)]
     if not peaks:
         return "No worker was holding a task whenever RabbitMQ reported"
@@ -229,13 +255,16 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
         return f"A single worker got {value_range([numbers[0] for _, numbers in candidates])} of the tasks"
     run, numbers = max(candidates, key=lambda pair: _spread(pair[1]))
     if _spread(numbers) <= EVEN_SPREAD or max(numbers) - min(numbers) <= 1:
-        return "The workers got about equal numbers of tasks" + (
-            " with every strategy" if len(runs) > 1 else ""
-        )
-    most = plural(max(numbers), "task")
+        return "The tasks were spread about evenly" + (" with every strategy" if len(runs) > 1 else "")
     if max(numbers) == sum(numbers):
-        return f"With {quoted(run.name)}, one worker got all {most}"
-    return f"With {quoted(run.name)}, one worker got {most} and another got {min(numbers) or 'none'}"
+        return f"With {quoted(run.name)}, one worker got all {plural(max(numbers), 'task')}"
+    return f"With {quoted(run.name)}, each worker got between {min(numbers):,} and {max(numbers):,} tasks"
+
+
+def _incomplete(comparison: Comparison) -> str:
+    """Return which runs are missing tasks, because their load can look as good as any other's."""
+    runs = [f"{one_line(result.name)} ({missing_label(result)})" for result in comparison.verdict.incomplete]
+    return f"Incomplete: {'; '.join(runs)}." if runs else ""
 
 
 def _spread(counts: Sequence[int]) -> float:

@@ -22,6 +22,7 @@ from labkit.charts.comparison_frame import (
     TWO_LINES,
     framed,
     inputs_of,
+    missing_label,
     nothing_to_compare,
     row_names,
 )
@@ -41,7 +42,6 @@ OVERTAKEN = Style("finished out of order", VERMILLION)
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
-MAX_COLOURS = 5  # classes or customers with a color of their own; the sixth color means trouble here
 MAX_SINGLE_BARS = 3000  # of one style; beyond this, neighbors are drawn as one
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
@@ -51,6 +51,7 @@ ROW_HEIGHT = 0.42
 MIN_BAND_HEIGHT = 0.26
 MIN_BAR_WIDTH = 0.015
 MIN_OUTLINED_BAR = 0.05
+NUMBER_MARGIN = 0.03
 WORKER_NAME_WIDTH = 1.0
 KEY_LABEL_WIDTH = 1.6
 
@@ -72,14 +73,7 @@ class _Band(NamedTuple):
     @property
     def end_label(self) -> str:
         """Its total time, or else how many tasks are missing."""
-        result = self.result
-        missing = result.total - result.done
-        if not missing:
-            return time_text(result.makespan)
-        if missing == result.run.counts.handed_over:
-            return f"{missing:,} unknown"
-        word = "lost" if missing == result.lost else "stranded" if missing == result.stranded else "not done"
-        return f"{missing:,} {word}"
+        return time_text(self.result.makespan) if self.result.complete else missing_label(self.result)
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
@@ -119,13 +113,13 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
     named = [label for label in labels if label]
     if comparison.focus == "class":
         titles = [class_name(label) for label in named]
-    elif len(named) <= MAX_COLOURS:
+    elif len(named) <= len(SERIES):
         titles = [one_line(label) for label in named]
     else:
         others, busiest = comparison.verdict.groups
         styles = dict.fromkeys(busiest.labels, Style("busiest customer", SERIES[0]))
         return styles | dict.fromkeys(others.labels, Style("other customers", SERIES[1]))
-    titles = names_in(titles[:MAX_COLOURS], KEY_LABEL_WIDTH)
+    titles = names_in(titles[: len(SERIES)], KEY_LABEL_WIDTH)
     styles = {
         label: Style(title, colour) for label, title, colour in zip(named, titles, SERIES, strict=False)
     }
@@ -237,11 +231,13 @@ def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], p
 
 def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
     ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 0} if style.hatch else None
+    lines = [fault.after for fault in faults_of(band.result.run) if _has_line(fault)]
     for span in spans:
         label = band.history.ledger.label(span.task_id)
-        fits = width_of(label) + 0.06 <= (span.ended - span.started) / per_inch
-        if fits and span.lane == 0 and span.how != "crashed":
-            x = (span.started + span.ended) / 2
+        x = (span.started + span.ended) / 2
+        reach = (width_of(label) / 2 + NUMBER_MARGIN) * per_inch
+        is_clear = x + reach <= span.ended and all(abs(line - x) > reach for line in lines)
+        if is_clear and span.lane == 0 and span.how != "crashed":
             y = sum(band.edges(span.worker)) / 2
             panel.write(x, y, label, ha="center", color=ink_on(style.colour), bbox=ground, zorder=4)
 

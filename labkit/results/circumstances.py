@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from labkit.ledger import Kind
+from labkit.ledger.evidence import Evidence
+from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.run import Run, warning
 from labkit.results.strategy_result import Result
 from labkit.words import called, plain, plural, seconds, some
@@ -141,6 +143,9 @@ def sentences(results: Sequence[Result]) -> Iterator[str]:
     for result in results:
         if caveat := warning(result.run.counts):
             yield f"{quoted(result.name)}: {caveat}"
+    records = [record for result in results for record in result.run.ledger.worker_records().values()]
+    if done_or_acknowledged(records) != Evidence.WORK.value:
+        yield "Where the lab can't see a worker's work, a task counts as finished when it is acknowledged."
     if short := max((result.too_short for result in results), default=0):
         yield (
             f"{short:,} of {plural(results[0].total, 'task')} took less than 10 ms, so these times say more about"

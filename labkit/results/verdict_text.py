@@ -101,24 +101,33 @@ def _ranking(verdict: Verdict) -> Iterator[str]:
     """Yield who won, or that everyone tied."""
     measure = verdict.deciding
     if measure is None:
-        yield _tie(verdict, _everyone(verdict))
+        yield from _tie(verdict)
         return
     best = min(verdict.winners, key=measure.value)
     worst = max(verdict.complete, key=measure.value)
     yield _win(verdict, measure, best, worst)
     if measure is TOTAL_TIME and measure.value(worst) >= MIN_RATIO * measure.value(best) > 0:
         yield f"That's {measure.value(worst) / measure.value(best):.1f} times as long"
+    yield from _behind(verdict, measure, best, worst)
     if len(verdict.winners) > MAX_IN_HEADLINE:
         yield f"The tie is between {names(verdict.winners)}"
-    behind = [result for result in verdict.complete if measure.beats(best, result)]
-    if measure is TOTAL_TIME or isinstance(measure, Count):
-        behind = [result for result in behind if result is not worst]  # the headline names it
-    if 0 < len(behind) <= MAX_LISTED:
-        yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in behind])
     if measure is not TOTAL_TIME and len(TOTAL_TIME.leaders(verdict.complete)) == len(verdict.complete):
         yield f"{_capitalized(_all_alike(TOTAL_TIME, verdict.complete, _everyone(verdict)))} overall"
     yield from _runners_up(verdict, measure, best)
     yield from _side_effect(verdict, best, worst)
+
+
+def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> Iterator[str]:
+    """Yield the values of the losing strategies that the headline doesn't name."""
+    behind = [result for result in verdict.complete if measure.beats(best, result)]
+    if measure is TOTAL_TIME or isinstance(measure, Count):
+        others = [result for result in behind if result is not worst]
+        if 0 < len(others) <= MAX_LISTED:
+            yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in others])
+    elif 1 < len(behind) <= MAX_LISTED:
+        yield "It was " + listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
+    else:
+        yield f"That's compared with {quoted(worst.name)}"
 
 
 def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:
@@ -134,16 +143,21 @@ def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str
         finding = f"{winners} {_gain(measure, best, worst)}"
     if verdict.incomplete:
         return f"Among those that finished, {finding}"
-    return f"Nothing was lost. {finding}" if verdict.focus == "safety" else finding
+    return f"Nothing was lost. {finding}" if _is_reassuring(verdict) else finding
 
 
-def _tie(verdict: Verdict, everyone: str) -> str:
+def _tie(verdict: Verdict) -> Iterator[str]:
     # If tasks arrive over time, their waits say more than a total time that is mostly pauses.
     measure = verdict.measures[-1] if verdict.focus in ("time", "safety") else verdict.measures[0]
-    alike = _all_alike(measure, verdict.complete, everyone)
-    if verdict.focus == "safety" and not verdict.incomplete:
-        return f"It's a tie: nothing was lost, and {alike}"
-    return _capitalized(alike) if verdict.incomplete else f"It's a tie: {alike}"
+    alike = _all_alike(measure, verdict.complete, _everyone(verdict))
+    if verdict.incomplete:
+        yield _capitalized(alike)
+    elif _is_reassuring(verdict):
+        yield f"It's a tie: nothing was lost, and {alike}"
+    else:
+        yield f"It's a tie: {alike}"
+    if measure is not TOTAL_TIME:
+        yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
 
 
 def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> str:
@@ -151,8 +165,9 @@ def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> st
     typical = sorted(results, key=measure.value)[(len(results) - 1) // 2]
     if measure is TOTAL_TIME:
         return f"{everyone} took about {measure.text(typical)}"
-    if isinstance(measure, Count) and not measure.value(typical):
-        return f"{everyone} {measure.if_none}"
+    if isinstance(measure, Count):
+        about = measure.template.format(f"about {plural(int(measure.value(typical)), 'task')}")
+        return f"{everyone} {about if measure.value(typical) else measure.if_none}"
     return f"{measure.noun} was about {measure.text(typical)} with {everyone}"
 
 
@@ -198,13 +213,17 @@ def _cost(measure: Measure, worse: Result, better: Result) -> str:
 
 def _runners_up(verdict: Verdict, measure: Measure, best: Result) -> Iterator[str]:
     """Yield the strategies that matched the best one on this measure, but lost to it on another."""
+    matched = f"matched {quoted(best.name)} on {measure.noun}"
+    if isinstance(measure, Count) and not measure.value(best):
+        matched = f"also {measure.if_none}"
+    by_weakness: dict[Measure, list[Result]] = {}
     for result in verdict.complete:
-        lost_on = [other for other in reversed(verdict.measures) if other.beats(best, result)]
-        if lost_on and not _differ(measure, result, best):
-            matched = f"matched {quoted(best.name)} on {measure.noun}"
-            if isinstance(measure, Count) and not measure.value(result):
-                matched = f"also {measure.if_none}"
-            yield f"{quoted(result.name)} {matched}, but {lost_on[0].clause(result)}"
+        weaknesses = [other for other in verdict.measures if other.beats(best, result)]
+        if weaknesses and not _differ(measure, result, best):
+            by_weakness.setdefault(weaknesses[-1], []).append(result)
+    for weakness, results in by_weakness.items():
+        drawback = weakness.clause(results[0]) if len(results) == 1 else f"did worse on {weakness.noun}"
+        yield f"{names(results)} {matched}, but {drawback}"
 
 
 def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[str]:
@@ -214,6 +233,11 @@ def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[s
     measure = median_wait(verdict.groups[1])
     if measure.beats(baseline, best):
         yield f"{quoted(best.name)} also {_cost(measure, best, baseline)}"
+
+
+def _is_reassuring(verdict: Verdict) -> bool:
+    """Return True if the question was whether tasks get lost, and the records are whole enough to answer no."""
+    return verdict.focus == "safety" and not any(result.run.counts.problems for result in verdict.results)
 
 
 def _subject(results: Sequence[Result]) -> str:

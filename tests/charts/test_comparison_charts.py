@@ -120,6 +120,9 @@ def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     timeline = words(charts.timeline(comparison))
     assert {"10 lost", "6.0 s", "5 stranded"} <= set(timeline)
     assert "4.0 s" not in timeline
+    for tab in TABS[2:]:
+        chart = charts.comparison_charts(comparison, compact=True)[tab]()
+        assert "Incomplete: auto-ack (10 lost); queue per worker (5 stranded)." in words(chart)
 
 
 def test_plain_runs_are_compared_with_an_ideal_unless_they_beat_it():

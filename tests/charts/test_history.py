@@ -221,10 +221,10 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
 
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
     chart = comparison({"a": foreigners.killed(), "b": foreigners.swallowed()})
-    assert "workers holding tasks 50% to 100%" in chart.sentence
-    assert chart.sentence.endswith("Nothing is known to be lost, and nothing was acknowledged twice.")
+    assert "Holding tasks: 50% to 100% with “a”" in chart.sentence
+    assert "a task counts as finished when it is acknowledged" in chart.sentence
     written = words(chart)
-    assert "held tasks" in written and "workers busy" not in written
+    assert "Holding tasks" in written and "Workers busy" not in written
     assert "done" not in f"{chart.title} {chart.sentence}"
 
 
@@ -313,7 +313,7 @@ def test_what_happened_before_the_first_task_is_on_no_chart():
     run = Run("run", Ledger.from_events(events), Loads({}, [Sample(9.0 + at, (), 1, 0) for at in range(3)]))
     text = backlog(run).sentence
     assert "down" not in text and "Ben" not in text
-    assert comparison({"one": run, "other": run}).title == "All took about the same time"
+    assert comparison({"one": run, "other": run}).title == "It's a tie: both strategies took about 2.0 s"
 
 
 def test_a_client_that_fails_again_and_again_gets_a_text_for_its_first_closures_only():

@@ -239,6 +239,13 @@ def test_nobody_wins_if_the_runs_had_different_faults(other):
     assert "With “a”, worker-1 crashed after 0.5 s." in comparison.text
 
 
+def test_an_incomplete_record_does_not_prove_that_nothing_was_lost():
+    comparison = with_about(took(2.0, 3.0), crash())
+    comparison[0].run.ledger.record_gap("a connection wasn't recorded")
+    assert "Nothing was lost" not in comparison.text
+    assert "“a”: Warning: a connection wasn't recorded." in comparison.text
+
+
 def test_finishing_before_a_fault_is_fair():
     assert winners(with_about(took(5.0, 2.0), crash(after=3.0), {})) == ["b"]
 
