@@ -258,7 +258,7 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
         return "The tasks were spread about evenly" + (" with every strategy" if len(runs) > 1 else "")
     if max(numbers) == sum(numbers):
         return f"With {quoted(run.name)}, one worker got all {plural(max(numbers), 'task')}"
-    return f"With {quoted(run.name)}, each worker got between {min(numbers):,} and {max(numbers):,} tasks"
+    return f"With {quoted(run.name)}, workers got {value_range(numbers)} tasks each"
 
 
 def _incomplete(comparison: Comparison) -> str:

@@ -33,6 +33,8 @@ class Planned(Protocol):
     def best(self) -> Any: ...
     @property
     def by_burst(self) -> bool: ...
+    @property
+    def is_batch(self) -> bool: ...
     def cost(self, setting: Any) -> float: ...
     def setting(self, workers: int, prefetch: int | None) -> Any: ...
     def by_hour(self, setting: Any) -> dict[int, float]: ...
@@ -49,8 +51,10 @@ def plan(made: Planned) -> Chart:
     chart = Chart(made.title, made.text)
     panels = chart.panels(len(heights), height_ratios=heights)
     (_draw_lines if several else _draw_bars)(panels[0], made)
-    of_burst = made.by_burst and not made.target
-    panels[0].head("How long a burst takes" if of_burst else "95 % wait no longer than")
+    if made.by_burst and not made.target:
+        panels[0].head("Total time" if made.is_batch else "How long a burst takes")
+    else:
+        panels[0].head("95% wait no longer than")
     for panel in panels[1:]:
         _draw_hours(panel, made, hours)
     return chart.arrange(sum(heights))

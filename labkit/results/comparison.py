@@ -19,7 +19,7 @@ from labkit.results.verdict import Verdict
 from labkit.words import plural
 
 WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
-NAME_WIDTH = 18  # characters of a strategy's name in a line
+NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal
 FORMULA_STARTS = (
     "=",
     "+",
@@ -112,7 +112,7 @@ class Comparison:
         tables: list[str] = []
         columns: list[list[str]] = []  # of the last table
         for position, result in enumerate(self.results):
-            name = "\n".join(textwrap.wrap(one_line(result.name), NAME_WIDTH))
+            name = "\n".join(textwrap.wrap(one_line(result.name), NAME_WIDTH, break_on_hyphens=False))
             columns.append([name, *(row.texts[position] for row in rows)])
             table = _table([heads, *columns])
             if len(columns) > 1 and max(map(len, table.splitlines())) > width:

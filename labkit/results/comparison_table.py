@@ -8,7 +8,7 @@ from statistics import median
 from typing import NamedTuple
 
 from labkit.results.focus import Group, class_name, class_of, key_groups
-from labkit.results.measures import time_range, time_text
+from labkit.results.measures import BURST_TIME, time_range, time_text
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import Waits
 from labkit.results.verdict import Verdict
@@ -69,14 +69,15 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             "tasks that were still in a queue, or unacknowledged at a worker, when the run ended",
         )
     if verdict.focus == "order":
-        yield _count(
+        yield _Metric(
             "out of order",
-            lambda result: result.out_of_order,
+            lambda result: result.out_of_order if result.complete else None,
+            lambda result: f"{result.out_of_order:,}",
             "tasks that finished after a later task with the same key had finished",
         )
     for group in _groups(verdict):
         yield from _wait_pair(f"wait, {group.name.removeprefix('the ')}", group.waits)
-    if any(result.bursts for result in results):
+    if BURST_TIME in verdict.measures:
         yield _Metric(
             "time per burst",
             lambda result: median(result.bursts) if result.bursts and result.complete else None,
@@ -155,8 +156,9 @@ def _wait_pair(heading: str, waits_of: Callable[[Result], Waits]) -> Iterator[_M
 
 
 def _wait(waits_of: Callable[[Result], Waits], field: str, result: Result) -> float | None:
+    """Return a wait; None for an incomplete run, whose numbers leave out the tasks that waited forever."""
     waits = waits_of(result)
-    return float(getattr(waits, field)) if waits.count else None
+    return float(getattr(waits, field)) if waits.count and result.complete else None
 
 
 def _all_waits(result: Result) -> Waits:

@@ -139,6 +139,9 @@ def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str
         finding = f"{winners} finished first, in {measure.text(best)}; {last}"
     elif isinstance(measure, Count):
         finding = f"{winners} {measure.clause(best)}; {last}"
+    elif best is verdict.results[0]:
+        # The first strategy is the baseline, and a baseline doesn't "cut" anything.
+        finding = f"{winners} kept {measure.noun} to {measure.text(best)} instead of {measure.text(worst)}"
     else:
         finding = f"{winners} {_gain(measure, best, worst)}"
     if verdict.incomplete:
@@ -232,7 +235,8 @@ def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[s
         return
     measure = median_wait(verdict.groups[1])
     if measure.beats(baseline, best):
-        yield f"{quoted(best.name)} also {_cost(measure, best, baseline)}"
+        times = f"{measure.text(best)} instead of {measure.text(baseline)}"
+        yield f"With {quoted(best.name)}, {measure.noun} was longer: {times}"
 
 
 def _is_reassuring(verdict: Verdict) -> bool:

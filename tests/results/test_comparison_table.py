@@ -35,12 +35,13 @@ def test_the_table_shows_what_the_comparison_is_about():
     assert cells(simulated_runs.order())["out of order"] == ("6", "0", "0")
 
 
-def test_an_incomplete_run_has_no_total_time_or_throughput():
+def test_an_incomplete_run_has_no_total_time_wait_or_throughput():
     comparison = simulated_runs.crash()
     table = cells(comparison)
     assert table["lost"] == ("10", "0", "0")
     assert table["stranded"] == ("0", "0", "5")
     assert table["total time"] == ("incomplete", "6.00 s", "incomplete")
+    assert table["median wait"] == ("–", "2.5 s", "–")
     values = {row.heading: row.values for row in comparison.rows}
     assert values["total time"] == (None, 6.0, None)
     assert values["throughput"] == (None, 4.0, None)

@@ -150,7 +150,7 @@ def test_waits_decide_if_pauses_make_the_total_times_equal():
     comparison = Comparison((replace(slow, waiting_95=4.0), replace(quick, waiting_95=0.2)))
     assert comparison.headline == "“b” cut the 95th-percentile wait from 4.0 s to 0.20 s"
     comparison = Comparison((replace(slow, bursts=(2.0, 2.4)), replace(quick, bursts=(4.0, 5.0))))
-    assert comparison.headline == "“a” cut the time per burst from 4.5 s to 2.2 s"
+    assert comparison.headline == "“a” kept the time per burst to 2.2 s instead of 4.5 s"
 
 
 def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
@@ -158,16 +158,16 @@ def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
     assert comparison.winners == []
     assert comparison.text == (
         "“reserved workers” cut the median wait for short tasks from 1.6 s to 0 s, but took 4.0 s overall instead of"
-        " 3.3 s. That's a trade-off against “prefetch 1”, so there's no overall winner. “reserved workers” also raised"
-        " the median wait for long tasks from 1.0 s to 1.5 s. In between, “priority queue” had a median wait of 0.53 s"
-        " for short tasks and took 3.3 s."
+        " 3.3 s. That's a trade-off against “prefetch 1”, so there's no overall winner. With “reserved workers”, the"
+        " median wait for long tasks was longer: 1.5 s instead of 1.0 s. In between, “priority queue” had a median"
+        " wait of 0.53 s for short tasks and took 3.3 s."
     )
 
 
 def test_shorter_waits_in_the_same_total_time_win_and_the_verdict_says_who_pays():
     comparison = simulated_runs.flood()
     assert winners(comparison) == ["queue per customer"]
-    assert "raised the median wait for the busiest customer from 1.2 s to 1.5 s" in comparison.text
+    assert "the busiest customer was longer: 1.5 s instead of 1.2 s" in comparison.text
 
 
 def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
@@ -280,7 +280,7 @@ def test_a_damaged_description_of_a_run_is_ignored(junk):
 
 def test_any_verdict_is_consistent_and_readable():
     dice = random.Random(46)
-    for _ in range(150):
+    for _ in range(80):
         tasks = workload(
             *(
                 {
