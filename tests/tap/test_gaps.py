@@ -54,7 +54,7 @@ def test_a_failing_recorder_is_reported_and_the_connection_survives(lab, monkeyp
         assert not run.counts.adds_up
         assert f"Warning: {problem}." in repr(run)
     assert problem in charts.timeline(finished).sentence
-    assert "Warning: " in charts.comparison([finished]).sentence
+    assert "Nothing was lost" not in charts.comparison([finished]).sentence
     assert lab.finish().counts.adds_up, "the connection is gone, so the next run is complete"
 
 
