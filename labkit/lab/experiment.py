@@ -177,7 +177,9 @@ class Experiment:
         self.workers.extend(workers)
         for worker in workers:
             worker.start()
-            wait_until(partial(_subscribed_or_failed, worker), f"{worker.name} to consume from {queue}")
+            wait_until(
+                partial(_subscribed_or_failed, worker, deadline), f"{worker.name} to consume from {queue}"
+            )
             if worker.error:
                 worker.stop()
                 raise worker.error
@@ -310,8 +312,10 @@ class Experiment:
                 sampler.stop(timeout=0)
 
 
-def _subscribed_or_failed(worker: Worker) -> bool:
-    return worker.error is not None or worker.subscribed.wait(POLL_INTERVAL)
+def _subscribed_or_failed(worker: Worker, deadline: float) -> bool:
+    """Wait for it briefly, because a worker usually subscribes before the next poll. ``deadline`` is monotonic."""
+    patience = min(POLL_INTERVAL, max(0.0, deadline - time.monotonic()))
+    return worker.subscribed.wait(patience) or worker.error is not None
 
 
 def roles(

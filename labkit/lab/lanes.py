@@ -31,6 +31,8 @@ class LaneSession(LabSession):
         self.prefix = name + SEPARATOR
         self.management.connection_prefix = self.prefix
         self.management.shared_channels = channels
+        # A stopping broker waits a second for each idle HTTP connection, which would delay a restart during a race.
+        self.management.keep_alive = not self.broker.can_restart
         self._parent = parent
         self._lock = threading.RLock()  # the lab's thread may close the lane while the lane's thread declares
         self._idle_connections: dict[str, pika.BlockingConnection] | None = {}  # None once it's closed

@@ -35,6 +35,7 @@ class ApiClient:
         self.timeout = timeout
         self.username = username
         self._password = password
+        self.keep_alive = True  # False: no connection stays open between requests
         # The answer to a change may have no content.
         self._http = HttpClient(self.url, accept="application/json, */*;q=0.1", auth=(username, password))
 
@@ -79,6 +80,8 @@ class ApiClient:
 
     def _fetch(self, method: str, url: str, timeout: float, **more: Any) -> tuple[int, bytes]:
         """Return status and body of the answer. Raises ManagementError if there is none."""
+        if not self.keep_alive:
+            more["headers"] = {**more.get("headers", {}), "Connection": "close"}
         try:
             return self._http.fetch(method, url, timeout, **more)
         except requests.RequestException as error:

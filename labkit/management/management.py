@@ -94,6 +94,7 @@ class Management(ApiClient):
         """Return a client for the same API with connections of its own, for another thread."""
         other = Management(self._urls, self.username, self._password, self.vhost, self.timeout)
         other.alias = self.alias
+        other.keep_alive = self.keep_alive
         other.connection_prefix = self.connection_prefix
         other.shared_channels = self.shared_channels
         other.closed_channels = self.closed_channels

@@ -69,7 +69,11 @@ MOMENTS = {
         "lab.program([sys.executable, '-c', 'import time; time.sleep(60)'], consumers=queue)",
         PROGRAM_RUNS,
     ),
-    "compare": ("lab.compare([Strategy(), Strategy(prefetch=1)], slow())", WORKING),
+    "compare": (
+        "lab.compare([Strategy(), Strategy(prefetch=1)], slow(), in_turn=False)",
+        "any(worker.ledger.counts().done >= 2 for worker in lab.active)",
+    ),
+    "compare in turn": ("lab.compare([Strategy(), Strategy(prefetch=1)], slow(), in_turn=True)", WORKING),
     "tap": (
         "with lab.tap() as parameters:\n"
         "    lab.publish(queue, slow())\n"

@@ -5,7 +5,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from unittest.mock import Mock
+from urllib.parse import urlsplit
 
+import psutil
 import pytest
 from waiting import FOREVER, PATIENCE, until
 
@@ -186,6 +188,25 @@ def test_a_broker_restart_is_recorded_in_every_lane(lab):
         assert run.counts.done == 3
         lane.close()
     assert queue_names(lab) == set()
+
+
+def test_a_lane_keeps_no_http_connection_open_that_would_delay_a_restart(lab):
+    if not lab.broker.can_restart:
+        pytest.skip("This broker is not ours to restart.")
+    port = urlsplit(lab.management.url).port
+
+    def open_connections():
+        return {
+            connection.laddr
+            for connection in psutil.Process().net_connections("tcp")
+            if connection.status == psutil.CONN_ESTABLISHED and connection.raddr.port == port
+        }
+
+    before = open_connections()
+    with lab.lane("one") as lane, lane.management.copy() as samplers_client:
+        lane.management.overview()
+        samplers_client.overview()
+        assert open_connections() <= before
 
 
 def test_a_kill_waits_until_the_queues_of_lanes_are_on_disk(lab, monkeypatch):
