@@ -89,6 +89,9 @@ class Lane:
     def record_result(self, run: Run) -> None:
         """Describe the comparison in ``run.about``, and measure the run."""
         plan = self._plan
+        faults = self._faults_that_hit(run)
+        if len(faults) < len(self.faults):
+            self._notes.append(f"With {self.strategy.label}, the run was over before RabbitMQ went down.")
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -100,7 +103,7 @@ class Lane:
             "notes": self._notes,
             "faults": [
                 {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
-                for fault in self._faults_that_hit(run)
+                for fault in faults
             ],
         }
         if plan.focus:
@@ -108,14 +111,16 @@ class Lane:
         self.result = measure(run, self.strategy, plan.tasks, self._speeds, plan.pace)
 
     def _faults_that_hit(self, run: Run) -> list[Fault]:
-        """Return its faults, those of the broker with the time at which the broker really went down."""
+        """Return its faults. A broker takes seconds to go down, so its faults are timed and confirmed by the ledger."""
         start = run.ledger.first_task_time() or 0.0
         outages = [went_down - start for went_down, _ in run.ledger.downtimes()]
+        if run.counts.done == run.counts.total:
+            outages = [seconds for seconds in outages if seconds < run.makespan]
         faults = []
         for fault in self.faults:
             if fault.what not in BROKER_FAULTS:
                 faults.append(fault)
-            elif outages:  # otherwise the run ended first: a kill waits until the queues are on disk
+            elif outages:
                 faults.append(Fault(fault.what, after=round(outages.pop(0), 1)))
         return faults
 
