@@ -79,9 +79,10 @@ def missing_label(result: Result) -> str:
     return f"{missing:,} {reason}"
 
 
-def one_line_footnote(chart: Chart, text: str, colour: str) -> None:
-    """Add a footnote, shortened to one line."""
-    chart.footnote(shorten(text, chart.get_figwidth() - FOOTNOTE_MARGIN), colour)
+def one_line_footnote(chart: Chart, text: str, summary: str, colour: str) -> None:
+    """Add the text as a footnote, or its summary if the text needs more than one line."""
+    fits = width_of(text) <= chart.get_figwidth() - FOOTNOTE_MARGIN
+    chart.footnote(text if fits else summary, colour)
 
 
 def row_names(comparison: Comparison, row_height: float) -> list[str]:

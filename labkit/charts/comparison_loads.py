@@ -36,6 +36,7 @@ from labkit.words import plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
+LAG = "The API's numbers change once per second and lag by 1 to 2 s."
 MIN_RUN = 3.5  # seconds; the API's lag hides half or more of a shorter run
 MAX_IN_ROW = 5  # strategies side by side
 EVEN_SPREAD = 0.1  # of a worker's fair share: counts that differ by no more are called even
@@ -72,13 +73,12 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     descriptions = map(loads_findings.description, runs, series)
     sentence = " ".join(with_names(runs, descriptions))
     chart = framed(comparison, _load_title(runs, series), sentence, FROM_API, compact)
+    caveat = _load_caveat(runs, series)
+    chart.sentence = f"{chart.sentence} {caveat}".rstrip()
+    _note_incomplete(chart, comparison)
     # A compact chart has room for only one note.
-    caveats = [text for text in (_incomplete(comparison), _load_caveat(runs, series)) if text]
-    chart.sentence = " ".join([chart.sentence, *caveats])
-    for caveat in caveats[:1] if compact else caveats:
-        one_line_footnote(chart, caveat, ALARM)
-    if not caveats:
-        chart.footnote("The API's numbers change once per second and lag by 1 to 2 s.")
+    if not compact or not comparison.verdict.incomplete:
+        chart.footnote(caveat or LAG, ALARM if caveat else GREY)
     entries: list[Style | Artist] = [
         QUEUED,
         HELD,
@@ -129,9 +129,7 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
     chart = framed(comparison, _totals_title(runs, counts), sentence, source, compact)
     if caveat:
         chart.footnote(caveat, ALARM)
-    if incomplete := _incomplete(comparison):
-        one_line_footnote(chart, incomplete, ALARM)
-        chart.sentence += f" {incomplete}"
+    _note_incomplete(chart, comparison)
     chart.key([Style("tasks delivered to the worker, including redeliveries", BLUE)])
     grid = _grid(chart, runs, workers, time_axis=False)
     top = max([1, *(count or 0 for by_worker in counts for count in by_worker.values())])
@@ -261,10 +259,14 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
     return f"With {quoted(run.name)}, workers got {value_range(numbers)} tasks each"
 
 
-def _incomplete(comparison: Comparison) -> str:
-    """Return which runs are missing tasks, because their load can look as good as any other's."""
+def _note_incomplete(chart: Chart, comparison: Comparison) -> None:
+    """Say which runs are missing tasks, because their load can look as good as any other's."""
     runs = [f"{one_line(result.name)} ({missing_label(result)})" for result in comparison.verdict.incomplete]
-    return f"Incomplete: {'; '.join(runs)}." if runs else ""
+    if runs:
+        note = f"Incomplete: {'; '.join(runs)}."
+        summary = f"{plural(len(runs), 'strategy', 'strategies')} didn't finish every task; see the verdict."
+        one_line_footnote(chart, note, summary, ALARM)
+        chart.sentence += f" {note}"
 
 
 def _spread(counts: Sequence[int]) -> float:
@@ -287,6 +289,8 @@ def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> 
 
 def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return why some of the curves show little; "" if the API could follow every run."""
+    if any(run.ledger.downtime() for run in runs):
+        return "The API has no numbers for the time when the broker was down."
     if any(run.loads.problem for run in runs):
         return "The management API stopped answering before the end."
     if any(course.slow_statistics for course in series):
