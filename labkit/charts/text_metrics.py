@@ -17,6 +17,7 @@ from labkit.words import cut
 SMALL, NORMAL, LARGE = 14, 15, 20  # points: numbers and names, the sentence, the title
 FONT = ["DejaVu Sans"]  # comes with matplotlib, so that a chart is the same everywhere
 
+_WORD = re.compile(r"\S*\d m?s\b\S*|\S+")  # a time stays on one line with its unit
 
 _paths = TextToPath()
 
@@ -42,7 +43,7 @@ def width_of(text: str, size: float = SMALL, bold: bool = False) -> float:
 def fit(text: str, width: float, size: float = SMALL, bold: bool = False) -> list[str]:
     """Wrap the text into lines of at most ``width`` inches; a word that is too long is shortened."""
     lines, line = [], ""
-    for word in text.split():
+    for word in _WORD.findall(" ".join(text.split())):
         longer = f"{line} {word}" if line else word
         if width_of(longer, size, bold) <= width:
             line = longer

@@ -107,6 +107,12 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     alike = slow.end < fast.end * 1.1 or seconds(slow.end) == seconds(fast.end)
     if times_unknown or not fast.spans:
         return f"{len(histories)} runs on the same time axis"
+    counts = [history.ledger.counts() for history in histories]
+    incomplete = [name for name, count in zip(names, counts, strict=True) if count.done < count.total]
+    if len(incomplete) == 1:
+        return f"“{incomplete[0]}” didn't finish every task"
+    if incomplete:
+        return f"{len(incomplete)} of the {len(histories)} runs didn't finish every task"
     if alike:
         runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
         return f"{runs} took about the same time"

@@ -34,7 +34,7 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
     if history.closures:
         return _clauses(_closures_title(history), _repeats(history))
     if crashed:
-        return _crash_title(history, crashed)
+        return _crash_title(history, crashed, brief)
     if names := list(dict.fromkeys(name for name, *_ in history.lost_connections)):
         if len(names) > 1:
             return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
@@ -99,12 +99,16 @@ def _outage_title(history: RunHistory) -> str:
     return _clauses(f"{_outage(history)}, but {_nothing_lost(history)}", repeats)
 
 
-def _crash_title(history: RunHistory, crashed: Sequence[str]) -> str:
+def _crash_title(history: RunHistory, crashed: Sequence[str], brief: bool) -> str:
     who = _who_crashed(history, crashed)
     if any(map(history.is_foreign, crashed)):
         return _clauses(who, _repeats(history), _handed_to(history, crashed))
     if elsewhere := _elsewhere(history):
         return _clauses(who, _repeats(history), elsewhere)
+    counts = history.ledger.counts()
+    # Next to other runs, "nothing was lost" would pass a run that stopped early off as a fast one.
+    if brief and (stranded := counts.waiting + counts.in_flight):
+        return f"{who}, and {_share_was(stranded, counts.total)} left unfinished"
     return _clauses(f"{who}, but nothing was lost", _repeats(history))
 
 

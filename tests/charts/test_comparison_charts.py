@@ -14,6 +14,7 @@ from labkit import charts
 from labkit.charts.colours import SERIES, VERMILLION
 from labkit.compare.saving import file_names, save
 from labkit.errors import UsageError
+from labkit.ledger import Kind
 from labkit.loads import Loads
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
@@ -123,6 +124,20 @@ def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     for tab in TABS[2:]:
         chart = charts.comparison_charts(comparison, compact=True)[tab]()
         assert "Incomplete: auto-ack (10 lost); queue per worker (5 stranded)." in words(chart)
+
+
+def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
+    _, complete, stranding = simulated_runs.crash().runs
+    stranding.ledger.record(Kind.CRASHED, None, "worker-1")
+    chart = charts.timeline([complete, stranding])
+    assert chart.title == "“queue per worker” didn't finish every task"
+    assert "worker-1 crashed, and 5 of 24 tasks were left unfinished" in all_text(chart)
+
+
+def test_a_title_never_separates_a_time_from_its_unit():
+    for tenths in range(8, 30):
+        lines = charts.text_metrics.fit("it took 5.4 s, or 20 ms more", tenths / 10)
+        assert any("5.4 s," in line for line in lines) and any("20 ms" in line for line in lines)
 
 
 def test_plain_runs_are_compared_with_an_ideal_unless_they_beat_it():
