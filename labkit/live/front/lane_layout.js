@@ -8,6 +8,7 @@ import { lineUp, stack } from "./packing.js";
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
 const COUNT_WIDTH = 32;      // px for "✓99"
 const LETTER_WIDTH = 6.6;    // px
+const MIN_LABELED_HEIGHT = 11;
 const MIN_BUFFER_WIDTH = 40; // px that a note has to leave for waiting tasks
 
 // Return the CSS image of a strip. `letters` has "a" for a task without a group, "b" for the first group, and so on.
@@ -67,7 +68,8 @@ export class LaneLayout extends Layout {
   addWaiting(key, { tokens, count, strip }, room, place) {
     const reserve = clamp((count - tokens.length) * STRIPE_WIDTH, place.zone === "buffer" ? 22 : 14, room.w * 0.55);
     const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final, reserve });
-    this.addTasks(line.boxes, place);
+    const unlabeled = (box) => ({ ...box, look: `${box.look} sliver` });
+    this.addTasks(room.h < MIN_LABELED_HEIGHT ? line.boxes.map(unlabeled) : line.boxes, place);
     if (line.hidden) {
       const w = Math.min(line.left - room.x, line.hidden * STRIPE_WIDTH);
       const letters = strip.slice(Math.floor((line.boxes.length * strip.length) / count));
@@ -87,7 +89,7 @@ export class LaneLayout extends Layout {
     const count = this.plan.wide && tube.label.y < tube.y - 8 ? `${queue.count} ready` : String(queue.count);
     this.part(`queue name ${index}`, `lk-label ${state}`, tube.label, this.plan.wide ? name : briefName(name), "", this.scene.down ? "down" : count);
     if (queue.note && this.scene.queues.length === 1) {
-      const below = { x: 0, y: tube.y + tube.h + 1, w: 2 * tube.x + tube.w, h: 15 };
+      const below = { x: 0, y: tube.y + tube.h + 1, w: tube.x + tube.w + (this.plan.wide ? tube.x : 6), h: 15 };
       this.part("queue note", "lk-count", below, queue.note);
     }
     this.addWaiting(`queue ${index}`, queue, inset(tube, 4, tube.h > 22 ? 4 : 2.5), { zone: "queue", queue: index });

@@ -14,7 +14,8 @@ import { TaskHistory } from "./task_history.js";
 
 const BASE_FONT_SIZE = 14;       // px; a larger font scales the whole picture
 const MIN_WIDTH = 320;           // px; below that, the picture is scaled down
-const RACE_FRAME_TIME = 28;      // ms; a race is drawn at every second frame, to leave the processor to its workers
+// The ms between two frames of a race, by the playhead's mode. A live race has to leave the processor to its workers.
+const RACE_FRAME_TIMES = { following: 45, playing: 28 };
 const ANNOUNCE_INTERVAL = 4000;  // ms between two sentences for a screen reader
 const OWN_KEYS = ["Enter", " ", "Escape", "Home", "End", "ArrowLeft", "ArrowRight", "ArrowUp", "ArrowDown"];
 
@@ -121,7 +122,7 @@ export class Picture {
     requestAnimationFrame(() => {
       this.#requested = false;
       if (!this.#motion || !this.playhead.newest || !this.root.isConnected) return;
-      const skips = this.#isRace && this.playhead.moving && performance.now() - this.#drawn < RACE_FRAME_TIME;
+      const skips = this.#isRace && this.playhead.moving && performance.now() - this.#drawn < RACE_FRAME_TIMES[this.playhead.mode];
       if (!skips) this.draw();
       if (this.playhead.moving) this.redraw();
     });

@@ -88,7 +88,7 @@ export class RaceBoard {
     const narrow = room.width / room.scale < NARROW_BELOW && (room.height === null || room.width < NARROW_BELOW);
     const grid = gridOf(lanes, narrow);
     const wanted = room.height === null ? room.scale : Math.max(MIN_BOARD_SCALE, room.height / grid.height);
-    const scale = narrow ? Math.min(1, room.scale) : clamp(room.width / BOARD_WIDTH, MIN_BOARD_SCALE, wanted);
+    const scale = narrow ? clamp((2 * room.width) / BOARD_WIDTH, MIN_BOARD_SCALE, 1) : clamp(room.width / BOARD_WIDTH, MIN_BOARD_SCALE, wanted);
     const width = Math.floor(room.width / scale);
     const available = Math.max(grid.height, Math.floor((room.height ?? 0) / scale));
     const w = Math.floor((width + BOARD_GAP) / grid.columns) - BOARD_GAP;
