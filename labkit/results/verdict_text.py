@@ -127,7 +127,7 @@ def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> 
     elif 1 < len(behind) <= MAX_LISTED:
         yield "It was " + listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
     else:
-        yield f"That's compared with {quoted(worst.name)}"
+        yield f"The longer wait was with {quoted(worst.name)}"
 
 
 def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:
