@@ -18,6 +18,7 @@ from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
 from labkit.log import ignoring, logger
 from labkit.notebook import show
+from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.words import listed
 
@@ -67,11 +68,13 @@ def _program_differs(name: str, writer: Cell) -> bool:
 
 
 def runs_among(values: list[object]) -> list[Run]:
-    """Return the runs among these values, including those in lists, tuples and dictionaries."""
+    """Return the runs among these values, including those in lists, tuples, dictionaries and comparisons."""
     runs: list[Run] = []
     for value in values:
         if isinstance(value, dict):
             value = list(value.values())
+        elif isinstance(value, Comparison):
+            value = value.runs
         items = value if isinstance(value, list | tuple) else [value]
         runs += [item for item in items if isinstance(item, Run)]
     return runs

@@ -243,7 +243,9 @@ class _Grid(Prediction):
         cell = 'style="text-align:left; padding:.2em .8em"'
         lines = []
         rows = ""
-        for row in self.rows:
+        # A changed experiment may have other rows than the question, such as another strategy.
+        measured_rows = list(dict.fromkeys(row for row, _ in outcome))
+        for row in self.rows if set(measured_rows) <= set(self.rows) else measured_rows:
             rows += f"<tr><th {cell}>{html.escape(row)}</th>"
             for column in self.columns:
                 measured = outcome.get((row, column), "–")

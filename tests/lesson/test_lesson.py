@@ -146,6 +146,14 @@ def test_a_cell_of_a_grid_can_be_answered_and_taken_back(notebook):
     assert prediction.answer is None
 
 
+def test_a_grid_shows_the_rows_that_were_measured_if_they_are_not_those_of_the_question(capsys):
+    prediction = lesson.predict("In order?", grid=(["prefetch 1"], ["order"]), options=["kept", "broken"])
+    capsys.readouterr()
+    prediction.reveal({("prefetch 5", "order"): "broken"})
+    shown = capsys.readouterr().out
+    assert "prefetch 5, order: broken" in shown and "prefetch 1" not in shown
+
+
 def test_a_prediction_cannot_be_changed_after_the_outcome(notebook):
     for kind, asked in (
         ("RadioButtons", {"options": ["Ada", "Ben"]}),
