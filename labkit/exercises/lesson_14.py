@@ -63,7 +63,10 @@ def first_payload(lab: Lab, queue: str) -> str:
 
 
 def finished(run: Run) -> list[str]:
-    """Return the tasks of a run in the order in which they were done: "1" is the first one."""
+    """Return the tasks of a run in the order in which they were done: "1" is the first one.
+
+    Learners' copies of earlier releases call it.
+    """
     events = run.ledger.events({Kind.FINISHED})
     return [run.ledger.label(event.task_id) for event in events if event.task_id]
 

@@ -1,4 +1,4 @@
-"""The exercises of lessons 00 to 05 accept their own solutions, on a real broker."""
+"""The exercises of lessons 00 to 05b accept their own solutions, on a real broker."""
 
 import pytest
 
@@ -12,9 +12,10 @@ from labkit.exercises import (
     lesson_03b,
     lesson_04,
     lesson_05,
+    lesson_05b,
 )
 
-LESSONS = (lesson_00, lesson_01, lesson_02, lesson_03, lesson_03b, lesson_04, lesson_05)
+LESSONS = (lesson_00, lesson_01, lesson_02, lesson_03, lesson_03b, lesson_04, lesson_05, lesson_05b)
 RESTART = (lesson_04.keep, lesson_04.serve)  # their checks restart the broker: see test_outages.py
 MEASURE_SPEED = ("prefetch",)  # a busy machine may fail them at first
 ATTEMPTS = 3

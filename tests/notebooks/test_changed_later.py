@@ -59,10 +59,7 @@ CHANGES = {
     ],
     "14": [
         ("reveal-night", {"run-night": ("time.sleep(6)", 'lab.delete("reports")')}, "503, try again later"),
-        ("in-order-reveal", {"in-order-run": ("[6, 1]", "[1, 20]")}, "the second one, which is right"),
-        ("urgent-reveal", {"urgent-run": ('password", 5)', 'password", 0)')}, "last, it came last"),
         ("later-reveal", {"later-run": (": 1}", ": 3}")}, "3, the newest"),
-        ("several-reveal", {"several-run": ("count=1", "count=2")}, "4"),
         ("testing-reveal", {"testing-run": ("emials", "emails")}, "neither: both tests pass"),
         ("formats-reveal", {"formats-worker": ("['pages']", ".get('pages')")}, "both reports are written"),
     ],

@@ -184,7 +184,7 @@ def test_a_central_lesson_has_the_picture_a_chart_and_a_panel(path):
         cell.source for cell in core(path).cells if cell.cell_type == "code" and not folded(cell)
     )
     assert "live.watch(lab" in code and "charts." in code
-    assert "panels." in code or number_of(path) == "00"
+    assert "panels." in code or "playground.show(" in code or number_of(path) == "00"
 
 
 @pytest.mark.parametrize("path", named(LESSONS))

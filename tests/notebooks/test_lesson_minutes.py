@@ -11,8 +11,7 @@ WORDS = 120  # that a reader of English as a second language reads and understan
 NEW_LINES, KNOWN_LINES = 6, 30  # of code, in a minute
 QUESTION, PREDICTION, PANEL, EXERCISE, TERMINALS = 0.5, 1.0, 2.0, 3.0, 3.0  # minutes
 MOST = 25  # minutes
-ORDER = ["00", "01", "02", "03", "03b", "04", "05", "06", "07", "08", "09", "10", "11", "12", "13", "14"]
-IN_ORDER = sorted(LESSONS, key=lambda path: ORDER.index(number_of(path)))
+IN_ORDER = sorted(LESSONS, key=number_of)
 
 
 def folded(cell):
@@ -45,7 +44,8 @@ def minutes(cells, known):
         total += sum(1 / KNOWN_LINES if line in known else 1 / NEW_LINES for line in lines)
         known.update(lines)
         total += QUESTION * cell.source.count(".ask(") + PREDICTION * cell.source.count("predict(")
-        total += EXERCISE * cell.source.count(".check(") + PANEL * cell.source.count("panels.")
+        total += EXERCISE * cell.source.count(".check(")
+        total += PANEL * len(re.findall(r"panels\.|playground\.show\(", cell.source))
     return total
 
 
