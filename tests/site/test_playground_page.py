@@ -130,6 +130,21 @@ def test_the_race_the_verdict_and_the_numbers_are_those_of_the_picked_strategies
     assert not page.locator(".pg-numbers").is_visible()
 
 
+def test_the_verdict_waits_for_the_end_of_the_race_unless_the_reader_skips_it(playground):
+    page = playground
+    # With its clock stopped, the race can't end on its own.
+    page.clock.install(time=0)
+    page.clock.pause_at(3600)
+    run_button(page).press("Enter")
+    skip = page.get_by_role("button", name="Skip to the result")
+    skip.wait_for()
+    assert not verdict(page).is_visible()
+    skip.press("Enter")
+    assert verdict(page).is_visible()
+    assert page.get_by_role("status").last.text_content() == verdict(page).text_content()
+    expect(run_button(page)).to_be_focused()
+
+
 def test_one_to_four_strategies_can_be_picked_and_a_refused_one_says_why(playground, recording):
     page = playground
     checkbox(page, STRATEGIES["prefetch"]).check()

@@ -142,7 +142,7 @@ globalThis.labkitData = {};
     // A reader who has asked for reduced motion gets the result, and can still play the race.
     setState(matchMedia("(prefers-reduced-motion: reduce)").matches ? "ended" : "racing");
     await drawRace();
-    if (!WIDE.matches) part("question").scrollIntoView();
+    if (!WIDE.matches) part("race").scrollIntoView();
   });
   part("skip").addEventListener("click", () => {
     race?.skipToEnd();
