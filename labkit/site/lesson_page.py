@@ -25,6 +25,8 @@ NOT_FOR_READERS = re.compile(rf"{CLAIMS.pattern}|○ Not attempted|✘ Not quite
 # A line that begins with how to run a cell, or a sentence about it.
 KEYS = re.compile(r"^[^.\n]*Shift ?\+ ?Enter.*|[^.\n]*Shift ?\+ ?Enter[^.\n]*\.", re.MULTILINE)
 PROGRAM = re.compile(r"%%(?:keep \S+|writefile) +(?P<file>\S+) *\n(?P<code>.*)", re.DOTALL)
+OPENS_PLAYGROUND = re.compile(r'(?:\w+ = )?playground\.show\(scenario="(?P<scenario>[\w-]+)"\)')
+PLAYGROUND_LINK = '<p class="lk-start"><a href="playground.html#{scenario}">Open the Playground</a></p>'
 LANGUAGES = {"py": "python", "html": "html", "js": "javascript", "yml": "yaml", "yaml": "yaml"}  # by suffix
 SECTION = re.compile(r"^#{1,3} ", re.MULTILINE)
 MINOR_HEADING = re.compile(r"^(?=#{4,6} )", re.MULTILINE)
@@ -52,6 +54,8 @@ def lesson_page(notebook: NotebookNode, pages: Collection[str]) -> NotebookNode:
             has_picture = has_picture and not SECTION.search(cell.source)
         elif program := PROGRAM.fullmatch(cell.source):
             cell = new_markdown_cell(_listing(program["file"], program["code"], folded=_is_folded(cell)))
+        elif playground := OPENS_PLAYGROUND.fullmatch(cell.source.strip()):
+            cell = new_markdown_cell(PLAYGROUND_LINK.format(scenario=playground["scenario"]))
         else:
             cell.outputs = list(_outputs_for_readers(cell, has_picture=has_picture))
             has_picture = has_picture or any(map(_is_open_picture, cell.outputs))

@@ -194,6 +194,11 @@ def test_the_playground_races_every_scenario_on_one_screen(site, page, scenario)
         assert box["y"] >= 0 and box["y"] + box["height"] <= 720
 
 
+def test_a_lesson_that_opens_the_playground_links_to_its_scenario(site):
+    links = Page(site[0] / "notebooks" / "05b_dispatch_strategies.html").links
+    assert "playground.html#latency" in links
+
+
 @pytest.mark.night
 def test_the_lesson_on_strategies_plays_its_races(site, page):
     page.goto(f"{site[1]}notebooks/05b_dispatch_strategies.html")

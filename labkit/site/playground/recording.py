@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 
-from labkit.compare import STRATEGIES, Comparison, Result, Scenario, Strategy, plan_comparison
+from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scenario, Strategy, plan_comparison
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.lab import Lab
@@ -36,7 +36,7 @@ class Recording:
 
 def record(lab: Lab, scenario: Scenario) -> Recording:
     """Race the scenario's own strategies and then all other built-in ones, a few at a time."""
-    others = []
+    plans = {}
     refusals = {}
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)
     own_labels = {strategy.label for strategy in scenario.strategies}
@@ -44,17 +44,23 @@ def record(lab: Lab, scenario: Scenario) -> Recording:
         if strategy.label in own_labels:
             continue
         try:
-            plan_comparison([strategy], scenario=scenario, broker=broker)
+            plans[strategy] = plan_comparison([strategy], scenario=scenario, broker=broker)
         except UsageError as error:
             refusals[strategy] = error.what
-        else:
-            others.append(strategy)
     results: dict[Strategy, Result] = {}
-    for batch in [scenario.strategies, *_batches(others)]:
+    for batch in [scenario.strategies, *_batches(plans)]:
         results.update(zip(batch, lab.compare(batch, scenario=scenario), strict=True))
-    return Recording(scenario, results, refusals, ".".join(map(str, lab.version)), date.today())
+    ordered = {strategy: results[strategy] for strategy in [*scenario.strategies, *plans]}
+    return Recording(scenario, ordered, refusals, ".".join(map(str, lab.version)), date.today())
 
 
-def _batches(strategies: Sequence[Strategy]) -> list[Sequence[Strategy]]:
-    """Split the strategies into as few races as possible."""
-    return [strategies[start : start + MAX_LANES] for start in range(0, len(strategies), MAX_LANES)]
+def _batches(plans: Mapping[Strategy, ComparisonPlan]) -> Iterator[Sequence[Strategy]]:
+    """Split the strategies into races. The slow ones race together, which saves time."""
+    # If a strategy needs classes or priorities that the tasks lack, its whole race gets them, and a note that says so.
+    # That note must not turn up in the verdicts of other strategies.
+    by_notes: dict[tuple[str, ...], list[Strategy]] = {}
+    for strategy in sorted(plans, key=lambda strategy: plans[strategy].seconds, reverse=True):
+        by_notes.setdefault(plans[strategy].notes, []).append(strategy)
+    for strategies in by_notes.values():
+        for start in range(0, len(strategies), MAX_LANES):
+            yield strategies[start : start + MAX_LANES]
