@@ -34,7 +34,7 @@ _open: WeakKeyDictionary[Lab, tuple[int, bool]] = WeakKeyDictionary()
 
 
 class _LabRaces(Races):
-    """The races of a lab, and which of the lab's ledgers belong to the latest one, if its strategies ran in turn."""
+    """The races of a lab, and which of the lab's ledgers belong to the latest one, if it ran in the lab itself."""
 
     def __init__(self, lab: Lab, offered: list[str]) -> None:
         limited = [RACE_NAMES[fault] for fault in offered if fault in RACE_NAMES]
@@ -44,7 +44,8 @@ class _LabRaces(Races):
         self.last_turn = Ledger()  # a stand-in, unless the race has left an unfinished experiment in the lab
 
     def race_begins(self, race: Race) -> None:
-        self.first_turn = self._lab.ledger if race.in_turn else None
+        ledger = self._lab.ledger
+        self.first_turn = ledger if race.in_turn or not ledger.task_ids() else None
         super().race_begins(race)
 
     def race_ends(self, race: Race) -> None:

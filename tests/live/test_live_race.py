@@ -124,6 +124,12 @@ def test_in_turn_the_later_lanes_wait_and_there_are_no_fault_buttons(lab, screen
     assert lanes_of(view, "status") == ["Stopped with 0 of 4 done", "Didn't run"]
 
 
+def test_a_single_strategy_is_shown_only_as_a_race(lab, screen):
+    with live.watch(lab):
+        lab.compare(["prefetch"], tasks.equal(2, 1), 2, loads=False)
+    assert [len(scene.get("lanes", ())) for scene in screen.scenes if scene["final"]] == [1]
+
+
 def test_a_watch_with_its_own_screen_makes_strategies_run_in_turn(lab):
     screen = Replay()
     with live.Watch(lab, screen=screen):
