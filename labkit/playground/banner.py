@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from labkit.compare import ComparisonPlan
+from labkit.compare import SCENARIOS, ComparisonPlan
 from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
 from labkit.playground.settings import Settings
@@ -40,15 +40,14 @@ def for_results(playground: Playground) -> Banner:
     if playground.running and race is None:
         return Banner(question, playground.message)
     if playground.running and race is not None:
-        return Banner(question, f"{race.title}: {race.description}", race.in_turn)
+        return Banner(question, _titled(race.title, race.description), race.in_turn)
     if playground.problem is not None:
         return Banner("The comparison didn't finish", note=str(playground.problem), is_problem=True)
     if results is None:
         return Banner(
             "Stopped before any strategy had finished" if playground.message == STOPPED else "No results yet"
         )
-    description = about_text(results.results, "description")
-    workload = f"{results.title}: {description}" if description else results.title
+    workload = _titled(results.title, about_text(results.results, "description"))
     if race is not None and len(results) < len(race.lanes):
         finished = f"{len(results)} of {plural(len(race.lanes), 'strategy', 'strategies')}"
         return Banner(f"Stopped early: only {finished} finished", workload)
@@ -67,4 +66,11 @@ def _workload(settings: Settings, plan: ComparisonPlan) -> str:
         text += (
             f" {plural(len(settings.faults), 'fault')}: {listed([str(fault) for fault in settings.faults])}."
         )
-    return text if scenario is not None and plan.title == scenario.title else f"{plan.title}: {text}"
+    return _titled(plan.title, text)
+
+
+def _titled(title: str, description: str) -> str:
+    """Return the description after the title, unless it is that of an unchanged scenario and so says it all."""
+    if any(description == scenario.description for scenario in SCENARIOS.values()):
+        return description
+    return f"{title}: {description}" if description else title

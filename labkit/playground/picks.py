@@ -91,12 +91,12 @@ class Pick:
 
 
 class Choice(NamedTuple):
-    """One checkbox in the list of strategies; ``variants`` are the labels of its picks, if they add anything."""
+    """One checkbox in the list of strategies; ``variants`` says how its picks differ, if they do."""
 
     kind: str
     title: str
     summary: str
-    variants: list[str]
+    variants: str
     checked: bool
 
 
@@ -148,11 +148,9 @@ class Picks:
         for kind, offered in self.offered.items():
             strategies = [pick.latest() for pick in self.picked if pick.kind == kind]
             title = offered.label if kind in self._own else title_of(offered)
-            labels = [strategy.label for strategy in strategies]
-            variants = [] if [label.lower() for label in labels] == [title.lower()] else labels
             is_prefetch = type(offered) is Strategy and kind not in self._own
             summary = PREFETCH_SUMMARY if is_prefetch else offered.summary
-            choices.append(Choice(kind, title, summary, variants, bool(strategies)))
+            choices.append(Choice(kind, title, summary, _variants(title, strategies), bool(strategies)))
         return choices
 
     def check(self, kind: str, checked: bool) -> None:
@@ -183,6 +181,21 @@ def title_of(strategy: Strategy) -> str:
         return "Prefetch"
     title = strategy.title or type(strategy).__name__
     return title[0].upper() + title[1:]
+
+
+def _variants(title: str, strategies: Sequence[Strategy]) -> str:
+    """Return what the labels of these strategies add to their title, such as "N = 1, 5" or "quorum; default"."""
+    additions = []
+    for strategy in strategies:
+        label = strategy.label
+        additions.append(
+            label[len(title) :].strip(", ") if label.lower().startswith(title.lower()) else label
+        )
+    if not any(additions):
+        return ""
+    if all(addition.isdigit() for addition in additions):
+        return f"N = {', '.join(additions)}"
+    return "; ".join(addition or "default" for addition in additions)
 
 
 def _parser(setting: Field[Any]) -> Any:

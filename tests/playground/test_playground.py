@@ -341,9 +341,9 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.get_by_label("Costs in dots").fill("", timeout=RUN)
     page.keyboard.type("4x900, 1, 1")
     page.keyboard.press("Enter")
+    wait_for_banner(page, "6 tasks")
     press(page, "Crash")
     wait_for_banner(page, "Injected: worker-1 crashes")
-    wait_for_banner(page, "6 tasks")
     for lane in range(2):
         page.locator(".lk-worker.trouble").nth(lane).wait_for(timeout=RUN)
     wait_until_everything_fits(page)
@@ -384,6 +384,8 @@ def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, s
     page.get_by_role("menuitem", name="Restart Kernel and Run All Cells…").click()
     page.locator(".jp-Dialog button.jp-mod-accept").click()
     page.get_by_text("Pick a scenario", exact=False).and_(page.locator("legend")).wait_for(timeout=RUN)
+    page.get_by_label("Uneven tasks").press("ArrowDown")  # which JupyterLab must not take for itself
+    wait_for_banner(page, SCENARIOS["slow-worker"].question)
     for scenario in SCENARIOS.values():
         open_tab(page, "Setup")
         page.get_by_label(scenario.title).check()

@@ -90,6 +90,7 @@ def test_a_scenario_picks_its_strategies_and_asks_its_question(page, name):
 def test_up_to_four_of_all_strategies_can_be_picked(page):
     names = [box["name"] for box in shown(page).select(".lkp-strategy input")]
     assert names == [f"strategy.{name}" for name in [*STRATEGIES, "own-1"]]
+    assert "N = 4, 1" in text(page, ".lkp-strategy")
     enter(page, "strategy.polling", True)
     assert labels(page) == ["round-robin", "prefetch 4", "prefetch 1", "polling"]
     assert shown(page).find(attrs={"name": "strategy.priority-queue"}).has_attr("disabled")

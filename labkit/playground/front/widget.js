@@ -67,8 +67,6 @@ function render({ model, el }) {
   // A form keeps these radio buttons apart from those of another playground on the same page.
   const page = document.createElement("form");
   page.className = "lkp-page";
-  // Otherwise JupyterLab would take the arrow keys and Enter for itself.
-  page.dataset.lmSuppressShortcuts = "true";
   el.classList.add("lkp-host");
   el.append(page);
 
@@ -133,6 +131,10 @@ function render({ model, el }) {
   });
   page.addEventListener("keydown", (event) => {
     const { key, target } = event;
+    const isShortcut = key === "Enter" ? event.shiftKey : event.ctrlKey || event.metaKey || event.altKey;
+    if (isShortcut) return;
+    // Otherwise JupyterLab would use the arrow keys and Enter to move between cells.
+    event.stopPropagation();
     if (key === "Enter" && (event.ctrlKey || event.metaKey || target.matches("input"))) {
       event.preventDefault();
       send({ action: "run" });
