@@ -99,8 +99,9 @@ class Page:
                 self.target = value
             case "run":
                 self._run()
-            case "stop":
+            case "stop" if self.playground.running:
                 self._stopping = True
+                self._notify("Stopping…")
                 threading.Thread(target=self.playground.stop, name="stop", daemon=True).start()
             case "fault":
                 self._inject(value)

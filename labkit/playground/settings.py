@@ -137,7 +137,7 @@ class Settings:
         if scenario is None:
             arguments["title"] = self.source.title
         elif arguments:
-            arguments = {"scenario": scenario.name, **arguments, "title": f"{scenario.title} (modified)"}
+            arguments = {"scenario": scenario.name, **arguments, "title": f"{scenario.title}, modified"}
         else:
             arguments["scenario"] = scenario.name
         if self.in_turn:

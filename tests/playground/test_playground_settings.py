@@ -44,7 +44,7 @@ def test_the_program_and_the_saved_settings_describe_the_same_comparison(setting
 def test_a_changed_scenario_says_so_in_its_title():
     assert Settings.for_scenario("crash").plan().title == "A worker crashes"
     without_crash = Settings.for_scenario("crash", happenings=()).plan()
-    assert without_crash.title == "A worker crashes (modified)"
+    assert without_crash.title == "A worker crashes, modified"
     assert "crash" not in without_crash.description
 
 
