@@ -19,7 +19,7 @@ from labkit.log import ignoring
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
-QUEUE = "compare"  # when strategies run in turn, in the lab itself: its queue, or the prefix of several
+PREFIX = "compare"  # of the queues when strategies run in turn, in the lab itself
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
 EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its estimate
@@ -125,21 +125,22 @@ class Lane:
         return faults
 
     def end_turn(self) -> None:
-        """Clean up after a turn in the lab itself. The queue that every comparison reuses stays."""
+        """Clean up after a turn in the lab itself."""
         if not has_lanes(self.lab):
             return
         with ignoring(BrokerError):  # the lab deletes its queues when it closes
             if self.result is None:
                 self.lab.begin()
             for queue in self._queues.values():
-                if queue != QUEUE:
-                    self.lab.delete(queue)
+                self.lab.delete(queue)
 
     def _name(self, short: str) -> str:
         """Return a name that can't be that of a lesson's queue; a racing lane adds a prefix of its own."""
         if self._plan.races:
             return short
-        return QUEUE if short == DEFAULT_QUEUE else f"{QUEUE}/{short}"
+        if short == DEFAULT_QUEUE and not has_lanes(self.lab):
+            return PREFIX  # the name that a user's own worker program may rely on
+        return f"{PREFIX}/{short}"
 
     def _declare_queues(self) -> None:
         for short, arguments in self._entry.layout.queues.items():

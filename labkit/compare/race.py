@@ -141,6 +141,7 @@ class Race:
         except BaseException as error:  # the thread that runs the race raises it
             self._errors.append(error)
             self.cancel()
+            lane.lab.begin()  # stops its workers now, while the other lanes stop theirs
 
     def _run_lane(self, lane: Lane) -> None:
         self._raise_if_cancelled()

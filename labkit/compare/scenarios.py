@@ -73,9 +73,10 @@ def _tiny() -> list[Task]:
 
 
 def _short_behind_long() -> list[Task]:
-    reports = [_task(1.0, key=_account(number), task_class=LONG) for number in range(12)]
+    # Three accounts: with four, a queue per customer would happen to leave one worker free for the short tasks.
+    reports = [_task(1.0, key=_account(number % 3), task_class=LONG) for number in range(12)]
     emails = [
-        _task(0.02, key=_account(number), task_class=SHORT, priority=URGENT, delay=0.05)
+        _task(0.02, key=_account(number % 3), task_class=SHORT, priority=URGENT, delay=0.05)
         for number in range(60)
     ]
     return reports + emails

@@ -8,8 +8,6 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from labkit.compare import Lane, Race, RaceObserver
-from labkit.compare.lane import QUEUE
-from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.ledger import Ledger
 from labkit.live.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
 from labkit.live.film import Film
@@ -82,10 +80,7 @@ class LaneFollower:
         return True
 
     def _dispatch(self, follower: LabFollower) -> Dispatch:
-        queues = [
-            DEFAULT_QUEUE if queue == QUEUE else short_name(queue)
-            for queue in follower.state.observations.queues
-        ]
+        queues = [short_name(queue) for queue in follower.state.observations.queues]
         single_active = has_single_active_consumer(map(self.lane.strategy.queue_arguments, queues))
         return Dispatch(single_active, {name: worker.speed for name, worker in follower.workers.items()})
 

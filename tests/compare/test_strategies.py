@@ -120,7 +120,7 @@ def test_with_a_queue_per_customer_a_small_customer_does_not_wait_for_the_flood(
     assert started(one_queue)[-1].key == "small"
     assert "small" in [task.key for task in started(own_queues)[:-1]]
     assert len(set(own_queues.ledger.routing.queue_of.values())) == 2
-    assert [queue.name for queue in lab.management.queues()] == ["compare"], "it deletes the others"
+    assert lab.management.queues() == []
 
 
 @pytest.mark.parametrize("hashing", ["producer", "exchange"])
