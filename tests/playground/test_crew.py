@@ -48,6 +48,7 @@ def events(result, kind):
 def test_processes_can_be_killed_frozen_and_cut_off(playground):
     playground.start()
     until(lambda: done(playground), "tasks are done")
+    playground.act("pause", "worker-1")  # the task that it holds keeps the run from ending
     playground.act("pause", "worker-2")
     assert playground.paused("worker-2")
     assert playground._session.lab.programs["worker-2"].state == "frozen"

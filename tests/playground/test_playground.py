@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
@@ -18,7 +19,7 @@ from waiting import until
 from labkit import management, tasks
 from labkit.commands import jupyter_servers
 from labkit.commands import playground_command as command
-from labkit.compare import SCENARIOS, Strategy
+from labkit.compare import SCENARIOS, Lane, Strategy
 from labkit.errors import SavedRunError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -26,6 +27,7 @@ from labkit.playground import Playground, ScheduledFault, Settings, happen
 from labkit.playground.page import Page
 
 TIMEOUT = 90  # seconds, generous for a busy machine
+CRAWLING = 0.005  # the speed of a worker whose run lasts until the test intervenes
 SHORT = Settings(
     options={"count": 8, "heavy": 4, "light": 1},
     speeds=(1.0, 1.0),
@@ -98,9 +100,17 @@ def test_a_custom_screen_follows_one_strategy_at_a_time(playground, screen):
     }
 
 
-def test_a_scheduled_fault_is_injected_in_every_run(playground):
+def test_a_scheduled_fault_is_injected_in_every_run(playground, monkeypatch):
+    inject = Lane.inject
+
+    def inject_when_working(lane, fault):
+        until(lambda: lane.ledger.delivered_to("worker-1"), "worker-1 to have a task to lose")
+        inject(lane, fault)
+
+    monkeypatch.setattr(Lane, "inject", inject_when_working)
     crash = ScheduledFault("crash", "worker-1", after=0.2)
-    playground.run(replace(SHORT, happenings=(crash,), strategies=(Strategy(), Strategy(ack="automatic"))))
+    strategies = (Strategy(), Strategy(ack="automatic"))
+    playground.run(replace(SHORT, speeds=(CRAWLING, 1.0), happenings=(crash,), strategies=strategies))
     for result in playground.results:
         assert crashed(result.run.ledger) == ["worker-1"]
     assert [result.lost > 0 for result in playground.results] == [False, True]
@@ -110,12 +120,13 @@ def test_a_fault_can_be_scheduled_for_one_run(broker):
     with Lab("happen", broker=broker, seconds_per_dot=0.05, progress=False) as lab:
         with pytest.raises(UsageError):
             happen(lab, "dance")
-        strategies = [Strategy(), Strategy(prefetch=1)]
-        with (
-            happen(lab, "pause", "worker-2", after=0.1, which=2),
-            happen(lab, "resume", "worker-2", after=0.5),
-        ):
-            results = lab.compare(strategies, tasks.equal(10, cost=2), timeout=TIMEOUT)
+        strategies = [Strategy(), Strategy(speeds=(1.0, CRAWLING))]
+        with ThreadPoolExecutor(1) as pool, happen(lab, "pause", "worker-2", after=0.1, which=2) as pause:
+            future = pool.submit(lab.compare, strategies, tasks.equal(10, cost=2), timeout=TIMEOUT)
+            until(lambda: not pause.is_alive() or future.done(), "the pause in the second run")
+            lab.active[1].speed = 1.0
+            with happen(lab, "resume", "worker-2", after=0):
+                results = future.result()
     paused = [[event.worker for event in one.run.ledger.events({Kind.PAUSED})] for one in results]
     assert paused == [[], ["worker-2"]]
     assert results.in_turn and lab.follows_one_experiment == 0
@@ -220,11 +231,15 @@ def test_a_restart_of_the_broker_is_shown_and_no_task_is_lost(playground, broker
     playground.screen = screen
     playground.start(replace(LONG, options={"count": 12, "cost": 8}, strategies=(Strategy(prefetch=1),)))
     wait_until_tasks_are_done(playground)
+    # RabbitMQ takes seconds to go down, and the run can't end while a paused worker holds a task.
+    worker = playground._labs()[0].active[0]
+    worker.pause()
     playground.act("restart broker")
+    until(lambda: any(scene["down"] for scene in screen.scenes), "the outage to be shown", TIMEOUT)
+    worker.resume()
     until(lambda: not playground.running, "the end of the comparison", 2 * TIMEOUT)
     assert playground.problem is None
     assert playground.results[0].run.counts.done == 12
-    assert any(scene["down"] for scene in screen.scenes)
     assert playground.results[0].run.ledger.downtimes()
 
 
