@@ -60,7 +60,7 @@ def test_the_load_of_a_polling_worker_that_crashed_comes_from_the_queues(lab, qu
     queue = queues[-1]
     (worker,) = lab.workers(1, queues, poll_interval=0.02)
     lab.publish(queue, tasks.workload([1, 1, 1, ENDLESS_COST]))
-    until(lambda: worker.current is not None and lab.ledger.counts().done == 3, "the last task to start")
+    until(lambda: lab.ledger.counts().done == 3 and worker.current is not None, "the last task to start")
     until(lambda: lab.management.queue(queue).fetched == 4, "the queue to count the deliveries")
     worker.crash()
     run = lab.finish()
