@@ -66,7 +66,7 @@ def compare(
     ``repeat``           rounds; each strategy's best one counts, because other programs only ever slow a run down
     ``timeout``          seconds for one run (default: what the tasks need)
     ``loads``            False skips the management API's per-worker counts, which saves about a second
-    ``speed_up``         20 makes work, pauses and faults 20 times as fast
+    ``speed_up``         20 makes work, pauses, latency and faults 20 times as fast
     ``observers``        they follow the race; see ``RaceObserver``
     ``say``              called with a sentence before a comparison that takes more than a minute
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from labkit import checks
@@ -65,3 +65,11 @@ class Fault:
     def __str__(self) -> str:
         phrase = PHRASES.get(self.what, "{what}: {worker}").format(what=self.what, worker=self.worker)
         return f"{phrase} after {self.after:g} s"
+
+
+def is_endless_pause(fault: Fault, faults: Sequence[Fault]) -> bool:
+    """Return True if this fault pauses a worker that none of the ``faults`` resumes or crashes later."""
+    return fault.what == "pause" and not any(
+        other.what in ("resume", "crash") and other.worker == fault.worker and other.after > fault.after
+        for other in faults
+    )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Protocol, TypeGuard
 
 from labkit.brokers import Broker
@@ -55,6 +55,8 @@ class HasLanes(HasWorkers, Protocol):
     def restart_broker(self) -> float: ...
 
     def kill_broker(self) -> float: ...
+
+    def wait(self, condition: Callable[[], object], what: str, timeout: float) -> None: ...
 
     def delete(self, queue: str) -> None: ...
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import threading
+from collections import Counter
+from collections.abc import Callable
 from itertools import groupby
 from typing import Any
 
@@ -16,6 +18,7 @@ from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.errors import BrokerError
 from labkit.ledger import Ledger
 from labkit.log import ignoring
+from labkit.results.circumstances import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
@@ -48,6 +51,7 @@ class Lane:
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._notes = [*plan.notes, *entry.layout.notes]
         self._joining = threading.Lock()
+        self._joins_tried = 0
 
     # --- the run -----------------------------------------------------------------------------
 
@@ -68,6 +72,16 @@ class Lane:
             self._publish(wait=False)
         self.ledger = self.lab.ledger if has_lanes(self.lab) else None
         self.running = True
+
+    def wait_for_new_workers(self, is_cancelled: Callable[[], bool]) -> None:
+        """Wait until the workers that are scheduled to join have done so, since they may replace crashed ones."""
+        joins = [fault.after for fault in self._plan.faults if fault.what == JOIN]
+
+        def is_over() -> bool:
+            return self._joins_tried >= len(joins) or not self.has_work_left() or is_cancelled()
+
+        if joins:
+            self.lab.wait(is_over, "a worker to join", max(joins) + self._timeout)
 
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
@@ -90,8 +104,11 @@ class Lane:
         """Describe the comparison in ``run.about``, and measure the run."""
         plan = self._plan
         faults = self._faults_that_hit(run)
-        if len(faults) < len(self.faults):
-            self._notes.append(f"With {self.strategy.label}, the run was over before RabbitMQ went down.")
+        happened = Counter(fault.what for fault in faults)
+        for fault in plan.faults:
+            happened[fault.what] -= 1
+            if happened[fault.what] < 0:
+                self._notes.append(f"A scheduled fault came too late for at least one run: {fault}.")
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -221,22 +238,25 @@ class Lane:
     def inject(self, fault: Fault) -> None:
         """Apply a fault to one of its workers, or add a worker."""
         if fault.what == JOIN:
-            self._add_worker()
-            self.faults.append(fault)
+            with self._joining:
+                try:
+                    self._add_worker()
+                    self.faults.append(fault)
+                finally:
+                    self._joins_tried += 1
         elif (worker := self._worker(fault.worker)) is not None:
             self.faults.append(Fault(fault.what, worker.name, fault.after))
             WORKER_FAULTS[fault.what](worker)
 
     def _add_worker(self) -> None:
-        with self._joining:
-            worker = len(self._names)
-            queues = self.strategy.subscription(worker, list(self._queues))
-            if not queues:
-                self._notes.append(
-                    f"With {self.strategy.label}, the new worker had no queue to consume from."
-                )
-                return
-            name = f"worker-{worker + 1}"
-            self._names.append(f"{name} (new)" if name in self._names else name)
-            self._speeds.append(1.0)
-            self._start_workers([worker], queues, self.strategy.settings_for(worker, self._speeds))
+        worker = len(self._names)
+        queues = self.strategy.subscription(worker, list(self._queues))
+        if not queues:
+            self._notes.append(
+                f"With {quoted(self.strategy.label)}, the new worker had no queue to consume from."
+            )
+            return
+        name = f"worker-{worker + 1}"
+        self._names.append(f"{name} (new)" if name in self._names else name)
+        self._speeds.append(1.0)
+        self._start_workers([worker], queues, self.strategy.settings_for(worker, self._speeds))

@@ -10,7 +10,7 @@ from typing import Any
 from labkit import checks
 from labkit import tasks as workloads
 from labkit.compare import task_attributes
-from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault
+from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault, is_endless_pause
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import BrokerFeatures, Layout
 from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
@@ -41,7 +41,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class ComparisonPlan:
-    """Everything that a comparison will do. ``pace`` is the seconds per dot, after the ``speed_up``."""
+    """Everything that a comparison will do. ``pace`` is the seconds per dot; all times include the ``speed_up``."""
 
     entries: tuple[Entry, ...]
     tasks: list[Task]
@@ -128,7 +128,7 @@ def plan_comparison(
     for strategy in chosen:
         own_team = tuple(strategy.team(team))
         layout = checked_layout(strategy, tasks, own_team, broker or BrokerFeatures())
-        seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency)
+        seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency / speed_up)
         entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), seconds))
     scheduled = _faults(base.faults if faults is None else faults, entries, speed_up)
     reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace / speed_up)
@@ -143,11 +143,13 @@ def plan_comparison(
         tasks=tasks,
         pace=pace / speed_up,
         speed_up=speed_up,
-        latency=latency,
+        latency=latency / speed_up,
         faults=scheduled,
         repeat=checks.whole("repeat", repeat, 1),
         title=own_title if title is None else _title(title),
-        description=base.description if is_unchanged else _description(tasks, team, pace / speed_up, latency),
+        description=base.description
+        if is_unchanged
+        else _description(tasks, team, pace / speed_up, latency / speed_up),
         focus=base.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
@@ -159,6 +161,14 @@ def _strategies(strategies: Any) -> list[Strategy]:
     if isinstance(strategies, str | Strategy):
         strategies = [strategies]
     given = list(strategies) if isinstance(strategies, Iterable) else []
+    for strategy in given:
+        if isinstance(strategy, type) and issubclass(strategy, Strategy):
+            name = strategy.__name__
+            raise UsageError(
+                f"{name} is a class, not a strategy.",
+                do=f"Write {name}() or {name}(prefetch=1).",
+                field="strategies",
+            )
     if not given or not all(isinstance(strategy, Strategy | str) for strategy in given):
         raise checks.refused(
             "strategies", strategies, 'Give a list, for example ["round-robin", Strategy(prefetch=1)].'
@@ -230,6 +240,13 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
     for fault in given:
         if problem := fault.problem():
             raise checks.refused("A fault", fault, problem)
+    for fault in given:
+        if is_endless_pause(fault, given):
+            raise UsageError(
+                f"{fault.worker} would pause and never resume, so the tasks that it holds would never finish.",
+                do=f'Schedule a later "resume" or "crash" for {fault.worker}.',
+                field="faults",
+            )
     joined = 0
     ordered = sorted(given, key=lambda fault: fault.after)
     for fault in ordered:

@@ -154,6 +154,7 @@ class Race:
             self._cancelled.set()
         self._raise_if_cancelled()
         lane.start()
+        lane.wait_for_new_workers(self._cancelled.is_set)
         self._raise_if_cancelled()
         run = lane.finish()
         self._raise_if_cancelled()

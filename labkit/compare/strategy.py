@@ -18,7 +18,14 @@ from labkit.words import plural, prefetch_limit
 
 TYPES = ("classic", "quorum")  # of queues
 STRATEGIES: dict[str, Strategy] = {}  # by name; see ``Strategy.register``
-_CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by its name
+_CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
+
+
+def _saved_name(strategy_class: type) -> str:
+    """Return the name under which a class is saved. A user's class includes its module, to keep namesakes apart."""
+    if strategy_class.__module__.startswith("labkit."):
+        return strategy_class.__name__
+    return f"{strategy_class.__module__}.{strategy_class.__name__}"
 
 
 def _team(what: str, value: Any) -> tuple[float, ...]:
@@ -91,7 +98,7 @@ class Strategy(TeamSettings):
     )
 
     def __init_subclass__(cls) -> None:
-        _CLASSES[cls.__name__] = cls
+        _CLASSES[_saved_name(cls)] = cls
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -180,7 +187,12 @@ class Strategy(TeamSettings):
     def _common_label_parts(self) -> list[str]:
         parts = []
         for field in fields(TeamSettings)[1:]:
-            if (value := getattr(self, field.name)) != field.default:
+            value = getattr(self, field.name)
+            if value == field.default:
+                continue
+            if field.name == "ack_when":
+                parts.append(f"ack {value} work")
+            else:
                 words = {True: "", False: "no "}.get(value, f"{value} ")
                 parts.append(f"{words}{field.name.replace('_', ' ')}")
         if self.queue_type != "classic":
@@ -304,7 +316,7 @@ class Strategy(TeamSettings):
         """Return it as plain data for a JSON file; ``from_settings`` reads that."""
         if type(self) is Strategy:
             return asdict(self)
-        return {**asdict(self), "class": type(self).__name__, "label": self.label}
+        return {**asdict(self), "class": _saved_name(type(self)), "label": self.label}
 
     @staticmethod
     def from_settings(settings: Mapping[str, Any]) -> Strategy:

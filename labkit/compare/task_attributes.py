@@ -30,6 +30,9 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     Raises UsageError if a strategy needs something that the tasks lack and their costs don't suggest.
     """
     notes = []
+    if len({task.task_class for task in tasks}) == 1 < len({task.priority for task in tasks}):
+        # Waiting times are reported by class, and they are what priorities change.
+        tasks = [replace(task, task_class=f"priority {task.priority}") for task in tasks]
     for strategy in strategies:
         if strategy.needs == "key" and not any(task.key for task in tasks):
             raise strategy.impossible(

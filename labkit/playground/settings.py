@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
-from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES
+from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES, is_endless_pause
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.scenarios import scenario_of
@@ -111,8 +111,15 @@ class Settings:
         return list(self.strategies)
 
     def faults_for_happen(self) -> list[ScheduledFault]:
-        """Return the faults that ``compare`` can't inject itself: those for processes, or for only one strategy."""
-        return [fault for fault in self.faults if fault.which is not None or self.crew != "threads"]
+        """Return the faults that ``compare`` can't inject itself.
+
+        Those are faults for processes or for only one strategy, and pauses that the user has to end by hand.
+        """
+        return [
+            fault
+            for fault in self.faults
+            if fault.which is not None or self.crew != "threads" or is_endless_pause(fault, self.faults)
+        ]
 
     def arguments(self) -> dict[str, Any]:
         """Return the keyword arguments for ``compare``, except for the strategies and the tasks.

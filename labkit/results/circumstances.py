@@ -13,9 +13,10 @@ from labkit.results.run import Run, warning
 from labkit.results.strategy_result import Result
 from labkit.words import called, plain, plural, seconds, some
 
-MAX_NAME_LENGTH = 40  # characters of a strategy's name in a sentence
+MAX_NAME_LENGTH = 60  # characters of a strategy's name in a sentence
 MAX_FAULTS_NAMED = 5
 SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
+STILL_GOING = 0.1  # seconds that a run must outlast a fault; a fault's time is rounded to that
 OUTAGES = ("restart broker", "kill broker")
 _PAST_TENSE = {
     "crash": "{worker} crashed",
@@ -102,9 +103,13 @@ def faults_of(run: Run) -> list[FaultRecord]:
                 faults.append(FaultRecord("crash", one_line(event.worker), event.time - begin))
     if "outage" not in kinds:
         for down, up in run.ledger.downtimes():
-            if up > begin:
+            if up > begin and not _was_done_before(run, down - begin):
                 faults.append(FaultRecord("outage", "", max(0.0, down - begin)))
     return sorted(faults, key=lambda fault: fault.after)
+
+
+def _was_done_before(run: Run, seconds_in: float) -> bool:
+    return run.counts.done == run.counts.total and run.makespan <= seconds_in
 
 
 def faults_were_unequal(results: Sequence[Result]) -> bool:
@@ -114,7 +119,7 @@ def faults_were_unequal(results: Sequence[Result]) -> bool:
     """
     for fault, struck in _faults_with_victims(results):
         spared = [result for result in results if not result.is_among(struck)]
-        if any(result.makespan > fault.after + SAME_MOMENT for result in spared):
+        if any(result.makespan > fault.after + STILL_GOING for result in spared):
             return True
     return False
 
@@ -136,7 +141,10 @@ def _faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, l
 def sentences(results: Sequence[Result]) -> Iterator[str]:
     """Yield the circumstances of a comparison, a sentence each."""
     yield from fault_sentences(results)
-    downtimes = [down for result in results if (down := result.run.ledger.downtime())]
+    struck = [
+        result.run for result in results if any(fault.kind == "outage" for fault in faults_of(result.run))
+    ]
+    downtimes = [down for run in struck if (down := run.ledger.downtime())]
     if downtimes:
         span = seconds(max(downtimes))
         yield f"The broker was down for {span if seconds(min(downtimes)) == span else f'up to {span}'}."

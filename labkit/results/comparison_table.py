@@ -68,6 +68,12 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: result.stranded,
             "tasks that were still in a queue, or unacknowledged at a worker, when the run ended",
         )
+    if any(result.run.counts.handed_over for result in results):
+        yield _count(
+            "unknown",
+            lambda result: result.run.counts.handed_over,
+            "tasks that left their queue without reaching a worker whose work the lab can see",
+        )
     if verdict.focus == "order":
         yield _Metric(
             "out of order",

@@ -62,7 +62,7 @@ class Verdict:
         return any(measure.beats(other, result) for measure in self.measures for other in self.complete)
 
     def _trade_off_of(self, leader: Result) -> TradeOff | None:
-        """Return what the leader gains and pays, against the first of the strategies that pay least."""
+        """Return what the leader gains and pays, against the best of the strategies that pay least."""
         for position, gain in enumerate(self.measures):
             for cost in reversed(self.measures[position + 1 :]):
                 rivals = [
@@ -71,5 +71,5 @@ class Verdict:
                     if gain.beats(leader, rival) and cost.beats(rival, leader)
                 ]
                 if rivals:
-                    return TradeOff(leader, rivals[0], gain, cost)
+                    return TradeOff(leader, gain.leaders(rivals)[0], gain, cost)
         return None

@@ -5,7 +5,7 @@ Everything is in the past tense, which agrees with singular and plural names ali
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from labkit.results import circumstances
 from labkit.results.circumstances import names, quoted
@@ -49,7 +49,17 @@ def _findings(verdict: Verdict) -> Iterator[str]:
         yield from _ranking(verdict)
     duplicating = [result for result in verdict.results if result.done_twice]
     if duplicating and verdict.deciding is not DUPLICATES:
-        yield listed([f"{quoted(result.name)} {DUPLICATES.clause(result)}" for result in duplicating])
+        yield _clauses(duplicating, DUPLICATES.clause)
+
+
+def _clauses(results: Sequence[Result], clause_of: Callable[[Result], str]) -> str:
+    """Say something about each strategy, once for all of those about which it is the same."""
+    by_clause: dict[str, list[Result]] = {}
+    for result in results:
+        by_clause.setdefault(clause_of(result), []).append(result)
+    return "; ".join(
+        f"{names(group)} {'each ' if len(group) > 1 else ''}{clause}" for clause, group in by_clause.items()
+    )
 
 
 def _losses(verdict: Verdict) -> Iterator[str]:
@@ -68,7 +78,7 @@ def _losses(verdict: Verdict) -> Iterator[str]:
         yield f"Only {names(verdict.complete)} finished every task"
     else:
         yield f"Only {len(verdict.complete)} of the {len(verdict.results)} strategies finished every task"
-    yield "; ".join(shortfalls)
+    yield _clauses(verdict.incomplete, _shortfall)
 
 
 def _shortfall(result: Result) -> str:
@@ -196,6 +206,9 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
     if compromises:
         middle = min(compromises, key=gain.value)
         yield f"In between, {quoted(middle.name)} {gain.clause(middle)} and {cost.clause(middle)}"
+    behind = [result for result in verdict.complete if gain.beats(rival, result)]
+    if behind:
+        yield _clauses(behind[:MAX_LISTED], gain.clause)
 
 
 def _differ(measure: Measure, result: Result, other: Result) -> bool:

@@ -87,6 +87,8 @@ def test_an_impossible_combination_is_refused_by_name(strategy, options, reason)
         ({"faults": [Fault("crash", "worker-9")]}, "worker-9"),
         ({"faults": [Fault("crash")]}, "Name the worker"),
         ({"faults": ["crash"]}, "faults"),
+        ({"faults": [Fault("resume", "worker-1", 1), Fault("pause", "worker-1", 2)]}, "never resume"),
+        ({"strategies": [Broken]}, r"Write Broken\(\)"),
         ({"focus": "speed"}, "focus"),
         ({"latency": 60}, "latency"),
         ({"in_turn": "yes"}, "in_turn"),
@@ -134,6 +136,15 @@ def test_a_changed_scenario_is_described_as_it_really_runs():
     changed = plan_comparison(scenario="crash", workers=2, speed_up=2)
     assert changed.description == "40 tasks of 200 ms arrive at once for 2 workers."
     assert changed.faults == (Fault("crash", "worker-1", after=0.7),)
+
+
+def test_a_speed_up_shortens_the_latency_too():
+    assert plan_comparison(scenario="latency", speed_up=5).latency == 0.005
+
+
+def test_priorities_serve_as_classes_for_tasks_that_have_none():
+    plan = plan_comparison(workload=[tasks.timed(1, priority=1), tasks.timed(1, priority=9)])
+    assert [task.task_class for task in plan.tasks] == ["priority 1", "priority 9"]
 
 
 def test_a_saved_strategy_whose_class_is_missing_keeps_its_label_and_is_not_run():

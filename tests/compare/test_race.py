@@ -114,10 +114,20 @@ def test_a_scheduled_crash_hits_every_strategy(lab, in_turn):
         assert [fault["text"] for fault in result.run.about["faults"]] == ["Ada crashes after 0.2 s"]
 
 
-def test_a_fault_that_is_due_after_the_end_is_not_reported(lab):
+def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):
     faults = [Fault("crash", "worker-1", after=FOREVER)]
     results = lab.compare(["round-robin", "prefetch"], tasks.equal(2), faults=faults, loads=False)
     assert [result.run.about["faults"] for result in results] == [[], []]
+    assert "came too late" in results.text
+
+
+def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):
+    faults = [Fault("crash", "worker-1", after=0), Fault("join", after=1.5)]
+    (result,) = lab.compare(
+        ["prefetch"], tasks.equal(3), speeds=[STUCK], faults=faults, loads=False, say=lambda _: None
+    )
+    assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["worker-1"]
+    assert len(result.run.ledger.delivered_to("worker-2")) == result.done == 3
 
 
 def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, referee):
