@@ -15,7 +15,7 @@ from labkit.compare.labs import has_lanes
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, Entry
-from labkit.errors import BrokerError
+from labkit.errors import BrokerError, LabError
 from labkit.ledger import Ledger
 from labkit.log import ignoring
 from labkit.results.circumstances import quoted
@@ -70,8 +70,8 @@ class Lane:
             self._start_team()
         else:
             self._publish(wait=False)
-        self.ledger = self.lab.ledger if has_lanes(self.lab) else None
         self.running = True
+        self.ledger = self.lab.ledger if has_lanes(self.lab) else None
 
     def wait_for_new_workers(self, is_cancelled: Callable[[], bool]) -> None:
         """Wait until the workers that are scheduled to join have done so, since they may replace crashed ones."""
@@ -239,9 +239,12 @@ class Lane:
         """Apply a fault to one of its workers, or add a worker."""
         if fault.what == JOIN:
             with self._joining:
+                self.faults.append(fault)  # first, because the new worker may finish the run
                 try:
                     self._add_worker()
-                    self.faults.append(fault)
+                except LabError:
+                    self.faults.remove(fault)
+                    raise
                 finally:
                     self._joins_tried += 1
         elif (worker := self._worker(fault.worker)) is not None:

@@ -136,7 +136,7 @@ def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, re
     referee.until_delivered(0, "worker-1", 6)
     referee.race.inject("join")
     referee.until_delivered(1, "worker-2", 5)
-    until(lambda: all(lane.faults for lane in referee.race.lanes), "the worker to join everywhere")
+    until(lambda: all(lane._joins_tried for lane in referee.race.lanes), "the worker to join everywhere")
     assert referee.race.lanes[0].lab.ledger.delivered_to("worker-2") == []
     referee.race.inject("crash", "worker-1")
     unlimited, limited, hashed = referee.results()

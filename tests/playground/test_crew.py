@@ -106,6 +106,8 @@ def test_the_page_shows_processes_in_turn_and_says_why(broker):
     assert results[0].tasks_per_worker == {"worker-1": 2, "worker-2": 1}
     assert page.race.problem is None
     assert "only the lab&#39;s own worker threads can race" in page.widget.state
+    # Drawing changes the warning filters, which would disturb the next test.
+    page._background.shutdown(cancel_futures=True)
 
 
 def test_a_pool_refuses_what_its_processes_would_ignore(lab):

@@ -42,7 +42,9 @@ def page(tmp_path, monkeypatch):
     monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(ChartGallery, "draw", lambda gallery, title: None)  # drawing is slow
-    return Page(Playground(Settings.for_scenario("uneven")), [VipLane(prefetch=1)])
+    page = Page(Playground(Settings.for_scenario("uneven")), [VipLane(prefetch=1)])
+    yield page
+    page._background.shutdown(cancel_futures=True)
 
 
 def shown(page):

@@ -19,7 +19,7 @@ ALL_WORKLOADS = [
     Settings(workload="costs", options={}, costs="5, 1, 3x0.5", speeds=(1, 0.5), latency=0.01, in_turn=True),
     Settings.for_scenario("crash", happenings=(), speeds=(1, 1)),
     Settings.for_scenario(
-        "flood", happenings=(ScheduledFault("join"), ScheduledFault("pause", "worker-5", 2))
+        "flood", happenings=(ScheduledFault("join"), ScheduledFault("crash", "worker-5", 2))
     ),
 ]
 
@@ -39,6 +39,12 @@ def test_the_program_and_the_saved_settings_describe_the_same_comparison(setting
     names = {}
     exec(f"from labkit.compare import plan_comparison\n{source}", names)
     assert described(names["results"]) == described(settings.plan())
+
+
+def test_a_pause_without_a_resume_is_left_for_the_user_to_end():
+    pause = ScheduledFault("pause", "worker-1", 1)
+    settings = Settings.for_scenario("uneven", happenings=(pause,))
+    assert settings.problems() == {} and settings.faults_for_happen() == [pause]
 
 
 def test_a_changed_scenario_says_so_in_its_title():

@@ -157,10 +157,10 @@ def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
     comparison = simulated_runs.short_behind_long()
     assert comparison.winners == []
     assert comparison.text == (
-        "“reserved workers” cut the median wait for short tasks from 1.6 s to 0 s, but took 4.0 s overall instead of"
-        " 3.3 s. That's a trade-off against “prefetch 1”, so there's no overall winner. With “reserved workers”, the"
-        " median wait for long tasks was longer: 1.5 s instead of 1.0 s. In between, “priority queue” had a median"
-        " wait of 0.53 s for short tasks and took 3.3 s."
+        "“reserved workers” cut the median wait for short tasks from 0.53 s to 0 s, but took 4.0 s overall instead of"
+        " 3.3 s. That's a trade-off against “priority queue”, so there's no overall winner. With “reserved workers”,"
+        " the median wait for long tasks was longer: 1.5 s instead of 1.1 s. “prefetch 1” had a median wait of 1.6 s"
+        " for short tasks."
     )
 
 
@@ -250,12 +250,28 @@ def test_finishing_before_a_fault_is_fair():
     assert winners(with_about(took(5.0, 2.0), crash(after=3.0), {})) == ["b"]
 
 
+def with_outage(after):
+    """Return two equal results, of which the second has an outage this many seconds after its first task."""
+    first, second = took(9.0, 9.0)
+    ledger = second.run.ledger
+    events = [(e.time, e.kind, e.task_id, e.worker, e.note, e.delivery) for e in ledger.events()]
+    down = ledger.first_task_time() + after
+    events += [
+        (down, Kind.BROKER_DOWN, None, None, None, 0),
+        (down + 0.1, Kind.BROKER_UP, None, None, None, 0),
+    ]
+    run = replace(second.run, ledger=Ledger.from_events(sorted(events, key=lambda event: event[0])))
+    return Comparison((first, replace(second, run=run)))
+
+
 def test_an_outage_that_nobody_injected_counts_as_a_fault():
-    comparison = took(9.0, 9.0)
-    for kind in (Kind.BROKER_DOWN, Kind.BROKER_UP):
-        comparison[1].run.ledger.record(kind)
+    comparison = with_outage(after=1.0)
     assert comparison.winners == []
-    assert "With “b”, the broker went down after " in comparison.text
+    assert "With “b”, the broker went down after 1.0 s" in comparison.text
+
+
+def test_an_outage_after_the_last_task_is_not_mentioned():
+    assert "broker" not in with_outage(after=60.0).text
 
 
 def test_turns_notes_and_doubts_are_mentioned_once_each():
