@@ -23,7 +23,7 @@ PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from t
 LONGEST = ("04", "01", "06")  # with which a parallel run begins
 CLUSTER = "09"  # runs at night: three nodes are expensive, and tests/brokers/test_cluster.py has them by day
 INTERRUPTED = "02"  # the lesson that is also interrupted and run again
-WITHOUT_TASKS = "10"  # the lesson that has no experiment of the lab to interrupt
+WITHOUT_TASKS = ("10", "14")  # the lessons that have no experiment of the lab to interrupt
 MEASURES = "12"  # the lesson that measures in several rounds, of which one is enough here
 ONE_ROUND = """from labkit.bench import costs
 for measure in (costs.publishing, costs.working, costs.computing):
@@ -33,7 +33,10 @@ LONG = re.compile(r"judge\(|bad_week\(|lab\.(restart|kill)_")
 MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
 # Such a note would also mean that the lesson's self-checks could not fail.
 MISTAKEN_FOR_CHANGED = re.compile(r"^You changed", re.M)
-WAITS = re.compile(r"lab\.(run|finish|publish|wait)\(")
+WAITS = re.compile(r"lab\.(run|finish|publish|wait|compare)\(")
+AT_WORK = (
+    "lab.ledger.counts().waiting + lab.ledger.counts().in_flight + sum(bool(w.current) for w in lab.active)"
+)
 # An experiment that no cell has waited for: its workers are still at work.
 LEFT = """from labkit import tasks
 left = lab.queue('left'); lab.workers(2, left); lab.publish(left, tasks.equal(200, cost=9))"""
@@ -55,7 +58,7 @@ def interrupted(client, sign):
     for cell in client.nb.cells:
         if not WAITS.search(cell.source):
             run(client, cell)
-        elif interrupt(client, cell, "lab.ledger.counts().waiting + lab.ledger.counts().in_flight", sign):
+        elif interrupt(client, cell, AT_WORK, sign):
             return True
     return False
 
@@ -103,7 +106,7 @@ def test_a_notebook_runs_in_a_kernel(path, seed, broker, tmp_path, request):
         pytest.skip("It creates users, and the lab is no administrator of this broker.")
     with kernel_of(client_of(notebook, tmp_path)) as client:
         if night or number_of(path) == INTERRUPTED:
-            assert interrupted(client, tmp_path / "now") or number_of(path) == WITHOUT_TASKS, (
+            assert interrupted(client, tmp_path / "now") or number_of(path) in WITHOUT_TASKS, (
                 "no cell interrupted"
             )
             run(client, nbformat.v4.new_code_cell(LEFT))
