@@ -32,6 +32,7 @@ class Message(NamedTuple):
     has_retry_header: bool = False  # a header counts attempts, or has an error
     ttl: float | None = None  # its own time to live, in seconds
     headers: Mapping[str, Any] | None = None  # by which a headers exchange routes it
+    properties: spec.BasicProperties | None = None  # all of them
 
     @classmethod
     def of(cls, properties: spec.BasicProperties, body: bytes) -> Message:
@@ -40,7 +41,9 @@ class Message(NamedTuple):
         fingerprint = fingerprint_of(message_id, properties, body)
         persistent = properties.delivery_mode == spec.PERSISTENT_DELIVERY_MODE
         if not (headers or properties.reply_to or properties.expiration):  # the usual case
-            return cls(message_id, fingerprint, body, properties.content_type, persistent)
+            return cls(
+                message_id, fingerprint, body, properties.content_type, persistent, properties=properties
+            )
         deaths = headers.get("x-death") if headers else None
         deaths = [one for one in deaths if isinstance(one, dict)] if isinstance(deaths, list) else []
         milliseconds = text(properties.expiration)
@@ -56,6 +59,7 @@ class Message(NamedTuple):
             any(RETRY_HEADER.search(text(header)) for header in headers or ()),
             int(milliseconds) / 1000 if milliseconds.isdecimal() else None,
             headers,
+            properties,
         )
 
 
