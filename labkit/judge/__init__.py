@@ -2,7 +2,7 @@
 
 ``judge("worker.py")`` starts the program for each trial behind a tap, gives it tasks, causes a fault (``kill -9``,
 SIGTERM, a cut connection, a deleted queue), and says what happened to every task. The evidence is only what passed
-between the program and RabbitMQ. There are three verdicts: passed, failed, not shown.
+between the program and RabbitMQ. The verdicts are passed, warning, failed, not shown and left out.
 """
 
 from labkit.judge.judge import judge

@@ -12,8 +12,17 @@ from labkit.earlier_names import earlier_names
 from labkit.judge.verdicts import Verdict
 from labkit.words import plain, plural
 
-_COLOURS = dict.fromkeys(Verdict, "#8A8A8A") | {Verdict.PASSED: "#009E73", Verdict.FAILED: "#D55E00"}
-_WORDS = {Verdict.FAILED: "failed", Verdict.NOT_SHOWN: "not shown", Verdict.LEFT_OUT: "left out"}
+_COLOURS = dict.fromkeys(Verdict, "#8A8A8A") | {
+    Verdict.PASSED: "#009E73",
+    Verdict.WARNING: "#B87A00",
+    Verdict.FAILED: "#D55E00",
+}
+_WORDS = {
+    Verdict.FAILED: "failed",
+    Verdict.WARNING: "warning",
+    Verdict.NOT_SHOWN: "not shown",
+    Verdict.LEFT_OUT: "left out",
+}
 
 
 @earlier_names(figures="counts")
@@ -41,14 +50,14 @@ class Finding:
 
     @property
     def sentence(self) -> str:
-        """Return what happened, after "not shown:" or "left out:" if the trial has not shown anything."""
-        said = f"{_WORDS[self.verdict]}: " if self.verdict in (Verdict.NOT_SHOWN, Verdict.LEFT_OUT) else ""
+        """Return what happened, after the name of the verdict unless the trial simply passed or failed."""
+        said = "" if self.verdict in (Verdict.PASSED, Verdict.FAILED) else f"{_WORDS[self.verdict]}: "
         return f"{said}{self.what}{' (allowed)' if self.counts_as_known else ''}"
 
     @property
     def counts_as_known(self) -> bool:
-        """Return True if this would be a failure, and is allowed."""
-        return self.allowed and self.verdict in (Verdict.FAILED, Verdict.NOT_SHOWN)
+        """Return True if this would be a failure or a warning, and is allowed."""
+        return self.allowed and self.verdict in (Verdict.FAILED, Verdict.NOT_SHOWN, Verdict.WARNING)
 
 
 @dataclass(frozen=True)
@@ -61,7 +70,10 @@ class Judgement:
 
     @property
     def passed(self) -> bool:
-        """Return True if no trial failed or was not shown, except for allowed ones; not if none could run."""
+        """Return True if at least one trial ran, and none failed or was not shown, apart from allowed ones.
+
+        Warnings don't count against the worker.
+        """
         nothing = not self.consumed or self.verdicts == {Verdict.LEFT_OUT}
         return not nothing and not self.verdicts & {Verdict.FAILED, Verdict.NOT_SHOWN}
 
@@ -72,12 +84,18 @@ class Judgement:
 
     @property
     def sentence(self) -> str:
-        """Return the summary: "worker.py passed 10 of 12 trials; 1 failed, 1 not shown."."""
+        """Return the summary: "worker.py passed 10 of 12 trials, with 1 warning; 1 failed, 1 not shown."."""
         verdicts = [finding.verdict for finding in self.findings]
         others = ", ".join(
-            f"{verdicts.count(verdict)} {word}" for verdict, word in _WORDS.items() if verdict in verdicts
+            f"{verdicts.count(verdict)} {word}"
+            for verdict, word in _WORDS.items()
+            if verdict in verdicts and verdict is not Verdict.WARNING
         )
-        passed = f"{self.program} passed {verdicts.count(Verdict.PASSED)} of {plural(len(verdicts), 'trial')}"
+        warnings = verdicts.count(Verdict.WARNING)
+        passes = verdicts.count(Verdict.PASSED) + warnings
+        passed = f"{self.program} passed {passes} of {plural(len(verdicts), 'trial')}"
+        if warnings:
+            passed += f", with {plural(warnings, 'warning')}"
         return f"{passed}; {others}." if others else f"{passed}."
 
     def __repr__(self) -> str:
@@ -108,7 +126,10 @@ class Judgement:
         return {"program": self.program, "passed": self.passed, "summary": self.sentence, "trials": trials}
 
     def as_junit(self) -> str:
-        """Return the XML that GitLab, Jenkins and others show as test results; what is not shown is an error."""
+        """Return the XML that GitLab, Jenkins and others show as test results.
+
+        A trial that is not shown is an error, and one with a warning is a passing test with output.
+        """
         suite = ElementTree.Element("testsuite", name=f"labkit judge {self.program}")
         kinds = {Verdict.FAILED: "failure", Verdict.NOT_SHOWN: "error", Verdict.LEFT_OUT: "skipped"}
         found = []
@@ -118,14 +139,16 @@ class Judgement:
                 found.append("skipped" if each.counts_as_known else kinds[each.verdict])
                 message = plain(each.sentence)
                 ElementTree.SubElement(case, found[-1], message=message).text = plain(each.do)
+            elif each.verdict is Verdict.WARNING:
+                ElementTree.SubElement(case, "system-out").text = plain(f"{each.sentence}. {each.do}")
         suite.set("tests", str(len(self.findings)))
         for attribute, kind in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
             suite.set(attribute, str(found.count(kind)))
         return ElementTree.tostring(suite, "unicode", xml_declaration=True)
 
     def as_annotations(self) -> list[str]:
-        """Return a line for each failure, which GitHub shows on the page of the build."""
-        kinds = {Verdict.FAILED: "error", Verdict.NOT_SHOWN: "warning"}
+        """Return a line for each failure and warning, which GitHub shows on the page of the build."""
+        kinds = {Verdict.FAILED: "error", Verdict.NOT_SHOWN: "warning", Verdict.WARNING: "warning"}
         found = [each for each in self.findings if each.verdict in kinds and not each.counts_as_known]
         texts = (plain(f"{each.trial}: {each.sentence}. {each.do}").replace("%", "%25") for each in found)
         return [

@@ -64,7 +64,9 @@ class TrialRunner:
         *,
         supervised: bool = False,
         cancelled: threading.Event | None = None,
+        time_limit: float | None = None,
     ) -> None:
+        self.time_limit = time_limit  # the worker's own limit per task in seconds, if the user has named it
         self.queue, self._command, self.source, self.supervised = queue, command, source, supervised
         self._cancelled = cancelled or threading.Event()
         self.log = TaskLog(queue.name)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from labkit.judge import fault_trials, task_trials
@@ -45,3 +45,8 @@ TRIALS = {
     ),
 }
 """The trials by name, in the order in which a judgement shows them."""
+
+
+def is_allowed(name: str, allow: Collection[str]) -> bool:
+    """Return True if the user accepts a failure of this trial. A known fault in ``stop`` shows in ``deploy``, too."""
+    return name in allow or (name == "deploy" and "stop" in allow)
