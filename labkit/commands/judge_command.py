@@ -57,6 +57,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="store_true",
         help="start the program again when it ends, as systemd and Kubernetes do",
     )
+    parser.add_argument(
+        "--time-limit",
+        type=arguments.above_zero,
+        metavar="SECONDS",
+        help="the worker's own time limit per task; the trial 'hang' waits that long",
+    )
     parser.add_argument("--trials", metavar="T,…", type=_names, help=f"run only these trials: {TRIALS}")
     parser.add_argument(
         "--allow", metavar="T,…", type=_names, default=[], help="trials that may fail: known faults"
@@ -96,6 +102,7 @@ def _judge(args: argparse.Namespace) -> Judgement:
             tasks=args.tasks,
             queue=args.queue,
             supervised=args.supervised,
+            time_limit=args.time_limit,
             allow=args.allow,
             broker=broker,
             say=say,

@@ -12,13 +12,14 @@ from typing import Any
 from labkit import brokers, checks
 from labkit.brokers import Broker
 from labkit.judge.judgement import Finding, Judgement
-from labkit.judge.program_arguments import program_name, split_command
-from labkit.judge.sample_tasks import TaskSource, UserTasks
+from labkit.judge.program_arguments import WorkerCommand, program_name, split_command
+from labkit.judge.sample_tasks import TaskSource
 from labkit.judge.task_file import read_tasks
 from labkit.judge.trial_queue import KnownQueue, TrialQueue
 from labkit.judge.trial_runner import NotConsumingError, TrialRunner
 from labkit.judge.trial_schedule import finding, run_trials
-from labkit.judge.trials import TRIALS
+from labkit.judge.trials import TRIALS, is_allowed
+from labkit.judge.user_tasks import UserTasks
 from labkit.judge.verdicts import not_shown
 from labkit.notebook import in_notebook
 from labkit.setup.progress import say, waiting
@@ -36,6 +37,7 @@ def judge(
     tasks: str | Path | None = None,
     queue: Mapping[str, Any] | None = None,
     supervised: bool = False,
+    time_limit: float | None = None,
     allow: Sequence[str] = (),
     broker: Broker | None = None,
     say: Callable[[str], object] = say,
@@ -73,7 +75,14 @@ def judge(
 
     def make_runner(name: str) -> TrialRunner:
         own = TrialQueue(broker, name, queue, known)
-        return TrialRunner(own, words, source, supervised=supervised, cancelled=cancelled)
+        return TrialRunner(
+            own,
+            WorkerCommand(words),
+            source,
+            supervised=supervised,
+            time_limit=time_limit,
+            cancelled=cancelled,
+        )
 
     names, findings = list(dict.fromkeys(trials or TRIALS)), dict[str, Finding]()
     interactive = in_notebook() or sys.stderr.isatty()  # the log of a build needs only the findings
@@ -81,7 +90,7 @@ def judge(
         progress(0, len(names))
         try:
             for found in run_trials(names, make_runner, cancelled):
-                findings[found.name] = replace(found, allowed=found.name in allow)
+                findings[found.name] = replace(found, allowed=is_allowed(found.name, allow))
                 say(f"{found.verdict.value} {found.trial}")
                 progress(len(findings), len(names))
         except NotConsumingError as error:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from labkit.clients import program_lookup
@@ -16,6 +17,36 @@ INTERPRETERS = {
     ".js": "node", ".mjs": "node", ".cjs": "node", ".rb": "ruby", ".php": "php", ".java": "java", ".jar": "java -jar",
 }  # fmt: skip
 _PLACEHOLDER = re.compile(r"\{(name|queue|url)\}")
+
+
+@dataclass(frozen=True)
+class WorkerCommand:
+    """How to start the judged program: ``words`` and environment ``variables``, which may contain placeholders.
+
+    ``framework`` is its name if the command shows it, and ``settings`` are the facts that were read from the app
+    itself, such as "acks_late"; advice.json uses them as conditions. ``time_limit`` is the app's own limit for the
+    task, in seconds.
+    """
+
+    words: Sequence[str]
+    variables: Mapping[str, str] = field(default_factory=dict)
+    framework: str = ""
+    settings: frozenset[str] = frozenset()
+    time_limit: float | None = None
+
+    @property
+    def acknowledges_early(self) -> bool:
+        """True if the app's own settings say that it acknowledges a task before running it."""
+        return "acks_early" in self.settings
+
+    def filled_in(self, **values: str) -> tuple[list[str], dict[str, str]]:
+        """Return the words and the variables, with {name}, {queue} and {url} filled in."""
+        words = [fill_placeholders(word, **values) for word in self.words]
+        variables = {name: fill_placeholders(text, **values) for name, text in self.variables.items()}
+        return words, variables
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.words)
 
 
 def program_name(command: str | Path | Sequence[object]) -> str:

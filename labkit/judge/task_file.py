@@ -1,9 +1,12 @@
-"""Read the user's own tasks from a file: one message a line, or JSON with properties and seconds."""
+"""Read and write a file of the user's own tasks: one message per line, or JSON that describes a message."""
 
 from __future__ import annotations
 
+import base64
 import json
 import re
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -11,22 +14,23 @@ import pika
 
 from labkit.checks import is_number
 from labkit.errors import UsageError
-from labkit.judge.sample_tasks import PERSISTENT, SampleTask
+from labkit.judge.sample_tasks import PERSISTENT
+from labkit.judge.user_tasks import UserTask
 from labkit.log import ignoring
 from labkit.tasks import JSON
 from labkit.words import brief
 
-TASK_KEYS = {"body", "properties", "seconds", "fails"}
+TASK_KEYS = {"body", "body_base64", "properties", "seconds", "fails", "ids", "exchange", "routing_key"}
+MIN_ID_LENGTH = 8  # a shorter id may also occur in a message by chance
 PROPERTIES = tuple(vars(pika.BasicProperties()))
 EXAMPLE = 'A line is a message, or describes it: {"body": {"order": 7}, "properties": {"type": "order"}, "seconds": 2}.'
 
 
-def read_tasks(path: str | Path) -> list[SampleTask]:
+def read_tasks(path: str | Path) -> list[UserTask]:
     """Return the tasks in a file. Raises UsageError, which names the line, for what cannot be used.
 
-    A line is a message as it stands. A JSON object that has no other keys than ``body``, ``properties`` (those of
-    AMQP), ``seconds`` (how long the work takes) and ``fails`` (if it cannot be done) describes a message.
-    A JSON list has a message in each element.
+    Each line is a message, and so is each element of a JSON list. A JSON object whose keys are all in ``TASK_KEYS``
+    describes a message instead: docs/frameworks.md explains the keys.
     """
     name = Path(path).name
     try:
@@ -51,7 +55,7 @@ def read_tasks(path: str | Path) -> list[SampleTask]:
     return [_task_in_line(line, f"Line {number} of {name}") for number, line in lines]
 
 
-def _task_in_line(line: str, where: str) -> SampleTask:
+def _task_in_line(line: str, where: str) -> UserTask:
     if not re.match(r'\s*\{\s*["}]', line):
         return _message(line)
     try:
@@ -63,14 +67,18 @@ def _task_in_line(line: str, where: str) -> SampleTask:
 
 
 def _is_description(value: Any) -> bool:
-    return isinstance(value, dict) and "body" in value and value.keys() <= TASK_KEYS
+    if not isinstance(value, dict):
+        return False
+    return ("body" in value or "body_base64" in value) and value.keys() <= TASK_KEYS
 
 
-def _task(value: Any, where: str) -> SampleTask:
+def _task(value: Any, where: str) -> UserTask:
     """Return the task that a JSON value stands for: a message, or the description of one."""
     if not _is_description(value):
         return _message(value)
-    task, seconds, fails = _message(value["body"]), value.get("seconds"), value.get("fails", False)
+    task = _message(value["body"]) if "body" in value else _binary_message(value["body_base64"], where)
+    seconds = value.get("seconds")
+    fails = value.get("fails", False)
     if seconds is not None and not (is_number(seconds) and seconds >= 0):
         raise _refused(f'{where}: "seconds" is {brief(seconds)}', "Use a number of seconds, such as 1.5.")
     if not isinstance(fails, bool):
@@ -90,14 +98,67 @@ def _task(value: Any, where: str) -> SampleTask:
         except Exception as error:  # pika has a different one for each type
             what = f"{where}: the property {name} is {brief(each)}, which AMQP cannot carry"
             raise _refused(what, f"Give it another type, or a smaller value ({error}).") from error
-    return SampleTask(task.body, seconds, task.properties, fails)
+    return _with_ids_and_route(replace(task, seconds=seconds, fails=fails), value, where)
 
 
-def _message(body: Any, content_type: str | None = None) -> SampleTask:
+def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str) -> UserTask:
+    ids = description.get("ids", [])
+    if not isinstance(ids, list):
+        raise _refused(f'{where}: "ids" is {brief(ids)}', "Use a list of the ids that occur in the message.")
+    for task_id in ids:
+        if not isinstance(task_id, str) or len(task_id) < MIN_ID_LENGTH or not task.contains(task_id):
+            do = f"List strings of at least {MIN_ID_LENGTH} characters that occur in the message."
+            raise _refused(f'{where}: "ids" contains {brief(task_id)}', do)
+    for key in ("exchange", "routing_key"):
+        name = description.get(key, "")
+        if not isinstance(name, str) or len(name.encode("utf-8", "replace")) > 255:
+            raise _refused(f'{where}: "{key}" is {brief(name)}', "Use a string of at most 255 bytes.")
+    routing_key = description.get("routing_key", "" if "exchange" in description else None)
+    return replace(task, ids=tuple(ids), exchange=description.get("exchange", ""), routing_key=routing_key)
+
+
+def _binary_message(encoded: Any, where: str) -> UserTask:
+    try:
+        return replace(_message(""), body=base64.b64decode(encoded, validate=True))
+    except (ValueError, TypeError) as error:
+        raise _refused(f'{where}: "body_base64" is {brief(encoded)}', "Use a Base64 string.") from error
+
+
+def write_tasks(path: str | Path, tasks: Sequence[UserTask]) -> None:
+    """Save tasks in the format that ``read_tasks`` reads."""
+    lines = [json.dumps(_description(task), ensure_ascii=False, default=str) + "\n" for task in tasks]
+    try:
+        Path(path).write_text("".join(lines), encoding="utf-8")
+    except OSError as error:
+        what = f"{str(path)!r} cannot be written: {error.strerror}."
+        raise UsageError(what, do="Check its name and folder.", field="save_tasks") from error
+
+
+def _description(task: UserTask) -> dict[str, Any]:
+    description: dict[str, Any] = {}
+    try:
+        description["body"] = task.body.decode("utf-8")
+    except UnicodeDecodeError:
+        description["body_base64"] = base64.b64encode(task.body).decode("ascii")
+    properties = {name: value for name, value in vars(task.properties).items() if value is not None}
+    # Always saved, because a message that doesn't name its delivery mode would be read back as persistent.
+    description["properties"] = properties | {"delivery_mode": task.properties.delivery_mode}
+    if task.seconds is not None:
+        description["seconds"] = task.seconds
+    if task.fails:
+        description["fails"] = True
+    if task.ids:
+        description["ids"] = list(task.ids)
+    if task.routing_key is not None:
+        description |= {"exchange": task.exchange, "routing_key": task.routing_key}
+    return description
+
+
+def _message(body: Any, content_type: str | None = None) -> UserTask:
     if not isinstance(body, str):
         body, content_type = json.dumps(body, ensure_ascii=False), JSON
     properties = pika.BasicProperties(content_type=content_type, delivery_mode=PERSISTENT)
-    return SampleTask(body.encode("utf-8", "surrogatepass"), None, properties)
+    return UserTask(body.encode("utf-8", "surrogatepass"), None, properties)
 
 
 def _refused(what: str, do: str) -> UsageError:
