@@ -35,7 +35,7 @@ def reveal_typo(lab: Lab, prediction: Prediction, heard: dict[bool, list[str]]) 
 
 def reveal_doubt(lab: Lab, prediction: Prediction, told: dict[int, str], tap: LabTap) -> None:
     """Show the outcome for “The network fails: an order in doubt”."""
-    stored = [properties.message_id for properties, _ in lesson_07.peek(lab, "doubt")]
+    stored = [body for _, body in lesson_07.peek(lab, "doubt")]
     outcome = "yes" if len(set(told.values())) > 1 else "no"
     prediction.reveal(
         outcome,
@@ -45,7 +45,7 @@ def reveal_doubt(lab: Lab, prediction: Prediction, told: dict[int, str], tap: La
     )
     struck = [(fault.fault, fault.connections) for fault in tap.struck]
     claims: Claims = {
-        "only order 2 is in the queue": (stored, ["2"]),
+        "only order 2 is in the queue": (stored, [b"order 2"]),
         "both faults hit the shop's connection": (
             struck[-3:],
             [("silence", 1), ("cut", 1), ("swallow_confirm", 1)],
@@ -168,25 +168,6 @@ def reveal_drop(
         " deleted](https://www.rabbitmq.com/docs/maxlength#overflow-behaviour) *after* they were confirmed."
         " For tasks take **reject-publish**, or a dead-letter exchange that gets the deleted ones. (On"
         " quorum queues the limit is approximate.)"
-    )
-
-
-def reveal_fanout(lab: Lab, prediction: Prediction, free: str, heard: list[str], full: str) -> Markdown:
-    """Show the outcome for “Two queues, and one is full”."""
-    depth = lesson_07.settled_depth(lab, free, expected=len(heard))
-    prediction.reveal(
-        str(depth), "The producer got a nack even though one of the two queues accepted the order."
-    )
-    claims: Claims = {
-        "one ack, two nacks": (heard, ["ack", "nack", "nack"]),
-        "the full queue has one, the free queue three": ([lab.depth(full)[0], lab.depth(free)[0]], [1, 3]),
-    }
-    lesson.claims(lab, claims)
-    lab.delete(full)
-    lab.delete(free)  # the exchange goes with its last binding
-    return Markdown(
-        "When a message goes to several queues, a nack says only that **not all** of them have it. If you"
-        " publish it again, it is twice in the others: you need ids here, too."
     )
 
 

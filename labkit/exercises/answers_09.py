@@ -33,7 +33,9 @@ def reveal_kill(
         outcome,
         f"Nothing was confirmed for {failover.gap:.1f} s, and then {new_leader} took over from {old_leader} as"
         " leader. A confirm means that a majority of the replicas, here two of three, have the message. So at"
-        " least one surviving node has every confirmed order, and the survivors elect a new leader.",
+        " least one surviving node has every confirmed order, and the survivors elect a new leader. This is the best"
+        " case, because kill -9 closes the node's connections immediately. If a machine freezes or loses power,"
+        " the other nodes need five to ten seconds to notice.",
     )
     claims: Claims = {
         "all 300 orders are done, and none is lost": ((run.counts.done, run.counts.lost), (300, 0)),
@@ -105,7 +107,8 @@ def reveal_classic(
     """Show the outcome for “A classic queue in a cluster”."""
     prediction.reveal(
         "a confirm" if refusal is None else "a refusal",
-        "Depending on the RabbitMQ version, the message is either returned or nacked.",
+        "Depending on the RabbitMQ version, the message is either returned or nacked. So a nack doesn't always"
+        " mean that a queue is full.",
     )
     lab.broker.start()
     lab.wait(lambda: lab.depth(box)[0] >= count, "the stored messages")

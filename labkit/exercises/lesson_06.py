@@ -20,6 +20,7 @@ from labkit.exercises import recorded_runs
 from labkit.exercises.exercise import Function, NotAttempted, Wrong, expect
 from labkit.exercises.harness import Trial
 from labkit.exercises.lesson_03b import emails_to as emails_to
+from labkit.exercises.refused_copy import expect_confirmed_copies
 from labkit.exercises.texts import Texts
 from labkit.exercises.worker_trial import ALWAYS, try_worker
 from labkit.lab import Lab
@@ -159,10 +160,19 @@ def tasks_behind_a_retry(run: Run) -> str:
     return "they're sent in the meantime" if min(behind) < retried[-1] else "they wait too"
 
 
-def consume(lab: Lab, queue: str, on_message: Function, *, name: str, deliveries: int | None = None) -> Run:
+def consume(
+    lab: Lab,
+    queue: str,
+    on_message: Function,
+    *,
+    name: str,
+    deliveries: int | None = None,
+    confirms: bool = False,
+) -> Run:
     """Run a pika callback as the worker Ada, with a prefetch of 1, and return the run.
 
     It stops after this many ``deliveries``, when the callback stops it, or after ``CONSUME_TIMEOUT`` seconds.
+    With ``confirms``, the channel's ``basic_publish`` waits for RabbitMQ's confirm, and raises an error without one.
     """
     numbers = itertools.count(1)
 
@@ -176,6 +186,8 @@ def consume(lab: Lab, queue: str, on_message: Function, *, name: str, deliveries
         connection = connect(parameters)
         channel: Any = connection.channel()
         channel.basic_qos(prefetch_count=1)
+        if confirms:
+            channel.confirm_delivery()
         channel.basic_consume(queue, counting)
         connection.call_later(CONSUME_TIMEOUT, channel.stop_consuming)
         channel.start_consuming()
@@ -336,7 +348,8 @@ def _expect_dead_lettering(arguments: Mapping[str, object], failed: str) -> None
 @texts.exercise
 def settle(answer: Function) -> str:
     poison = b"email 2"
-    errors = {poison: (ValueError("this email has no recipient"), ALWAYS)}
+    error = ValueError("this email has no recipient")
+    errors = {poison: (error, ALWAYS)}
     emails = [b"email 1", poison, b"email 3", b"email 4"]
     report = try_worker(answer, emails, errors=errors, queues=["parked"])
     expect(
@@ -359,25 +372,23 @@ def settle(answer: Function) -> str:
         parked == "email 2",
         f"The queue parked contains {parked}. It should contain only email 2, once.",
     )
-    published, confirmed = _published_before_answer(report.last_wire, poison)
-    expect(published, "You acknowledge first and then publish, so a crash in between would lose the email.")
-    message = "Email 2 was tried once and parked, the other three were sent, and the queue is empty."
-    if not confirmed:
-        message += (
-            "\nOne gap is left: you acknowledge email 2 before RabbitMQ has confirmed the copy in parked. If"
-            " RabbitMQ crashes at that moment, or parked doesn't exist, the email is lost. Lesson 07 shows how to"
-            " wait for the confirm."
-        )
-    return message
+    expect(
+        _published_before_answer(report.last_wire, poison),
+        "You acknowledge first and then publish, so a crash in between would lose the email.",
+    )
+    expect_confirmed_copies(answer, ["parked"], error)
+    return (
+        "Email 2 was tried once and parked, and the other three were sent. When parked was full or missing, the"
+        " email stayed in its queue."
+    )
 
 
-def _published_before_answer(wire: WireLog, body: bytes) -> tuple[bool, bool]:
-    """Return if the worker published this task before it answered it, and if it uses confirms."""
-    tags = {each.delivery_tag for each in wire.all(amqp_events.Delivered) if each.message.body == body}
-    published = wire.all(amqp_events.Published)
-    answers = [each for each in wire.all(amqp_events.Answered) if each.delivery_tag in tags]
-    first = min([published[0], *answers], key=wire.events.index)
-    return first is published[0], all(each.number for each in published)
+def _published_before_answer(wire: WireLog, body: bytes) -> bool:
+    """Return True if the worker published a message before it answered the delivery with this body."""
+    tags = {event.delivery_tag for event in wire.all(amqp_events.Delivered) if event.message.body == body}
+    published = wire.all(amqp_events.Published)[0]
+    answers = [event for event in wire.all(amqp_events.Answered) if event.delivery_tag in tags]
+    return min([published, *answers], key=wire.events.index) is published
 
 
 @texts.exercise
@@ -409,6 +420,7 @@ def give_up(answer: Function) -> str:
     report.expect_nothing_left()
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(parked == "email 2", f"The queue parked contains {parked}. It should contain only email 2, once.")
+    expect_confirmed_copies(worker, ["wait", "parked"], error)
     return "Email 3 was sent on its third attempt, and email 2 was parked after three failures."
 
 
@@ -417,11 +429,11 @@ def _publish_like_rabbitmq_4(channel: Any) -> None:
     publish = channel.basic_publish
 
     def basic_publish(
-        exchange: str, key: str, body: bytes, properties: Any = None, *more: Any, **named: Any
+        exchange: str, routing_key: str, body: bytes, properties: Any = None, *more: Any, **named: Any
     ) -> None:
         if properties is not None and properties.headers:
             properties.headers = {key: value for key, value in properties.headers.items() if key != "x-death"}
-        publish(exchange, key, body, properties, *more, **named)
+        publish(exchange, routing_key, body, properties, *more, **named)
 
     channel.basic_publish = basic_publish
 

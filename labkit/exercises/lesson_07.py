@@ -63,12 +63,6 @@ def peek(lab: Lab, queue: str) -> list[tuple[pika.BasicProperties, bytes]]:
     return messages
 
 
-def settled_depth(lab: Lab, queue: str, expected: int) -> int:
-    """Return the number of ready messages, after giving the ``expected`` number time to arrive."""
-    becomes_true(lambda: lab.depth(queue)[0] >= expected, ANSWER_TIMEOUT)
-    return lab.depth(queue)[0]
-
-
 def set_aside(filename: str) -> None:
     """Rename a file left by an earlier run, if there is one. It may be the learner's, so it's never deleted."""
     path = Path(filename)
@@ -150,10 +144,13 @@ def _names(bodies: Iterable[bytes]) -> str:
 def next_step(answer: Mapping[str, object]) -> str:
     steps = {  # by answer: the right letter, and why
         "Basic.Ack": ("a", "Nothing was returned, and RabbitMQ has confirmed: the order is in its queue."),
-        "Basic.Nack": ("c", "RabbitMQ did not take the order. At once it would refuse it again."),
+        "Basic.Nack": (
+            "c",
+            "The queue is full or its node is down. If you retry immediately, RabbitMQ will refuse it again.",
+        ),
         "returned": (
             "d",
-            "No queue has this name, and RabbitMQ creates none. A person has to repair the name.",
+            "No queue has this name, and RabbitMQ won't create one. Someone has to fix the name.",
         ),
         "no answer": (
             "b",
@@ -166,7 +163,7 @@ def next_step(answer: Mapping[str, object]) -> str:
         found = str(answer[event]).strip().lower()
         expect(found in {*"abcd"}, f"After {event!r}: choose a letter from a to d, not {answer[event]!r}.")
         expect(found == letter, f"After {event!r}, not {found}. {why}")
-    return "Safe, keep, repair, or publish again: producer.py does the last one by itself."
+    return "Only a confirm without a return means that the order is safe. In every other case, keep it."
 
 
 # How many were published; the frames that arrived before the connection was lost (what, tag, multiple); a hint.

@@ -8,7 +8,7 @@ import pika
 import pytest
 from answers import accepted, refused, variant
 
-from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b, lesson_06
+from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b
 from labkit.exercises.channels import is_for_blocking
 from labkit.exercises.harness import Trial
 from labkit.exercises.worker_trial import try_worker
@@ -65,7 +65,7 @@ def in_main_thread(answer):
 
 @pytest.mark.parametrize(
     "exercise",
-    [lesson_03.keep, lesson_03.once, lesson_03b.answer, lesson_06.give_up],
+    [lesson_03.keep, lesson_03.once, lesson_03b.answer],
     ids=lambda each: each.title,
 )
 def test_a_worker_may_work_in_its_main_thread(exercise, broker):

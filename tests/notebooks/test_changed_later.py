@@ -24,7 +24,6 @@ CHANGES = {
             "3, the first three",
         ),
         ("drop-outcome", {"drop-run": (": 3}", ": 2}")}, "10, and the queue holds order 9, order 10"),
-        ("fanout-outcome", {"fanout-publish": ("range(3)", "range(5)")}, "5"),
         ("crash-outcome", {"crash-outbox": ("range(1, 11)", "range(1, 7)")}, "7"),
     ],
     "08": [

@@ -1,9 +1,11 @@
 """The exercises of lesson 06 refuse workers that loop, lose or never give up; its recorded run fits its question."""
 
+import pika
 import pytest
 from answers import accepted, refused, solution, variant
+from lesson_programs import run_program, write_program
 
-from labkit.exercises import Mark, lesson_06, recorded_runs
+from labkit.exercises import Mark, lesson_06, lesson_07, recorded_runs
 from labkit.ledger import Kind
 
 # ---------------------------------------------------------------- declare
@@ -41,7 +43,9 @@ def test_a_dead_letter_exchange_of_another_kind_is_accepted(broker):
 # ---------------------------------------------------------------- settle
 
 
-ACK, PARK = "channel.basic_ack(method.delivery_tag)", 'channel.basic_publish("", parked, body, properties)'
+ACK = "channel.basic_ack(method.delivery_tag)"
+PARK = 'channel.basic_publish("", parked, body, properties, mandatory=True)'
+CONFIRMS = "channel.confirm_delivery()"
 NACK, REJECT = ACK.replace("ack", "nack"), "channel.basic_reject(method.delivery_tag, requeue=False)"
 
 
@@ -62,24 +66,72 @@ def on_error(branch, **changes):
         (on_error(f"{PARK}; {PARK}; {ACK}"), "contains email 2, email 2"),
         (on_error(f"{PARK}; {ACK}", **{"            send_email(body)": f"            {PARK}"}), "never done"),
         (on_error(ACK, ValueError="KeyError"), "ValueError"),
+        (variant(lesson_06.settle, {CONFIRMS: ""}), "When parked was full"),
+        (variant(lesson_06.settle, {", mandatory=True": ""}), "When parked didn't exist"),
+        (on_error(f"try: {PARK}\n            finally: {ACK}"), "When parked was full"),
     ],
 )
 def test_a_worker_that_loops_or_loses_is_refused(wrong, said, broker):
     refused(lesson_06.settle, wrong, said)
 
 
-def test_the_solution_and_variants_with_a_reason_or_with_confirms_are_accepted(broker):
-    accepted(lesson_06.settle, variant(lesson_06.settle, {}), "One gap is left")
-    accepted(lesson_06.settle, on_error(f'properties.headers = {{"x-error": "no address"}}; {PARK}; {ACK}'))
-    accepted(lesson_06.settle, on_error(f"{PARK}; {REJECT}"))
+@pytest.mark.parametrize(
+    "branch",
+    [
+        f'properties.headers = {{"x-error": "no address"}}; {PARK}; {ACK}',
+        f"{PARK}; {REJECT}",
+        f"try: {PARK}; {ACK}\n            except Exception: {NACK}",
+    ],
+    ids=["stops if refused", "rejects the original", "requeues if refused"],
+)
+def test_a_worker_that_keeps_the_email_until_its_copy_is_confirmed_is_accepted(branch, broker):
+    accepted(lesson_06.settle, on_error(branch), "stayed in its queue")
 
-    def confirming(channel, queue, parked, work):
-        channel.confirm_delivery()
+
+def test_a_worker_may_acknowledge_in_its_confirm_callback(broker):
+    def settle(channel, queue, parked, send_email):
+        original = {}
+
+        def work(channel, method, properties, body):
+            try:
+                send_email(body)
+            except ValueError:
+                original.update(tag=method.delivery_tag, returned=False)
+                channel.basic_publish("", parked, body, properties, mandatory=True)
+            else:
+                channel.basic_ack(method.delivery_tag)
+
+        def on_confirm(frame):
+            if frame.method.NAME == "Basic.Ack" and not original["returned"]:
+                channel.basic_ack(original["tag"])
+            else:
+                channel.basic_reject(original["tag"], requeue=True)
+
+        channel.confirm_delivery(on_confirm)
+        channel.add_on_return_callback(lambda *_: original.update(returned=True))
         channel.basic_qos(prefetch_count=1)
-        variant(lesson_06.settle, {})(channel, queue, parked, work)
+        channel.basic_consume(queue, work)
 
-    accepted(lesson_06.settle, confirming)
-    assert "gap" not in lesson_06.settle.check(confirming).message
+    accepted(lesson_06.settle, settle)
+
+
+# ---------------------------------------------------------------- replay.py
+
+
+def test_replaying_removes_the_retry_history_and_keeps_the_applications_headers(lab, tmp_path):
+    parked = lab.queue("parked")
+    orders = lab.queue(
+        "orders", arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": parked}
+    )
+    own = {"x-request-id": "abc", "x-error-url": "/errors", "tenant": "shop"}
+    with lab.channel() as channel:
+        channel.confirm_delivery()
+        channel.basic_publish("", orders, b"order", pika.BasicProperties(headers=own | {"x-attempt": 3}))
+        channel.basic_reject(channel.basic_get(orders)[0].delivery_tag, requeue=False)
+        lab.wait(lambda: lab.depth(parked)[0] == 1, "the order to be dead-lettered")
+    replay = run_program(lab, write_program("06", "replay.py", tmp_path), parked, orders)
+    assert replay.stdout == "replayed 1\n", replay.stderr
+    assert [properties.headers for properties, _ in lesson_07.peek(lab, orders)] == [own]
 
 
 # ---------------------------------------------------------------- give_up
@@ -92,6 +144,8 @@ COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**heade
     [
         ({COUNT: 'headers.get("x-death", [{"count": 0}])[0]["count"] + 1', WRITE: ""}, "does not give up"),
         ({WRITE: ""}, "does not give up"),
+        ({CONFIRMS: ""}, "When wait and parked were full"),
+        ({", mandatory=True": ""}, "When wait and parked didn't exist"),
         ({"attempts < 3": "attempts < 4"}, "4 times instead of 3"),
         ({"attempts < 3": "attempts < 2"}, "was never sent"),
         (

@@ -1,13 +1,8 @@
 """The checks of lesson 07 refuse typical mistakes and accept right answers, and its memory alarm blocks publishers."""
 
-import os
-import subprocess
-import sys
-
 import pika
 import pytest
-from answers import accepted, refused, variant, written
-from lessons import FOLDER
+from answers import accepted, refused, variant
 from pika.exceptions import AMQPConnectionError, AMQPError, NackError, UnroutableError
 
 from labkit.brokers.faults import can_alarm
@@ -16,36 +11,6 @@ from labkit.waiting import becomes_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 NOT_TAKEN = (NackError, UnroutableError)
-
-# ---------------------------------------------------------------- the learner's producers
-
-
-def write(folder, name):
-    (source,) = written(FOLDER / "07_publisher_confirms.ipynb", name)
-    (folder / name).write_text(source + "\n", encoding="utf-8")
-    return folder / name
-
-
-def test_the_producer_does_not_report_a_nacked_email_as_confirmed(lab, tmp_path):
-    lab.queue("emails", arguments={"x-max-length": 1, "x-overflow": "reject-publish"})
-    command = [sys.executable, write(tmp_path, "producer.py")]
-    environment = {**os.environ, "AMQP_URL": lab.amqp_url}
-    producer = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120)
-    assert "RabbitMQ answered Basic.Nack for email 2" in producer.stderr
-    assert producer.stdout == "confirmed email 1\n"
-
-
-def test_the_robust_producer_republishes_a_returned_email_with_the_same_id(lab, tmp_path):
-    lab.delete(lab.queue("emails"))
-    (producer,) = lab.program(write(tmp_path, "robust_producer.py"))
-    producer.wait_for("RabbitMQ answered Basic.Return for email 1")
-    assert "confirmed" not in producer.output
-    with lab.channel() as channel:
-        channel.queue_declare(lab.name("emails"), durable=True)
-    producer.wait_for("confirmed email 2")
-    ids = [properties.message_id for properties, _ in lesson_07.peek(lab, "emails")]
-    assert ids[:2] == ["1", "2"]
-
 
 # ---------------------------------------------------------------- deliver
 
@@ -141,7 +106,7 @@ RIGHT_STEPS = {"Basic.Ack": "a", "Basic.Nack": "c", "returned": "d", "no answer"
     ("wrong", "said"),
     [
         ({"no answer": "a"}, "in doubt"),
-        ({"returned": "b"}, "repair the name"),
+        ({"returned": "b"}, "fix the name"),
         ({"Basic.Nack": "b"}, "refuse it again"),
         ({"Basic.Ack": "e"}, "from a to d"),
     ],

@@ -78,8 +78,8 @@ def kept(stage, broker, tmp_path):
 
 
 def lines(text):
-    """Return the lines of code, without the markers of new lines."""
-    stripped = (NEW_MARKER.sub("", line).strip() for line in text.splitlines())
+    """Return the lines of code, without their comments."""
+    stripped = (line.partition("# ")[0].strip() for line in text.splitlines())
     return [line for line in stripped if line]
 
 
