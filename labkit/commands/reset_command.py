@@ -10,7 +10,11 @@ from labkit.setup.progress import say
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit reset``."""
-    parser.add_argument("lesson", metavar="LESSON", help="its number or its name: 03, playground; or all")
+    parser.add_argument(
+        "lesson",
+        metavar="LESSON",
+        help="its number or name, such as 03 or playground; all; or production for the production programs",
+    )
 
 
 def run(args: argparse.Namespace) -> int:

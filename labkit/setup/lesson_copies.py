@@ -16,6 +16,7 @@ from pathlib import Path
 from labkit.errors import SetupError, UsageError
 from labkit.log import ignoring, logger
 from labkit.setup.paths import COPIES, FILES, backup_path, work_folder
+from labkit.setup.program_copies import PRODUCTION, ProgramCopies
 from labkit.setup.progress import say
 from labkit.setup.shared_files import replace_file
 
@@ -33,6 +34,7 @@ class Copies:
     def __init__(self, originals: Path = NOTEBOOKS, mine: Path = MINE) -> None:
         self._originals, self._mine = originals, mine
         self._remembered = mine / ORIGINALS
+        self.programs = ProgramCopies(originals, mine, self._remembered)
 
     def refresh(self) -> None:
         """Copy lessons that are missing or out of date. An edited copy is kept, with a message.
@@ -43,6 +45,7 @@ class Copies:
         """
         with _report_write_errors(self._mine):
             self._copy_pictures()
+            self.programs.refresh()
             updated, backups, kept = [], [], []
             for name in self._names():
                 original, mine, copied = (
@@ -73,11 +76,15 @@ class Copies:
     def reset(self, lesson: str) -> list[tuple[Path, Path | None]]:
         """Copy a lesson again: "03", the name of its file, or "all". An old copy is renamed, with the date in its name.
 
+        "production" copies the production programs instead.
+
         Returns each copy with the new path of the old one (None if there was none, or if it was the same). Raises
         UsageError if there is no such lesson, SetupError if the copies cannot be written.
         """
         done: list[tuple[Path, Path | None]] = []
         with _report_write_errors(self._mine):
+            if lesson == PRODUCTION:
+                return self.programs.reset()
             self._copy_pictures()
             for name in self.file_names(lesson):
                 mine = self._mine / name
