@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
-from labkit.judge.unfinished import AUTOMATIC, advice_on_tasks
+from labkit.judge.unfinished import AUTOMATIC
 from labkit.judge.verdicts import TrialResult, Verdict, failed, not_shown, passed
 from labkit.judge.worker_activity import works_after_acknowledging
 from labkit.words import plural
@@ -71,7 +71,7 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
     if takes is None or answered < WHOLE_WORK * takes:
         return _acknowledged_soon(runner, answered, takes)
     what = f"it answers after {duration(answered)}, however long a task says that it takes"
-    return AckTiming(not_shown(what, advice_on_tasks(runner)))
+    return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
 def result_given_timing(
@@ -163,7 +163,9 @@ def _not_acknowledged(runner: TrialRunner, history: TriedTask, program: TappedPr
         refused = "requeued"
     if refused:
         what = f"it {refused} {history.task}. {program.last_output}"
-        return AckTiming(not_shown(what, advice_on_tasks(runner)), decides_all=not runner.source.from_user)
+        return AckTiming(
+            not_shown(what, runner.source.advice_on_tasks()), decides_all=not runner.source.from_user
+        )
     if not history.endless and program.prefetch != 1:
         many = runner.publish_new(BATCH, 0.1, equal=True)
         if runner.wait_until(lambda: any(each.acknowledged for each in many), BATCH * 0.1 + BATCH_TIMEOUT):
@@ -188,16 +190,20 @@ def _unknown_duration(runner: TrialRunner, usual: float) -> AckTiming:
         return _acknowledged_soon(runner, single.answered_after, single.task.seconds)
     histories = runner.publish_new(3, SHORT)
     if not runner.finish(histories):
-        return AckTiming(not_shown("it did not acknowledge all of its tasks", advice_on_tasks(runner)))
+        return AckTiming(
+            not_shown("it did not acknowledge all of its tasks", runner.source.advice_on_tasks())
+        )
     if _total_time(histories) <= 1.3 * usual * len(histories) + 0.3:
         return AckTiming(passed(f"it answers {duration(usual)} after it gets a task, and is free then"))
     what = f"it answers after {duration(usual)}, and is busy with something else then"
-    return AckTiming(not_shown(what, advice_on_tasks(runner)))
+    return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
 def _acknowledged_soon(runner: TrialRunner, answered: float, expected: float | None) -> AckTiming:
     """Return if a program that answers at once is quick, or works after its acknowledgement."""
     soon = f"it acknowledges {duration(max(answered, 0.001))} after delivery"
+    if runner.command.acknowledges_early:
+        return _too_early(f"{soon}, before the task runs", runner.advise("early"))
     if expected is None:
         what = f"{soon}: its tasks are too quick for the judge, or it works after that"
     elif any(
@@ -211,7 +217,7 @@ def _acknowledged_soon(runner: TrialRunner, answered: float, expected: float | N
         return _too_early(what, runner.advise("early"))
     else:
         what = f"{soon}, though the task says that it takes {duration(expected)}"
-    return AckTiming(not_shown(what, advice_on_tasks(runner)))
+    return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
 def _longer_tasks_delay_the_next(runner: TrialRunner, count: int, single_share: float) -> bool:

@@ -119,12 +119,13 @@ def long_task(runner: TrialRunner) -> TrialResult:
             what = f"it has a heartbeat of its own, {own} s, and does not start with {SHORT_HEARTBEAT} s"
             return not_shown(what)
     heartbeat = program.wire.heartbeat or 0
-    (history,) = runner.publish_new(1, LONG_TASK)
+    # The user may have supplied a task that is long enough for the program's own heartbeat.
+    fixed_tasks = runner.source.how_to_add(LONG_TASK)
+    (history,) = runner.publish_new(1, max(LONG_TASK, 4 * heartbeat) if fixed_tasks else LONG_TASK)
     seconds = history.task.seconds
     if heartbeat and (seconds is None or seconds <= 3.5 * heartbeat):
         what = f"it agreed on a heartbeat of {heartbeat} s, and no task is known to take longer than three of them"
-        do = 'Give it one: {"body": …, "seconds": 5} in --tasks FILE.' if runner.source.from_user else ""
-        return not_shown(what, do)
+        return not_shown(what, runner.source.how_to_add(max(LONG_TASK, 4 * heartbeat)))
 
     def missed() -> int:
         return sum(delivery.answer == REQUEUED for delivery in history.deliveries)

@@ -1,17 +1,11 @@
-"""Make the tasks that a program is tried with: the judge's own, or those that the user has given."""
+"""Make the tasks that a program is tried with: the judge's own. ``user_tasks`` has those of the user."""
 
 from __future__ import annotations
 
-import copy
 import itertools
 import json
-import re
-import threading
-import time
-from collections import Counter
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal
+from typing import Literal
 
 import pika
 
@@ -20,12 +14,7 @@ from labkit.words import as_text as text
 from labkit.words import called, plain
 
 PERSISTENT: Literal[2] = 2  # delivery mode
-SIMILAR = 0.3  # seconds between two tasks that count as equally long
-SLOW = 3.0  # seconds: a longer task of the user's is only taken where a long one is needed
-MOST_AT_A_TIME = 20  # tasks of a file
-SHORTEST, LONGEST = 0.2, 1.0  # seconds of the judge's own tasks, except for those of the trial "long"
-# A new number for each message; in quotation marks it is a number in JSON, too.
-NUMBER = re.compile(r'"\{number\}"|\{number\}')
+SHORTEST, LONGEST = 0.2, 1.0  # seconds of the judge's own tasks, unless a trial needs a long one
 
 
 @dataclass(frozen=True, eq=False)
@@ -99,83 +88,21 @@ class TaskSource:
         job_id = f"impossible-{fresh_id()}"
         return not_text() if self._texts else _message(_job(job_id, "write-to-nobody"), 0.0, job_id)
 
+    def how_to_add(self, seconds: float) -> str:
+        """Return how to supply a task of this duration; "" if the source can make one."""
+        return ""
 
-class UserTasks(TaskSource):
-    """Takes the tasks of the user in turn: all different ones before one is repeated."""
-
-    from_user = True
-
-    def __init__(self, tasks: Sequence[SampleTask]) -> None:
-        super().__init__()
-        self._good = [task for task in tasks if not task.fails] or list(tasks)
-        self._failing = [task for task in tasks if task.fails]
-        self._uses: Counter[int] = Counter()
-        self._lock = threading.Lock()
-        # New for a program that remembers the last run, too.
-        self._numbers = itertools.count(int(time.time()))
-
-    def make(
-        self, count: int, seconds: float, *, equal: bool = False, measure: bool = False
-    ) -> list[SampleTask]:
-        known = [task.seconds for task in self._good if task.seconds is not None]
-        usual = [each for each in known if each <= SLOW] or known[:1]
-        if seconds > SLOW and known:
-            seconds, measure = max(known), True
-        elif measure and usual:  # the shortest and the longest ones, whatever they take
-            share = min(1.0, max(0.0, (seconds - SHORTEST) / (LONGEST - SHORTEST)))
-            seconds = min(usual) + share * (max(usual) - min(usual))
-        distances = [0.0 if task.seconds is None else abs(task.seconds - seconds) for task in self._good]
-        limit = min(distances) + SIMILAR if measure else max(SLOW, min(distances))
-        fitting = [number for number, distance in enumerate(distances) if distance <= limit]
-        with self._lock:
-            fitting.sort(key=lambda number: (self._uses[number], distances[number]))
-            if not equal and not any(NUMBER.search(text(self._good[each].body)) for each in fitting):
-                count = min(count, len(fitting))
-            return [self._use(fitting[number % len(fitting)]) for number in range(count)]
-
-    def all(self) -> list[SampleTask]:
-        """Return each task of the file, if there are not too many."""
-        with self._lock:
-            return [self._use(number) for number in range(min(len(self._good), MOST_AT_A_TIME))]
-
-    def _use(self, number: int) -> SampleTask:
-        self._uses[number] += 1
-        return self._filled_in(self._good[number], repeated=self._uses[number] > 1)
-
-    def _filled_in(self, task: SampleTask, *, repeated: bool = False) -> SampleTask:
-        """Return the task as a message of its own: with a new number, or at least a new ``message_id``."""
-        number = str(next(self._numbers))
-        body = NUMBER.sub(number, task.body.decode("utf-8", "surrogateescape")).encode(
-            "utf-8", "surrogateescape"
+    def advice_on_tasks(self) -> str:
+        """Return how to give the worker tasks by which it can be judged; "" if these tasks lack nothing."""
+        return (
+            "Record tasks from your own producer with --sender, or list them in a file with --tasks. The judge's own"
+            " tasks state their duration in payload.seconds; with --texts, each dot stands for a second."
         )
-        properties = copy.copy(task.properties)
-        for name, value in vars(task.properties).items():
-            setattr(properties, name, _with_number(value, number))
-        if repeated and properties.message_id == task.properties.message_id is not None:
-            properties.message_id = fresh_id()
-        repeated = repeated and body == task.body
-        return replace(task, body=body, properties=properties, repeated=repeated, from_user=True)
-
-    def with_known_ids(self, task: SampleTask, *, same_message_id: bool) -> SampleTask:
-        new = replace(task, properties=copy.copy(task.properties), repeated=True)
-        if not same_message_id:
-            new.properties.message_id = fresh_id()
-        return new
-
-    def impossible(self) -> SampleTask:
-        """Return the user's own task that fails, or bytes that are no text."""
-        return self._filled_in(self._failing[0]) if self._failing else not_text()
 
 
 def not_text() -> SampleTask:
     """Return a message that is neither text nor JSON."""
     return replace(_message("", 0.0, f"impossible-{fresh_id()}"), body=b"\xff\xfe\x00", fails=True)
-
-
-def _with_number(value: Any, number: str) -> Any:
-    if isinstance(value, dict):
-        return {key: _with_number(each, number) for key, each in value.items()}
-    return value.replace("{number}", number) if isinstance(value, str) else value
 
 
 def _job(job_id: str, operation: str, **payload: float) -> str:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping
 
 import pika
 
 from labkit.clients import program_environment
 from labkit.clients.program import Program
-from labkit.judge.program_arguments import fill_placeholders
+from labkit.judge.frameworks import is_helper_queue
+from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.task_log import TaskLog
 from labkit.management.api_objects import Queue
 from labkit.tap import amqp_events
@@ -21,6 +22,8 @@ from labkit.words import called, plain
 QUEUE_VARIABLES = ("QUEUE", "QUEUE_NAME", "AMQP_QUEUE", "RABBITMQ_QUEUE")
 FETCH_INTERVAL = 5.0  # seconds in which a program that fetches its tasks does so again
 MOST_QUOTED = 240  # characters of its output
+# Colors, cursor movements and hyperlinks
+_ESCAPE_SEQUENCE = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(\x07|\x1b\\)|\([0-~])")
 _MARKER = re.compile(r"[~^]+")
 _STACK_FRAME = re.compile(
     r"at .*(:\d+\)?|\((Native Method|Unknown Source)\))|from \S+:\d+:in .*|\.{3} \d+ more"
@@ -34,18 +37,21 @@ class TappedProgram(Program):
     """The program that ``command`` starts, called ``name``; ``log`` records what it does with its tasks.
 
     ``heartbeat`` (seconds) is what RabbitMQ proposes to it; with ``heartbeat_in_url`` its address asks for that, too.
+    ``variables`` are added to its environment.
     """
 
     def __init__(
         self,
         name: str,
-        command: Sequence[str],
+        command: WorkerCommand,
         *,
         parameters: pika.ConnectionParameters,
         log: TaskLog,
         heartbeat: int | None = None,
         heartbeat_in_url: bool = False,
+        variables: Mapping[str, str] | None = None,
     ) -> None:
+        self.worker = command
         self._log = log
         self.wire = WireLog()  # what the program and RabbitMQ say to each other
         self.stopped_by_judge = False
@@ -56,8 +62,8 @@ class TappedProgram(Program):
             url = program_environment.url_with_password(self.tap.parameters)
             environment = program_environment.environment(url, self.tap.parameters)
             environment |= dict.fromkeys(QUEUE_VARIABLES, log.queue)
-            words = [fill_placeholders(word, name=name, queue=log.queue, url=url) for word in command]
-            super().__init__(name, words, environment)
+            words, own_variables = command.filled_in(name=name, queue=log.queue, url=url)
+            super().__init__(name, words, {**environment, **own_variables, **(variables or {})})
         except BaseException:
             self.tap.close()
             raise
@@ -104,7 +110,8 @@ class TappedProgram(Program):
         """Return another queue than the trial's from which it consumes and others may, too; "" if there is none."""
         declared = self.wire.all(amqp_events.QueueDeclared)
         private = {each.queue for each in declared if each.settings.private}
-        return next(iter(sorted(self.wire.queues - private - {self._log.queue})), "")
+        others = sorted(self.wire.queues - private - {self._log.queue})
+        return next((queue for queue in others if not is_helper_queue(queue)), "")
 
     @property
     def refusal(self) -> tuple[int, str] | None:
@@ -155,10 +162,10 @@ class TappedProgram(Program):
 def last_message(output: str) -> str:
     """Return the last line about an error, or else the last line that says something.
 
-    The lines of a stack trace below an error in Java, Node or Ruby are left out.
+    The lines of a stack trace below an error in Java, Node or Ruby are left out, and so are color codes.
     """
     lines: list[str] = []
-    for line in filter(None, map(str.strip, output.splitlines())):
+    for line in filter(None, map(str.strip, _ESCAPE_SEQUENCE.sub("", output).splitlines())):
         if _MARKER.fullmatch(line):  # it marks a place in the source line above it
             del lines[-1:]
         elif not _STACK_FRAME.fullmatch(line):

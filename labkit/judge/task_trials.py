@@ -5,14 +5,7 @@ from __future__ import annotations
 import time
 
 from labkit.judge.trial_runner import RETURN_TIMEOUT, STUCK_AFTER, TrialRunner
-from labkit.judge.unfinished import (
-    AUTOMATIC,
-    advice_on_tasks,
-    expect_done,
-    expect_held_task,
-    too_quick,
-    why_unfinished,
-)  # fmt: skip
+from labkit.judge.unfinished import AUTOMATIC, expect_done, expect_held_task, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, not_shown, passed
 from labkit.words import plural
 
@@ -96,7 +89,7 @@ def repeated_ids(runner: TrialRunner) -> TrialResult:
                 " message again; otherwise tasks are lost.",
             )
         if task.repeated:
-            return not_shown("it drops a task whose content it knows", advice_on_tasks(runner))
+            return not_shown("it drops a task whose content it knows", runner.source.advice_on_tasks())
         milliseconds = history.answered_after * 1000
         return failed(
             f"it answered a new task within {milliseconds:.0f} ms, without work: it knew an id in it",

@@ -9,6 +9,7 @@ from typing import Any
 
 from labkit.errors import CancelledError, LabError
 from labkit.judge.advice import advice
+from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.sample_tasks import SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TaskDelivery, TaskLog, TriedTask
@@ -59,7 +60,7 @@ class TrialRunner:
     def __init__(
         self,
         queue: TrialQueue,
-        command: Sequence[str],
+        command: WorkerCommand,
         source: TaskSource,
         *,
         supervised: bool = False,
@@ -67,7 +68,7 @@ class TrialRunner:
         time_limit: float | None = None,
     ) -> None:
         self.time_limit = time_limit  # the worker's own limit per task in seconds, if the user has named it
-        self.queue, self._command, self.source, self.supervised = queue, command, source, supervised
+        self.queue, self.command, self.source, self.supervised = queue, command, source, supervised
         self._cancelled = cancelled or threading.Event()
         self.log = TaskLog(queue.name)
         self.programs: list[TappedProgram] = []
@@ -105,7 +106,7 @@ class TrialRunner:
 
     def _start(self, name: str) -> TappedProgram:
         program = TappedProgram(
-            name, self._command, parameters=self.queue.parameters, log=self.log, **self._settings
+            name, self.command, parameters=self.queue.parameters, log=self.log, **self._settings
         )
         self.programs.append(program)
         return program
@@ -261,4 +262,4 @@ class TrialRunner:
 
     def advise(self, topic: str, program: TappedProgram | None = None) -> str:
         """Return what to change, in the terms of the client library that the program (default: the first) uses."""
-        return advice(topic, (program or self.programs[0]).wire if self.programs else None)
+        return advice(topic, program or next(iter(self.programs), None))

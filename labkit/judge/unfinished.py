@@ -46,21 +46,8 @@ def expect_held_task(runner: TrialRunner) -> tuple[TappedProgram, TaskDelivery]:
     raise DecidedError(why_unfinished(runner))
 
 
-def advice_on_tasks(runner: TrialRunner) -> str:
-    """Return how to give the program tasks by which it can be judged."""
-    if runner.source.from_user:
-        return (
-            'In the file of --tasks, say how long each task takes: {"body": …, "seconds": 1.5}. Use some of 0.5 to 2'
-            " seconds. If your program remembers tasks, write {number} where a task has its own number."
-        )
-    return (
-        "Give it tasks that it works on, with how long they take: --tasks FILE. The judge's own tasks say how long they"
-        " take in payload.seconds; with --texts a dot is a second."
-    )
-
-
 def too_quick(runner: TrialRunner) -> TrialResult:
-    return not_shown("all tasks were done before anything could be tried", advice_on_tasks(runner))
+    return not_shown("all tasks were done before anything could be tried", runner.source.advice_on_tasks())
 
 
 def why_unfinished(runner: TrialRunner, topic: str = "ack") -> TrialResult:
@@ -98,10 +85,10 @@ def why_unfinished(runner: TrialRunner, topic: str = "ack") -> TrialResult:
         return failed(f"{what}. {program.last_output}", runner.advise("limit", program))
     if tried := next((task for task in undone if task.attempts > 1), None):
         what = f"after {tried.attempts} attempts it was still trying {tried.task}. {program.last_output}"
-        return not_shown(what, advice_on_tasks(runner))
+        return not_shown(what, runner.source.advice_on_tasks())
     if undone and all(task.task.repeated and (task.held or task.rejected) for task in undone):
         what = f"it did not do {undone[0].task}, which was there before: it may remember it. {program.last_output}"
-        return not_shown(what, advice_on_tasks(runner))
+        return not_shown(what, runner.source.advice_on_tasks())
     if held := [task for task in tasks if task.held]:
         what = f"{program.name} holds {plural(len(held), 'task')} and does not acknowledge. {program.last_output}"
         if not any(delivery.answer == "ack" for delivery in runner.log.deliveries(program.wire)):

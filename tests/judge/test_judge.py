@@ -89,6 +89,7 @@ queue = channel.quorum_queue(ENV['QUEUE'])
         ("job 1 done at last\n", "job 1 done at last"),
         ("begun\nat 12:00 job 1 was done", "at 12:00 job 1 was done"),
         ("", ""),
+        ("\x1b[31m[Nest] \x1b[38;5;3mERROR\x1b[39m no handler\x1b[0m\n\x1b[0m\n", "[Nest] ERROR no handler"),
     ],
 )
 def test_the_last_message_of_a_program_is_found_above_its_stack_trace(output, last):

@@ -9,7 +9,6 @@ import pytest
 from waiting import PATIENCE
 
 from labkit.errors import UsageError
-from labkit.judge.advice import advice
 from labkit.judge.program_arguments import fill_placeholders, split_command
 from labkit.judge.sample_tasks import SampleTask
 from labkit.judge.task_log import REQUEUED, TaskLog
@@ -129,34 +128,6 @@ def test_a_redelivered_task_may_be_done_if_its_first_program_went_on(log, monkey
     log.listener(second)(2, delivered(b"one", redelivered=True))
     log.listener(second)(2, amqp_events.Answered(1, 1, "ack"))
     assert task.may_be_done(1.0) is not killed
-
-
-@pytest.mark.parametrize(
-    ("product", "platform", "ack"),
-    [
-        ("Pika Python Client Library", "Python 3.11.7", "channel.basic_ack(method.delivery_tag)"),
-        ("aiormq", "CPython 3.11.7", "await message.ack()"),
-        ("py-amqp", "", "message.ack()"),
-        ("amqplib", "Node.JS v20.1.0", "channel.ack(message)"),
-        ("RabbitMQ", "Java", "channel.basicAck(envelope.getDeliveryTag(), false)"),
-        ("AMQP 0.9.1 Client", "golang", "delivery.Ack(false)"),
-        ("Bunny", "ruby 3.3.0", "channel.ack(delivery_info.delivery_tag)"),
-        ("RabbitMQ", ".NET", "await channel.BasicAckAsync(ea.DeliveryTag, false)"),
-        ("AMQPLib", "PHP", "$message->ack()"),
-        ("something new", "", "basic.ack"),
-    ],
-)
-def test_the_advice_names_the_calls_of_the_client_library(product, platform, ack):
-    wire = WireLog()
-    wire.record(1, amqp_events.LoggedIn("Ada", product, None, platform))
-    assert ack in advice("ack", wire)
-
-
-def test_celery_is_recognised_by_its_queues():
-    wire = WireLog()
-    wire.record(1, amqp_events.LoggedIn("Ada", "py-amqp", None))
-    wire.record(1, amqp_events.Subscribed(1, "tag", "celery@host.celery.pidbox", True, 0))
-    assert "task_acks_late" in advice("early", wire)
 
 
 @pytest.mark.parametrize(
