@@ -9,6 +9,7 @@ LONGEST = (
     "test_running.py",
     "test_notebooks.py",
     "test_brokers_node.py",
+    "test_production_worker.py",
     "test_browser.py",
     "test_fresh_clone.py",
     "test_node_data.py",

@@ -1,4 +1,4 @@
-"""Copy the production programs to the learner's folder, without ever overwriting an edited one. Standard library only."""
+"""Copy the production programs to the learner's folder, never overwriting an edited one. Standard library only."""
 
 from __future__ import annotations
 

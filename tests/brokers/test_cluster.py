@@ -9,7 +9,8 @@ from types import SimpleNamespace
 import pika
 import pytest
 from family import listening
-from waiting import until
+from production.deployment import Deployment
+from waiting import PATIENCE, until
 
 from labkit import brokers, management, tasks
 from labkit.bench import cluster as cluster_bench
@@ -196,8 +197,19 @@ def nodes_of(api, client):
     return [row["node"].partition("@")[0].rpartition("-")[2] for row in rows]
 
 
+def shop_on_node(cluster, api, node, folder):
+    """Return a deployment whose queues the production worker has declared on this node. No worker is running."""
+    shop = Deployment(cluster, "shop", folder)
+    shop.url = cluster.addresses[node].amqp
+    shop.start(constants={"RETRY_DELAYS": ()}).stop(PATIENCE)
+    for name in (shop.queue, shop.failed):
+        until(lambda name=name: api.queue(name).online == CLUSTER, f"all members of {name}")
+        assert api.queue(name).leader == node
+    return shop
+
+
 @pytest.fixture(scope="module")
-def outage(shared_cluster):
+def outage(shared_cluster, tmp_path_factory):
     """What happened when the node of a queue's leader was killed, to which two clients were connected.
 
     A producer and a worker process were at work. The node stays down for the tests that use this.
@@ -215,6 +227,7 @@ def outage(shared_cluster):
         for name in ("orders", "orphaned"):
             declare(cluster, name, node=seen.node)
             until(lambda name=name: api.queue(name).online == CLUSTER, f"all members of {name}")
+        seen.shop = shop_on_node(cluster, api, seen.node, tmp_path_factory.mktemp("shop"))
         seen.leaders = [api.queue("orders").leader, *(queue.leader for queue in api.queues("orders"))]
         seen.before = cluster.raft("orders")
         sync_queue_tables(cluster)
@@ -260,6 +273,20 @@ def test_a_worker_process_reconnects_to_another_node(outage):
     assert counts.done_elsewhere + counts.handed_over == 100, counts
     assert {f"Done 'task {number} .'" for number in range(1, 101)} <= printed_lines(outage.worker)
     assert "Trying again" in outage.worker.output, outage.worker.output
+
+
+def test_the_production_worker_loses_no_failed_task_while_that_queues_node_is_down(outage):
+    shop = outage.shop
+    shop.url = outage.cluster.addresses[outage.others[0]].amqp
+    for name in (shop.queue, shop.failed):
+        until(lambda name=name: outage.api.queue(name).leader in outage.others, f"a new leader of {name}")
+    try:
+        shop.start("raise worker.PermanentError", {"RETRY_DELAYS": ()})
+        shop.publish("order 1", "order 2", "order 3")
+        assert sorted(shop.take(shop.failed, 3)) == ["order 1", "order 2", "order 3"]
+    finally:
+        shop.stop_programs()
+    assert outage.cluster.up() == outage.others, "the node was down all along"
 
 
 def test_a_remote_cluster_works_while_one_of_its_addresses_is_down(outage, monkeypatch):
