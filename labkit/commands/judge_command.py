@@ -34,17 +34,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--arguments",
-        default="{name} {queue}",
         metavar="TEXT",
-        help="the program's arguments; {name}, {queue} and {url} are filled in (default: %(default)r)",
+        help="the program's arguments; {name}, {queue} and {url} are filled in (default: '{name} {queue}', or none"
+        " for celery, dramatiq, taskiq and faststream)",
     )
     parser.add_argument(
-        "--texts", action="store_true", help="send texts in which a dot is a second, instead of JSON"
-    )
-    parser.add_argument(
-        "--tasks",
-        metavar="FILE",
-        help="tasks that the program understands: a message a line, or JSON with body, properties and seconds",
+        "--env",
+        action="append",
+        type=_variable,
+        default=[],
+        metavar="NAME=VALUE",
+        help="set an environment variable for the program, such as RMQ_URL={url}; can be repeated",
     )
     parser.add_argument(
         "--queue",
@@ -70,6 +70,36 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--junit", type=Path, metavar="FILE", help="write the results as JUnit XML, too")
     parser.add_argument("--json", type=Path, metavar="FILE", help="write the results as JSON, too")
     arguments.add_url(parser)
+    _add_task_options(parser)
+
+
+def _add_task_options(parser: argparse.ArgumentParser) -> None:
+    app = parser.add_argument_group("tasks for Celery and dramatiq")
+    arguments.add_option(
+        app, "--task NAME", "the app's task or actor to run; the judge makes it as slow as needed"
+    )
+    arguments.add_option(
+        app, "--args JSON", "its arguments as a list, such as '[7]'; {number} is new in each task"
+    )
+    arguments.add_option(app, "--kwargs JSON", "its keyword arguments as an object")
+    arguments.add_option(
+        app, "--failing-args JSON", "arguments that make it fail (default: the judge raises an error)"
+    )
+    arguments.add_option(app, "--failing-kwargs JSON", "keyword arguments that make it fail")
+    other = parser.add_argument_group("tasks for any other program")
+    arguments.add_option(
+        other,
+        "--sender COMMAND",
+        "record what your own producer publishes; {seconds} and {number} are filled in",
+    )
+    arguments.add_option(other, "--failing-sender COMMAND", "a producer that publishes a task that fails")
+    arguments.add_option(other, "--save-tasks FILE", "save the recorded tasks, for use with --tasks")
+    arguments.add_option(
+        other, "--tasks FILE", "one message per line, or JSON with body, properties and seconds"
+    )
+    other.add_argument(
+        "--texts", action="store_true", help="publish text in which each dot is a second, not JSON"
+    )
 
 
 def run(args: argparse.Namespace) -> int:
@@ -99,7 +129,16 @@ def _judge(args: argparse.Namespace) -> Judgement:
             args.trials,
             arguments=args.arguments,
             texts=args.texts,
+            env=dict(args.env),
             tasks=args.tasks,
+            task=args.task,
+            args=args.args,
+            kwargs=args.kwargs,
+            failing_args=args.failing_args,
+            failing_kwargs=args.failing_kwargs,
+            sender=args.sender,
+            failing_sender=args.failing_sender,
+            save_tasks=args.save_tasks,
             queue=args.queue,
             supervised=args.supervised,
             time_limit=args.time_limit,
@@ -125,6 +164,14 @@ def status(found: Judgement) -> int:
 
 def _names(text: str) -> list[str]:
     return [name.strip() for name in text.split(",") if name.strip()]
+
+
+def _variable(text: str) -> tuple[str, str]:
+    """Return the name and the value of an environment variable (for argparse)."""
+    name, equals, value = text.partition("=")
+    if not name or not equals:
+        raise argparse.ArgumentTypeError("use NAME=VALUE, such as RMQ_URL={url}")
+    return name, value
 
 
 def _object(text: str) -> dict[str, Any]:

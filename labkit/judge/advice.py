@@ -7,9 +7,10 @@ advice.json has four parts:
 ``terms``       each library's calls and settings
 ``libraries``   how libraries introduce themselves, in lowercase: part of the product, part of the platform, our name
 
-Advice is a string, or a list of steps: ["conditions", "text"]. A step is included if all of its conditions hold. Each
-is a fact about the program, or "!" and a fact that must not hold; "otherwise" means that no earlier step applies.
-That is how a setting that is already in effect stays out of the advice.
+Advice is a string, "=topic" for the same advice as for another topic, or a list of steps: ["conditions", "text"].
+A step is included if all of its conditions hold. Each is a fact about the program, or "!" and a fact that must not
+hold; "otherwise" means that no earlier step applies. That is how a setting that is already in effect stays out of
+the advice.
 """
 
 from __future__ import annotations
@@ -33,15 +34,13 @@ def _texts() -> Any:
     return json.loads(Path(__file__).with_name("advice.json").read_text(encoding="utf-8"))
 
 
-def advice(topic: str, program: TappedProgram | WireLog | None) -> str:
+def advice(topic: str, program: TappedProgram | None) -> str:
     """Return what to change in the program; ``topic`` is one of the topics in advice.json."""
     if program is None:
         return advice_text(topic)
-    if isinstance(program, WireLog):
-        return advice_text(topic, frameworks.recognize(program, ""), _library_of(program))
     framework = program.worker.framework or frameworks.recognize(program.wire, program.output)
     facts = program.worker.settings | _facts_in_traffic(program)
-    return advice_text(topic, framework, _library_of(program.wire), facts)
+    return advice_text(topic, framework, library_of(program.wire), facts)
 
 
 def advice_text(
@@ -50,7 +49,7 @@ def advice_text(
     """Return the advice for a program with this framework and library, of which these ``facts`` are known."""
     own_advice = _texts()["frameworks"].get(framework, {})
     entry = own_advice.get(topic, _texts()["clients"][topic])
-    if isinstance(entry, str) and entry.startswith("="):  # the same as for another topic
+    if isinstance(entry, str) and entry.startswith("="):
         entry = own_advice[entry[1:]]
     steps = [["", entry]] if isinstance(entry, str) else entry
     sentences: list[str] = []
@@ -89,7 +88,8 @@ def _facts_in_traffic(program: TappedProgram) -> set[str]:
     return {fact for fact, holds in facts.items() if holds}
 
 
-def _library_of(wire: WireLog) -> str:
+def library_of(wire: WireLog) -> str:
+    """Return our name for the client library that has logged in on this wire."""
     client = wire.latest(amqp_events.LoggedIn)
     if client is None:
         return ANY_LIBRARY

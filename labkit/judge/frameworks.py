@@ -74,6 +74,12 @@ def recognize(wire: WireLog, output: str) -> str:
     return ""
 
 
+def task_name(body: bytes, properties: pika.BasicProperties) -> str | None:
+    """Return the Celery task or the dramatiq actor that a message calls; None for other messages."""
+    name = (properties.headers or {}).get("task") or _json_object(body).get("actor_name")
+    return name if isinstance(name, str) else None
+
+
 def _task_id(body: bytes, headers: Mapping[Any, Any] | None) -> object:
     if headers and "task" in headers:  # Celery
         return headers.get("id")

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import importlib.util
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from labkit.words import split_words
 INTERPRETERS = {
     ".js": "node", ".mjs": "node", ".cjs": "node", ".rb": "ruby", ".php": "php", ".java": "java", ".jar": "java -jar",
 }  # fmt: skip
+PYTHON_COMMANDS = ("celery", "dramatiq", "taskiq", "faststream")  # each also runs with "python -m"
 _PLACEHOLDER = re.compile(r"\{(name|queue|url)\}")
 
 
@@ -44,9 +46,6 @@ class WorkerCommand:
         words = [fill_placeholders(word, **values) for word in self.words]
         variables = {name: fill_placeholders(text, **values) for name, text in self.variables.items()}
         return words, variables
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self.words)
 
 
 def program_name(command: str | Path | Sequence[object]) -> str:
@@ -77,7 +76,16 @@ def split_command(command: object, arguments: str) -> list[str]:
         with ignoring(ValueError):
             if len(words := split_words(command)) > 1:
                 command = words
+    if isinstance(command, list) and command and _is_only_in_this_python(command[0]):
+        command = [program_lookup.console_python(), "-m", *command]
     return program_lookup.command_line(command, argument_words)
+
+
+def _is_only_in_this_python(executable: object) -> bool:
+    """Return True for a framework's command that isn't on the PATH because its environment isn't activated."""
+    if executable not in PYTHON_COMMANDS or program_lookup.find_executable(str(executable)):
+        return False
+    return importlib.util.find_spec(str(executable)) is not None
 
 
 def fill_placeholders(word: str, **values: str) -> str:

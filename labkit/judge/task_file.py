@@ -20,7 +20,17 @@ from labkit.log import ignoring
 from labkit.tasks import JSON
 from labkit.words import brief
 
-TASK_KEYS = {"body", "body_base64", "properties", "seconds", "fails", "ids", "exchange", "routing_key"}
+TASK_KEYS = {
+    "body",
+    "body_base64",
+    "properties",
+    "seconds",
+    "fails",
+    "ids",
+    "queue",
+    "exchange",
+    "routing_key",
+}
 MIN_ID_LENGTH = 8  # a shorter id may also occur in a message by chance
 PROPERTIES = tuple(vars(pika.BasicProperties()))
 EXAMPLE = 'A line is a message, or describes it: {"body": {"order": 7}, "properties": {"type": "order"}, "seconds": 2}.'
@@ -109,12 +119,13 @@ def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str)
         if not isinstance(task_id, str) or len(task_id) < MIN_ID_LENGTH or not task.contains(task_id):
             do = f"List strings of at least {MIN_ID_LENGTH} characters that occur in the message."
             raise _refused(f'{where}: "ids" contains {brief(task_id)}', do)
-    for key in ("exchange", "routing_key"):
+    for key in ("queue", "exchange", "routing_key"):
         name = description.get(key, "")
         if not isinstance(name, str) or len(name.encode("utf-8", "replace")) > 255:
             raise _refused(f'{where}: "{key}" is {brief(name)}', "Use a string of at most 255 bytes.")
     routing_key = description.get("routing_key", "" if "exchange" in description else None)
-    return replace(task, ids=tuple(ids), exchange=description.get("exchange", ""), routing_key=routing_key)
+    task = replace(task, ids=tuple(ids), queue=description.get("queue", ""))
+    return replace(task, exchange=description.get("exchange", ""), routing_key=routing_key)
 
 
 def _binary_message(encoded: Any, where: str) -> UserTask:
@@ -149,6 +160,8 @@ def _description(task: UserTask) -> dict[str, Any]:
         description["fails"] = True
     if task.ids:
         description["ids"] = list(task.ids)
+    if task.queue:
+        description["queue"] = task.queue
     if task.routing_key is not None:
         description |= {"exchange": task.exchange, "routing_key": task.routing_key}
     return description

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from pika.exceptions import AMQPError, UnroutableError
+from pika.exceptions import AMQPError, ChannelClosedByBroker, UnroutableError
 
 from labkit import management
 from labkit.brokers import Broker
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.judge.sample_tasks import SampleTask
+from labkit.judge.user_tasks import UserTask
 from labkit.lab import virtual_host
 from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
@@ -20,6 +21,7 @@ from labkit.tasks import fresh_id
 from labkit.trial import TrialQueues
 
 VHOST_TIMEOUT, VHOST_INTERVAL = 300.0, 0.5  # seconds until one must be free, and between two attempts
+USE_OWN_BROKER = "Use a broker on which the judge can create virtual hosts, such as the lab's own."
 
 
 @dataclass
@@ -56,6 +58,9 @@ class TrialQueue:
         if not self.in_own_vhost and known.others is None:
             with ignoring(LabError), management.of(broker) as api:
                 known.others = {queue.name for queue in api.queues()}
+        if known.name and not self.is_free(known.name):
+            what = f"The queue {known.name!r} may already exist on this broker and contain real tasks."
+            raise UsageError(what, do=USE_OWN_BROKER, field="broker")
         self.parameters = self.broker.parameters("judge")
         self._queues = TrialQueues(self.parameters)
         self._arguments, self.user_knows = {"x-queue-type": "classic", **(arguments or {})}, bool(arguments)
@@ -72,6 +77,18 @@ class TrialQueue:
     def is_free(self, name: str) -> bool:
         """Return True if no other program can have tasks in a queue of this name."""
         return self.in_own_vhost or (self.known.others is not None and name not in self.known.others)
+
+    def taken_names(self) -> list[str] | None:
+        """Return the queues in which other programs can have tasks; None if that could be any queue."""
+        if self.in_own_vhost:
+            return []
+        return None if self.known.others is None else sorted(self.known.others)
+
+    def expect(self, name: str) -> None:
+        """Let further trials use this queue, which the program declares itself."""
+        self.known.declared_by_program = True
+        if name != self.name:  # otherwise the program takes the name from the judge
+            self.known.name = name
 
     def close(self, declared: Iterable[str]) -> None:
         """Delete the queue, and the virtual host with all that the program has ``declared``."""
@@ -100,8 +117,31 @@ class TrialQueue:
 
     def publish(self, tasks: Sequence[SampleTask]) -> None:
         """Publish the tasks. If the queue does not exist, they are lost, as any client's would be."""
+        if not self.in_own_vhost:  # an exchange there may also lead to real queues
+            self._publish_directly(tasks)
+            return
+        for task in tasks:
+            if not self._publish_by_route(task):
+                self._publish_directly([task])
+
+    def _publish_directly(self, tasks: Sequence[SampleTask]) -> None:
         with ignoring(UnroutableError):
             self._queues.publish(self.name, [(task.body, task.properties) for task in tasks])
+
+    def _publish_by_route(self, task: SampleTask) -> bool:
+        """Publish the task to its own exchange, since a program may pick its handler by the routing key.
+
+        Return False if that doesn't lead to a queue: a trial may have deleted the queue together with its bindings.
+        """
+        if isinstance(task, UserTask) and task.routing_key is not None:
+            with ignoring(UnroutableError, ChannelClosedByBroker):
+                channel = self._queues.channel
+                channel.confirm_delivery()
+                channel.basic_publish(
+                    task.exchange, task.routing_key, task.body, task.properties, mandatory=True
+                )
+                return True
+        return False
 
     def ready_count(self) -> int:
         """Return how many tasks wait in the queue; none if RabbitMQ has deleted it."""

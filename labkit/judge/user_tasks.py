@@ -35,10 +35,12 @@ class UserTask(SampleTask):
     """One of the user's messages, which may contain placeholders.
 
     ``ids`` are strings in it that are replaced in each copy. Without a ``routing_key`` it is published straight to the
-    worker's queue. If it contains {seconds}, then ``seconds`` is the shortest time that it can take.
+    worker's queue; ``queue`` says which one, for a worker that has several. If it contains {seconds}, then
+    ``seconds`` is the shortest time that it can take.
     """
 
     ids: tuple[str, ...] = ()
+    queue: str = ""
     exchange: str = ""
     routing_key: str | None = None
 
