@@ -11,7 +11,7 @@ from labkit.charts.colours import BLUE, ORANGE, VERMILLION, ink_on
 from labkit.charts.text_metrics import width_of
 from labkit.words import listed, plural
 
-ONCE = Style("exactly once", BLUE)
+ONCE = Style("once", BLUE)
 REPEATED = Style("more than once", ORANGE, "//")
 MISSING = Style("missing", VERMILLION, "xx")
 ROW_HEIGHT = 0.5  # inches

@@ -37,15 +37,16 @@ def bad_week(
     """Run three workers on ``orders`` orders while the chosen faults happen, and return the shop and the run.
 
     The faults kill Ada, drop one of Ben's acknowledgements, and restart the broker. The mail server stalls the workers
-    before each fault, so that it hits them in the middle of an order.
+    before each fault, so that it hits them in the middle of an order. Ada dies at the worst moment: her email has
+    been accepted, but she doesn't know that yet.
     """
     checks.whole("orders", orders, least=MIN_ORDERS)
     open_shop, tap = shop(lab), lab.tap()
     ada, *_ = start_service(lab, program, "Ada", "Ben", "Cleo")
     lab.publish(QUEUE, open_shop.orders(orders))
-    lab.wait(lambda: len(open_shop.mails) > 3, "the first mails")
-    with open_shop.stalled():
-        lab.wait(lambda: open_shop.busy == 3, "an order in the hands of each worker")
+    lab.wait(lambda: len(open_shop.emails) > 3, "the first emails")
+    with open_shop.withholding_replies():
+        lab.wait(lambda: open_shop.unanswered == 3, "an email from each worker")
         if kill_worker:
             ada.kill()
         if drop_ack:

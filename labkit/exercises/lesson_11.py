@@ -1,4 +1,4 @@
-"""Lesson 11, effects exactly once: an exercise for a program whose orders may be done twice."""
+"""Lesson 11, idempotent jobs: an exercise for a program whose orders may be done twice."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def describe_damage(effects: Effects, orders: int) -> str:
 
 
 def describe_missing(effects: Effects, orders: int) -> str:
-    """Return which effects of orders 1 to ``orders`` don't exist, such as "one sale and 2 mails", or "nothing"."""
+    """Return which effects of orders 1 to ``orders`` don't exist, such as "one sale and 2 emails", or "nothing"."""
     missing = []
     for kind, counts in effects.items():
         absent = sum(not counts[str(order)] for order in range(1, orders + 1))
@@ -70,7 +70,7 @@ def once(file: str | Path) -> str:
             _try_orders(shop, home)
         finally:
             shop.close()
-    return "However often an order is delivered, each of its effects exists once."
+    return "Repeating an order adds no second sale or email, and an order that failed halfway gets finished."
 
 
 def _try_orders(shop: Shop, home: Path) -> None:
@@ -86,11 +86,11 @@ def _try_orders(shop: Shop, home: Path) -> None:
     with closed_port() as port:
         expect(
             _do(shop, home, "3", port=str(port)),
-            "The mail server was down, and orders.do said nothing of it. So the worker would acknowledge the order.",
+            "The mail server was down, but do() didn't raise an error, so the worker would acknowledge the order.",
         )
     if error := _do(shop, home, "3"):
         raise Wrong(f"Order 3 had failed in the middle. When it was done again: {error}")
-    _each_once(shop, "3", "Order 3 failed after its sale, before its mail. Then it was done again")
+    _each_once(shop, "3", "Order 3 failed after its sale, before its email. Then it was done again")
 
 
 def _do(shop: Shop, home: Path, order_id: str, port: str = "") -> str:
@@ -113,7 +113,10 @@ def _do(shop: Shop, home: Path, order_id: str, port: str = "") -> str:
 
 def _each_once(shop: Shop, order_id: str, trial: str) -> None:
     """Raise Wrong unless each effect of the order exists exactly once."""
-    counts = {kind: found[order_id] for kind, found in shop.effects.items()}
+    counts = {kind: by_order[order_id] for kind, by_order in shop.counts.items()}
     missing = [f"no {kind}" for kind, count in counts.items() if not count]
     more = [f"{count} {kind}s" for kind, count in counts.items() if count > 1]
-    expect(not (missing or more), f"{trial}: there {'are' if more else 'is'} {listed(missing + more)} of it.")
+    problem = f"{trial}: it has {listed(missing + more)}."
+    if len(shop.emails) > len(shop.mails):
+        problem += " A Message-ID doesn't prevent a second email: only some mailboxes hide the duplicate."
+    expect(not (missing or more), problem)

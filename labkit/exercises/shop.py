@@ -1,4 +1,4 @@
-"""Lesson 11: a shop whose orders leave pictures, sales and mails, which can be counted."""
+"""Lesson 11: a shop whose orders leave pictures, sales and emails, which can be counted."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from labkit.setup.ports import LOOPBACK
 from labkit.tasks import JSON, Task
 
 FOLDER = "shop"  # below the folder in which the programs run
-EFFECT = re.compile(r"\d+\.png|books\.db.*|photo\.jpg")  # files of an earlier run
+EFFECT = re.compile(r"(\d+|[0-9a-f-]{36})\.png|books\.db.*|photo\.jpg")  # files of an earlier run
 MAIL_SECONDS = 0.2  # that the mail server takes for a mail
 READY_TIMEOUT = 30.0  # seconds until the mail server must answer, also on a busy machine
 PHOTO_SIZE = (1600, 1200)  # pixels
 ORDER_ID = re.compile(r"\border (\S+)")  # in the subject of its mail
 
-Effects = dict[str, Counter[str]]  # by kind ("picture", "sale", "mail") and order: how many exist
+Effects = dict[str, Counter[str]]  # by kind ("picture", "sale", "email") and order: how many exist
 
 
 class _MailServer(Controller):
@@ -48,8 +48,7 @@ class _MailServer(Controller):
 class Shop:
     """A folder for the effects of orders, with a photo in it, and a mail server on loopback at ``port``.
 
-    The mail server keeps all mails, except duplicates: like mailboxes, it drops a mail whose Message-ID it knows.
-    https://www.rfc-editor.org/rfc/rfc7352#section-3
+    ``emails`` has every email that the mail server accepted, including duplicates, and ``counts`` counts all effects.
     """
 
     def __init__(self, home: Path) -> None:
@@ -62,10 +61,11 @@ class Shop:
                     file.unlink()
         photo = Image.effect_mandelbrot(PHOTO_SIZE, (-2.2, -1.2, 1, 1.2), 60)
         ImageOps.colorize(photo, "#0b2a4a", "#ffffff", "#e69f00").save(self.folder / "photo.jpg")
-        self.mails: list[EmailMessage] = []  # oldest first
-        self._known: set[str] = set()
-        self.busy = 0  # clients that wait for the answer of the mail server
+        self.emails: list[EmailMessage] = []  # oldest first
+        self.busy = 0  # clients that are waiting to hand over an email
+        self.unanswered = 0  # clients that don't know yet that their email was accepted
         self._stalled = False
+        self._withholding = False
         # Windows' default loop logs an error when a worker is killed in the middle of an email.
         loop = asyncio.SelectorEventLoop()
         self._server = _MailServer(self, hostname=LOOPBACK, port=0, loop=loop, ready_timeout=READY_TIMEOUT)
@@ -86,6 +86,15 @@ class Shop:
         finally:
             self._stalled = False
 
+    @contextlib.contextmanager
+    def withholding_replies(self) -> Iterator[None]:
+        """Accept emails, but don't tell their senders until the block ends."""
+        self._withholding = True
+        try:
+            yield
+        finally:
+            self._withholding = False
+
     async def handle_MAIL(
         self, server: object, session: object, envelope: Any, address: str, options: list[str]
     ) -> str:
@@ -101,13 +110,16 @@ class Shop:
         return "250 OK"
 
     async def handle_DATA(self, server: object, session: object, envelope: Any) -> str:
-        """Keep the mail, and return the answer to the client. Called by aiosmtpd."""
-        mail = message_from_bytes(envelope.content, policy=policy.default)
-        assert isinstance(mail, EmailMessage)
-        if (known := mail["Message-ID"]) in self._known:
-            return "250 Known already"
-        self._known |= {known} if known else set()
-        self.mails.append(mail)
+        """Store the email, and return the reply to the client. Called by aiosmtpd."""
+        email = message_from_bytes(envelope.content, policy=policy.default)
+        assert isinstance(email, EmailMessage)
+        self.emails.append(email)
+        self.unanswered += 1
+        try:
+            while self._withholding:
+                await asyncio.sleep(0.01)
+        finally:
+            self.unanswered -= 1
         return "250 OK"
 
     def orders(self, number: int) -> list[Task]:
@@ -120,14 +132,33 @@ class Shop:
         return Task(order_id, json.dumps(order).encode(), 1.0, "order", JSON)
 
     @property
-    def effects(self) -> Effects:
-        """Return which effects exist now, and how many of each order."""
-        matches = [ORDER_ID.search(str(mail["Subject"])) for mail in self.mails]
+    def counts(self) -> Effects:
+        """Return how many pictures, sales and emails each order has produced so far."""
         return {
             "picture": Counter(picture.stem for picture in self._pictures),
             "sale": Counter(str(order_id) for order_id, *_ in self._sales()),
-            "mail": Counter(match[1] for match in matches if match),
+            "email": _count_by_order(self.emails),
         }
+
+    @property
+    def mails(self) -> list[EmailMessage]:
+        """Return the emails as a mailbox that hides repeated Message-IDs shows them. Released notebooks use this."""
+        seen: set[str] = set()
+        shown = []
+        for email in list(self.emails):
+            message_id = email["Message-ID"]
+            if message_id in seen:
+                continue
+            if message_id:
+                seen.add(message_id)
+            shown.append(email)
+        return shown
+
+    @property
+    def effects(self) -> Effects:
+        """Return ``counts`` with ``mails`` under "mail", in place of the emails. Released notebooks use this."""
+        counts = self.counts
+        return {"picture": counts["picture"], "sale": counts["sale"], "mail": _count_by_order(self.mails)}
 
     def _sales(self) -> list[tuple[Any, ...]]:
         with contextlib.closing(sqlite3.connect(self.folder / "books.db", timeout=10)) as books:
@@ -157,9 +188,14 @@ class Shop:
         """Return a description of the newest effect of each kind."""
         pictures = [picture.name for picture in self._pictures]
         sales = [f"order {order_id}, {euros} euros" for order_id, euros, *_ in self._sales()]
-        mails = [f"to {mail['To']}: {mail['Subject']}" for mail in self.mails]
-        found = {"picture": pictures, "sale": sales, "mail": mails}
-        return {kind: each[-1] if each else "none" for kind, each in found.items()}
+        emails = [f"to {email['To']}: {email['Subject']}" for email in self.emails]
+        descriptions = {"picture": pictures, "sale": sales, "email": emails}
+        return {kind: texts[-1] if texts else "none" for kind, texts in descriptions.items()}
+
+
+def _count_by_order(emails: list[EmailMessage]) -> Counter[str]:
+    matches = [ORDER_ID.search(str(email["Subject"])) for email in emails]
+    return Counter(match[1] for match in matches if match)
 
 
 def shop(lab: Lab) -> Shop:

@@ -15,7 +15,7 @@ DIGESTS = {  # by lesson
     "07": "4075bf76fc34 7707cac835bc 7eba8fa5c822 9e87e0d253fc a92633c472a2 d87f9310af5a ddb700bc6a16"
     " 99c4345b16ed a29b83b7d185 c046ade6d89b",
     "11": "195ced74ffdc 1f3f3f6ff1c8 248d1a906291 71acaccfed41 9b09a0866359 b3873ef4f1ec c9319bcee719"
-    " ed9654ac7f09 09ba2fab3e03",
+    " ed9654ac7f09 09ba2fab3e03 ce9c99ccfa36 f00ce5cd1c27 39e3ec3f4d39",
 }
 
 LESSONS = {digest: lesson for lesson, digests in DIGESTS.items() for digest in digests.split()}
