@@ -23,12 +23,17 @@ texts = Texts("lesson_14")
 before, pager = texts.questions("before", "pager")
 
 
-def serve(lab: Lab) -> str:
-    """Start web.py with an empty queue and database, and return its address."""
+def serve(lab: Lab, program: str = "web.py") -> str:
+    """Start the web application with an empty queue and database, and return its address."""
     lab.queue("reports")
     Path("reports.db").unlink(missing_ok=True)
+    return start_server(lab, program)
+
+
+def start_server(lab: Lab, program: str = "web.py") -> str:
+    """Start one process of the web application, and return its address."""
     port = free_port()
-    (web,) = lab.program("web.py", arguments=[port])
+    (web,) = lab.program(program, arguments=[port])
     web.wait_for("Running on")
     return f"http://{LOOPBACK}:{port}"
 
@@ -42,9 +47,9 @@ def describe_response(response: requests.Response) -> str:
 
 
 def show_until_done(address: str) -> None:
-    """Print the status of a report whenever it has changed, until the report is done."""
+    """Print the status of a report whenever it has changed, until the report is done or has failed."""
     shown = ""
-    while not shown.startswith("done"):
+    while not shown.startswith(("done", "failed")):
         if (status := requests.get(address, timeout=5).json()["status"]) != shown:
             print(shown := status)
         time.sleep(STATUS_INTERVAL)

@@ -2,9 +2,10 @@
 
 import json
 import re
+import runpy
+import sqlite3
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import contextmanager
-from functools import partial
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import nbformat
@@ -47,20 +48,89 @@ def programs(tmp_path, monkeypatch):
 
 
 def test_the_page_shows_a_report_while_it_is_written(lab, programs, page):
-    page.goto(lesson_14.serve(lab))
+    page.goto(lesson_14.serve(lab, "website.py"))
     page.get_by_role("button", name="2026").click()
     page.get_by_text("waiting").wait_for()
     lab.program("report_worker.py", consumers="reports")
-    page.get_by_text("in work").wait_for()
-    page.get_by_text("done: 12 pages").wait_for()
+    page.get_by_text("in progress").wait_for()
+    page.get_by_text("done").wait_for()
     page.reload()
-    page.get_by_text("done: 12 pages").wait_for()
+    page.get_by_text("done").wait_for()
 
 
-def test_a_second_click_publishes_no_second_task(lab, programs):
-    order = partial(requests.post, f"{lesson_14.serve(lab)}/reports/2026", timeout=20)
-    assert [order().status_code for _ in range(3)] == [202] * 3
-    assert lab.depth("reports")[0] == 1
+def change_program(name, old, new):
+    source = Path(name).read_text(encoding="utf-8")
+    assert source.count(old) == 1
+    Path(name).write_text(source.replace(old, new), encoding="utf-8")
+
+
+def click(url):
+    return requests.post(url, timeout=PATIENCE).status_code
+
+
+def status(url):
+    return requests.get(url, timeout=PATIENCE).json()["status"]
+
+
+def test_simultaneous_clicks_in_several_processes_publish_one_task(lab, programs):
+    servers = [lesson_14.serve(lab), lesson_14.start_server(lab), lesson_14.start_server(lab)]
+    years = range(2000, 2030)
+    with ThreadPoolExecutor(len(servers)) as browser:
+        for year in years:
+            assert set(browser.map(click, [f"{server}/reports/{year}" for server in servers])) == {202}
+    assert click(f"{servers[0]}/reports/2000") == 202
+    assert click(f"{servers[0]}/reports/soon") == 405
+    assert lab.depth("reports")[0] == len(years)
+
+
+def test_a_report_that_raises_is_marked_as_failed_and_can_be_ordered_again(lab, programs):
+    change_program("report_worker.py", "time.sleep(2)", 'open("figures.csv").close()')
+    url = f"{lesson_14.serve(lab)}/reports/2026"
+    (worker,) = lab.program("report_worker.py", consumers="reports")
+    assert click(url) == 202
+    worker.wait_for("FileNotFoundError", PATIENCE)
+    until(lambda: status(url) == "failed", "the failure to be saved")
+    Path("figures.csv").touch()
+    assert click(url) == 202
+    until(lambda: status(url) == "done", "the second attempt")
+
+
+def test_a_report_is_requeued_while_the_worker_cannot_save_its_status(lab, programs):
+    change_program("report_worker.py", "time.sleep(2)", "pass")
+    url = f"{lesson_14.serve(lab)}/reports/2026"
+    assert click(url) == 202
+    with closing(sqlite3.connect("reports.db", isolation_level=None)) as database:
+        change_program("reports.py", "timeout=10", "timeout=0.1")
+        database.execute("begin immediate")
+        (worker,) = lab.program("report_worker.py", consumers="reports")
+        worker.wait_for("database is locked", PATIENCE)
+    until(lambda: status(url) == "done", "the report")
+
+
+def test_a_lost_confirm_does_not_turn_a_finished_report_into_a_failure(lab, programs):
+    # The message arrives, but publish() raises, and only after the worker is done.
+    fail_late = (
+        'publish("reports", str(year))\n'
+        '            while reports.status(year) != "done": pass\n'
+        "            raise TimeoutError"
+    )
+    change_program("web.py", 'publish("reports", str(year))', fail_late)
+    change_program("report_worker.py", "time.sleep(2)", "pass")
+    url = f"{lesson_14.serve(lab)}/reports/2026"
+    lab.program("report_worker.py", consumers="reports")
+    assert click(url) == 503
+    assert status(url) == "done"
+
+
+@pytest.mark.parametrize(("saved", "again"), [("waiting", True), ("in progress", True), ("done", False)])
+def test_a_report_that_is_stuck_for_ten_minutes_can_be_ordered_again(programs, saved, again):
+    reports = runpy.run_path("reports.py")
+    reports["save"](2026, saved)
+    reports["query"]("update reports set updated = updated - 300")
+    assert not reports["mark_waiting"](2026)
+    reports["query"]("update reports set updated = updated - 301")
+    assert reports["mark_waiting"](2026) is again
+    assert not reports["mark_waiting"](2026)
 
 
 def test_after_a_report_for_a_deleted_queue_the_next_one_is_in_the_queue(lab, programs):
