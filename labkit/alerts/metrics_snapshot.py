@@ -1,4 +1,4 @@
-"""Read the metrics of one moment: the broker's counters, and the depth and consumers of its queues.
+"""Read the metrics of one moment: the broker's totals, and the depth and activity of each queue.
 
 RabbitMQ's counters are up to date at once; its gauges (ready, unacked, consumers) are as old as its statistics, by
 default up to 5 s. So the queues themselves are asked for ready messages and consumers, with a passive declare.
@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
+from labkit.alerts.queue_activity import FAMILIES, ActivityTracker, QueueActivity
 from labkit.brokers import Broker, connect
 from labkit.brokers.connection import explain
 from labkit.earlier_names import earlier_names
@@ -21,7 +22,6 @@ from labkit.management.prometheus import GLOBAL
 
 UNACKNOWLEDGED = "rabbitmq_channel_messages_unacked"  # about a second old
 ALARMS = "rabbitmq_alarms_"
-OLDEST_TIMESTAMP = "rabbitmq_detailed_queue_head_message_timestamp"  # classic queues, if publishers set one
 COUNTS_DEAD_LETTERS = (3, 10)  # the first version of RabbitMQ that does
 # Without expired messages: those that wait for their next attempt expire on purpose.
 DEAD_LETTERED = tuple(f"{GLOBAL}dead_lettered_{why}_total" for why in ("rejected", "delivery_limit"))
@@ -34,6 +34,7 @@ class Snapshot:
     """The metrics at ``time`` (seconds). Counters are those of the whole broker since it started.
 
     ``queues`` has (ready, consumers) of each watched queue; ``unacknowledged`` is a gauge of the whole broker.
+    ``activity`` has each queue's own metrics, which ``only(queue)`` puts in place of the broker's.
     ``dead_lettered`` is 0 if RabbitMQ does not count it: see ``not_counted``. ``oldest`` is the age in seconds of the
     oldest ready message, 0 without a timestamp. While the broker is ``down`` there are no metrics.
     """
@@ -50,6 +51,7 @@ class Snapshot:
     oldest: float = 0.0
     down: bool = False
     not_counted: tuple[str, ...] = ()  # the fields of counters that this version of RabbitMQ does not have
+    activity: Mapping[str, QueueActivity] = field(default_factory=dict)
 
     @property
     def ready(self) -> int:
@@ -62,8 +64,20 @@ class Snapshot:
         return sum(consumers for _, consumers in self.queues.values())
 
     def only(self, queue: str) -> Snapshot:
-        """Return the snapshot with this queue alone; the counters remain those of the broker."""
-        return replace(self, queues={queue: self.queues[queue]} if queue in self.queues else {})
+        """Return a snapshot of this queue alone, with its own ``activity`` in place of the broker's totals."""
+        if queue not in self.queues:
+            return Snapshot(self.time, down=self.down)
+        alone = replace(self, queues={queue: self.queues[queue]}, activity={})
+        activity = self.activity.get(queue)
+        if activity is None:
+            return alone
+        return replace(
+            alone,
+            acknowledged=activity.acknowledged,
+            redelivered=activity.redelivered,
+            unacknowledged=activity.unacknowledged,
+            oldest=activity.oldest,
+        )
 
     @property
     def unattended(self) -> list[str]:
@@ -74,13 +88,16 @@ class Snapshot:
 class MetricsReader:
     """Take snapshots of these queues; for one thread. ``clock()`` returns the time in seconds.
 
+    If ``queues`` is None, a snapshot has every queue of the virtual host, with the depth that RabbitMQ last reported.
     ManagementError if the broker has no metrics, BrokerError if it does not answer AMQP.
     """
 
     def __init__(
-        self, broker: Broker, queues: Iterable[str], clock: Callable[[], float] = time.monotonic
+        self, broker: Broker, queues: Iterable[str] | None, clock: Callable[[], float] = time.monotonic
     ) -> None:
-        self.queues = list(queues)
+        self.queues = list(queues or ())
+        self._watches_all = queues is None
+        self._tracker = ActivityTracker()
         self._clock, self._vhost = clock, broker.vhost
         self._metrics = metrics_of(broker)
         self._parameters = broker.parameters("alerts")
@@ -89,6 +106,10 @@ class MetricsReader:
     def take(self) -> Snapshot:
         """Return the metrics now; a queue that does not exist has no messages and no consumers."""
         queues = {name: self._depth(name) for name in self.queues}
+        reported = self._tracker.update(self._metrics.detailed(*FAMILIES, vhost=self._vhost))
+        if self._watches_all:
+            queues = {name: (queue.ready, queue.consumers) for name, queue in reported.items()}
+        activity = {name: reported.get(name, QueueActivity()) for name in queues}
         total = self._metrics.totals(GLOBAL, UNACKNOWLEDGED, ALARMS)
 
         def sum_of(*names: str) -> int:
@@ -104,8 +125,9 @@ class MetricsReader:
             unroutable=sum_of(*UNROUTABLE),
             unacknowledged=sum_of(UNACKNOWLEDGED),
             alarms=sum_of(*(name for name in total if name.startswith(ALARMS))),
-            oldest=self._oldest(),
+            oldest=max((queue.oldest for queue in activity.values()), default=0.0),
             not_counted=() if total.keys() & set(DEAD_LETTERED) else ("dead_lettered",),
+            activity=activity,
         )
 
     def _depth(self, queue: str) -> tuple[int, int]:
@@ -118,17 +140,6 @@ class MetricsReader:
         except AMQPError as error:
             raise explain(error, self._parameters) from error
         return found.message_count, found.consumer_count
-
-    def _oldest(self) -> float:
-        now = time.time()
-        ages = [
-            now - metric.value
-            for metric in self._metrics.detailed("queue_metrics", vhost=self._vhost)
-            if metric.name == OLDEST_TIMESTAMP
-            and metric.labels.get("queue") in self.queues
-            and metric.value > 0
-        ]
-        return max(ages, default=0.0)
 
     def close(self) -> None:
         """Close its connections. Harmless when repeated."""

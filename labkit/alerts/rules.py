@@ -1,160 +1,256 @@
-"""Define the alert rules: each with its sentence, and the same in PromQL for a real Prometheus.
+"""Define the alert rules, each in Python and in PromQL for a real Prometheus.
 
-A rule compares two snapshots, ``over`` seconds apart, and must be true for ``for_`` seconds before the alert is raised.
-The times are for a lesson; in production they are minutes. Counters only grow, so a rule uses their differences.
+A rule compares two snapshots, ``over`` seconds apart, and must stay true for ``for_`` seconds before its alert is
+raised. Rules about queues are evaluated for each queue separately, because in a sum a healthy queue hides a stuck one.
+``DeadLettered`` and ``Unroutable`` use the broker's totals: any increase raises them, so nothing can hide it.
 
 https://www.rabbitmq.com/docs/prometheus, https://prometheus.io/docs/prometheus/latest/configuration/alerting_rules
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
+from labkit import checks
 from labkit.alerts.metrics_snapshot import Snapshot
+from labkit.alerts.queue_activity import ACKNOWLEDGED, CHANNEL, QUEUE, REDELIVERED
 from labkit.errors import UsageError
+from labkit.management.prometheus import GLOBAL
 
+LONGEST_TASK = 15.0  # seconds that a healthy worker may need for one task
 LONGEST_WAIT = 10.0  # seconds that a message may wait in its queue
-LOOP_REDELIVERIES = 5  # in a second: more than the crash of a worker causes
-GROWTH = 1.0  # messages a second by which a backlog may grow
+LOOP_REDELIVERIES = 5  # fewer redeliveries than this are not a loop
+BACKLOG_NOISE = 3  # messages by which a backlog may grow without an alert
+MIN_RANGE = 5  # seconds; a range in PromQL has to span several scrapes, and the lab scrapes once per second
+WHOLE_BROKER = ""  # in place of a queue's name
+
+Test = Callable[[Snapshot, Snapshot], object]
+
+
+def before(snapshots: Sequence[Snapshot], over: float) -> Snapshot:
+    """Return the snapshot from ``over`` seconds before the last one, or the first one if there is none that old."""
+    limit = snapshots[-1].time - over
+    earlier = (snapshot for snapshot in reversed(snapshots) if snapshot.time <= limit and not snapshot.down)
+    return next(earlier, snapshots[0])
+
+
+def _endpoints(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snapshot, Snapshot]:
+    """Return the snapshots at the start and the end of the last ``over`` seconds."""
+    return before(snapshots, over), snapshots[-1]
+
+
+def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snapshot, Snapshot]:
+    """Return the snapshots in which the queue was longest during each of the last two periods of ``over`` seconds.
+
+    Unlike the endpoints, the peaks keep rising when a backlog grows in bursts and shrinks a little in between.
+    """
+
+    def ready(snapshot: Snapshot) -> int:
+        return snapshot.queues.get(queue, (0, 0))[0]
+
+    start, now = _endpoints(snapshots, over, queue)
+    if not ready(now):
+        return start, now
+    earlier = [start]
+    recent = [now]
+    for snapshot in reversed(snapshots):
+        age = now.time - snapshot.time
+        if age >= 2 * over:
+            break
+        if age < over:
+            recent.append(snapshot)
+        else:
+            earlier.append(snapshot)
+    return max(earlier, key=ready), max(recent, key=ready)
 
 
 @dataclass(frozen=True)
 class Rule:
-    """One alert rule; ``test(before, now)`` is true while something is wrong, both being snapshots."""
+    """One alert rule. ``test(before, now)`` compares two snapshots, and is true while something is wrong."""
 
     name: str
     sentence: str
     promql: str
-    test: Callable[[Snapshot, Snapshot], object]
+    test: Test
     for_: float = 0.0  # seconds
     over: float = 10.0  # seconds between the two snapshots, or less at the beginning
-    of_queues: bool = False  # it can be tested for a single queue, not only for the whole broker
+    of_queues: bool = False  # evaluated for each queue, not for the whole broker
+    select: Callable[[Sequence[Snapshot], float, str], tuple[Snapshot, Snapshot]] = _endpoints
 
     def queues(self, before: Snapshot, now: Snapshot) -> list[str]:
-        """Return the queues for which it is true; none for a rule about the whole broker."""
+        """Return the queues for which the rule is true; none for a rule about the whole broker."""
         return [
             name for name in now.queues if self.of_queues and self.test(before.only(name), now.only(name))
         ]
 
+    def true_for(self, snapshots: Sequence[Snapshot]) -> list[str]:
+        """Return the queues for which the rule is true at the last of these snapshots, or ``[WHOLE_BROKER]``."""
+        if not self.of_queues or not snapshots[-1].queues:
+            return [WHOLE_BROKER] if self.test(*_endpoints(snapshots, self.over, WHOLE_BROKER)) else []
+        queues = []
+        for queue in snapshots[-1].queues:
+            earlier, now = self.select(snapshots, self.over, queue)
+            if self.test(earlier.only(queue), now.only(queue)):
+                queues.append(queue)
+        return queues
 
-def named(name: str) -> Rule:
-    """Return the rule with this name; UsageError if there is none."""
-    for rule in RULES:
-        if rule.name == name:
-            return rule
-    raise UsageError(f"There is no rule {name!r}.", do=f"They are {', '.join(rule.name for rule in RULES)}.")
 
-
-def _nothing_acknowledged(before: Snapshot, now: Snapshot) -> bool:
-    held = before.unacknowledged and now.unacknowledged
-    # A redelivery loop has an alert of its own.
-    return bool(held) and now.acknowledged == before.acknowledged and now.redelivered == before.redelivered
+def _in_any_queue(test: Test) -> Test:
+    """Return a test that applies ``test`` to each queue of the snapshots separately."""
+    return lambda before, now: any(test(before.only(name), now.only(name)) for name in now.queues)
 
 
 def _redelivery_loop(before: Snapshot, now: Snapshot) -> bool:
-    redelivered, done = now.redelivered - before.redelivered, now.acknowledged - before.acknowledged
-    return redelivered > done and redelivered >= LOOP_REDELIVERIES
+    redelivered = now.redelivered - before.redelivered
+    acknowledged = now.acknowledged - before.acknowledged
+    return redelivered > acknowledged and redelivered >= LOOP_REDELIVERIES
 
 
-def _backlog_grows(before: Snapshot, now: Snapshot) -> bool:
-    return now.ready - before.ready > GROWTH * (now.time - before.time) > 0
+def _nothing_acknowledged(before: Snapshot, now: Snapshot) -> bool:
+    stalled = now.unacknowledged > 0 and now.acknowledged == before.acknowledged
+    # A fast loop has its own alert. A message that fails slowly, again and again, is reported here.
+    return stalled and not _redelivery_loop(before, now)
 
 
-def _waits_too_long(before: Snapshot, now: Snapshot) -> bool:
-    """By Little's law: the last message waits until those before it are done, at the present rate."""
-    done, took = now.acknowledged - before.acknowledged, now.time - before.time
-    return done > 0 and now.ready * took > LONGEST_WAIT * done
+def _expected_wait(before: Snapshot, now: Snapshot) -> float:
+    """Return how many seconds the last message will wait at the current rate, or 0 if there is no rate."""
+    acknowledged = now.acknowledged - before.acknowledged
+    if acknowledged <= 0:
+        return 0.0
+    return now.ready * (now.time - before.time) / acknowledged
 
 
-RULES = (
-    Rule(
-        "NobodyConsumes",
-        "Messages are ready, and the queue has no consumer.",
-        "rabbitmq_detailed_queue_messages_ready > 0"
-        " and on(vhost, queue) rabbitmq_detailed_queue_consumers == 0",
-        lambda before, now: now.unattended,
-        for_=2,
-        of_queues=True,
-    ),
-    Rule(
-        "NothingAcknowledged",
-        "Messages are held, and none is acknowledged.",
-        "sum(rabbitmq_channel_messages_unacked) > 0"
-        " and sum(increase(rabbitmq_global_messages_acknowledged_total[5s])) == 0"
-        " and sum(increase(rabbitmq_global_messages_redelivered_total[5s])) == 0",
-        _nothing_acknowledged,
-        for_=3,  # more than the longest task
-        over=1,
-    ),
-    Rule(
-        "RedeliveryLoop",
-        "More messages are redelivered than acknowledged.",
-        "sum(increase(rabbitmq_global_messages_redelivered_total[5s])) >= 5 and"
-        " sum(increase(rabbitmq_global_messages_redelivered_total[5s]))"
-        " > sum(increase(rabbitmq_global_messages_acknowledged_total[5s]))",
-        _redelivery_loop,
-        for_=2,  # the messages of a crashed worker are redelivered only once
-        over=1,
-    ),
-    Rule(
-        "ConsumersFell",
-        "A queue has fewer consumers than before.",
-        "rabbitmq_detailed_queue_consumers < max_over_time(rabbitmq_detailed_queue_consumers[10s])",
-        lambda before, now: now.consumers < before.consumers and not now.down,
-        of_queues=True,
-    ),
-    Rule(
-        "DeadLettered",
-        "Messages were dead-lettered: rejected, or delivered too often.",
-        "sum(increase(rabbitmq_global_messages_dead_lettered_rejected_total[10s])) > 0"
-        " or sum(increase(rabbitmq_global_messages_dead_lettered_delivery_limit_total[10s])) > 0",
-        lambda before, now: now.dead_lettered > before.dead_lettered,
-    ),
-    Rule(
-        "Unroutable",
-        "Messages were published that no queue took.",
-        "sum(increase(rabbitmq_global_messages_unroutable_dropped_total[10s])) > 0"
-        " or sum(increase(rabbitmq_global_messages_unroutable_returned_total[10s])) > 0",
-        lambda before, now: now.unroutable > before.unroutable,
-    ),
-    Rule(
-        "BacklogGrows",
-        "More messages arrive than are done, all the time.",
-        "deriv(rabbitmq_detailed_queue_messages_ready[5s]) > 1",
-        _backlog_grows,
-        for_=3,  # more than a burst lasts
-        over=1.5,
-        of_queues=True,
-    ),
-    Rule(
-        "WaitsTooLong",
-        "The last message in the queue will wait more than ten seconds.",
-        "sum(rabbitmq_queue_messages_ready)"
-        " / sum(rate(rabbitmq_global_messages_acknowledged_total[5s])) > 10 < +Inf",
-        _waits_too_long,
-        for_=3,
-        over=3,
-        of_queues=True,
-    ),
-    Rule(
-        "OldestTooOld",
-        "The oldest ready message has waited more than ten seconds.",
-        "time() - (rabbitmq_detailed_queue_head_message_timestamp > 0) > 10",
-        lambda before, now: now.oldest > LONGEST_WAIT,
-        for_=2,
-    ),
-    Rule(
-        "ResourceAlarm",
-        "Memory or disk runs low: publishers are blocked.",
-        "rabbitmq_alarms_memory_used_watermark > 0 or rabbitmq_alarms_free_disk_space_watermark > 0",
-        lambda before, now: now.alarms,
-    ),
-    Rule(
-        "BrokerAway",
-        "The broker does not answer.",
-        'max_over_time(up{job="rabbitmq"}[15s]) == 0',
-        lambda before, now: now.down,
-        for_=1,
-    ),
-)
+def _per_queue(function: str, counter: str, seconds: int) -> str:
+    """Return the PromQL for a counter's ``increase`` or ``rate`` in each queue. Before 4.0, only channels have it."""
+    return (
+        f"(sum by (vhost, queue) ({function}({QUEUE}{counter}[{seconds}s]))\n"
+        f"   or sum by (vhost, queue) ({function}({CHANNEL}{counter}[{seconds}s])))"
+    )
+
+
+def _any_increase(first: str, second: str, seconds: int) -> str:
+    """Return the PromQL that is true if either of two counters of the whole broker has grown."""
+    return "\nor ".join(f"sum(increase({GLOBAL}{name}_total[{seconds}s])) > 0" for name in (first, second))
+
+
+def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_WAIT) -> tuple[Rule, ...]:
+    """Return all rules for a system with these limits, in seconds. Raises UsageError for an invalid number.
+
+    A worker that is busy looks exactly like one that is stuck until ``longest_task`` has passed, so the alerts about
+    progress wait at least that long. ``longest_wait`` is how long a message may wait before a worker gets it.
+    """
+    task = max(1, math.ceil(checks.seconds("longest_task", longest_task)))
+    wait = checks.seconds("longest_wait", longest_wait)
+    short = max(MIN_RANGE, task // 3)
+    ready = f"{QUEUE}messages_ready"
+    acknowledged = _per_queue("increase", ACKNOWLEDGED, short)
+    redelivered = _per_queue("increase", REDELIVERED, short)
+    return (
+        Rule(
+            "NobodyConsumes",
+            "Messages are ready, and the queue has no consumer.",
+            f"{ready} > 0\nand on (vhost, queue) {QUEUE}consumers == 0",
+            lambda before, now: now.unattended,
+            for_=2,
+            of_queues=True,
+        ),
+        Rule(
+            "NothingAcknowledged",
+            "Workers are holding messages but acknowledging none.",
+            f"{QUEUE}messages_unacked > 0\n"
+            f"unless on (vhost, queue)\n  {acknowledged} > 0\n"
+            f"unless on (vhost, queue)\n  {redelivered} >= {LOOP_REDELIVERIES}",
+            _in_any_queue(_nothing_acknowledged),
+            for_=task,
+            over=1,
+            of_queues=True,
+        ),
+        Rule(
+            "RedeliveryLoop",
+            "More messages are redelivered than acknowledged.",
+            f"  {redelivered} >= {LOOP_REDELIVERIES}\nand\n  {redelivered}\n  > {acknowledged}",
+            _in_any_queue(_redelivery_loop),
+            # The messages of a crashed worker are redelivered only once.
+            for_=2,
+            over=1,
+            of_queues=True,
+        ),
+        Rule(
+            "ConsumersFell",
+            "A queue has fewer consumers than before.",
+            f"{QUEUE}consumers < max_over_time({QUEUE}consumers[{2 * short}s])",
+            _in_any_queue(lambda before, now: now.consumers < before.consumers),
+            of_queues=True,
+        ),
+        Rule(
+            "DeadLettered",
+            "Messages were dead-lettered: rejected, or delivered too often.",
+            _any_increase("dead_lettered_rejected", "dead_lettered_delivery_limit", 2 * short),
+            lambda before, now: now.dead_lettered > before.dead_lettered,
+        ),
+        Rule(
+            "Unroutable",
+            "Messages were published that couldn't be routed to any queue.",
+            _any_increase("unroutable_dropped", "unroutable_returned", 2 * short),
+            lambda before, now: now.unroutable > before.unroutable,
+        ),
+        Rule(
+            "BacklogGrows",
+            "Messages are arriving faster than the workers process them.",
+            f"max_over_time({ready}[{task}s])\n"
+            f"  - max_over_time({ready}[{task}s] offset {task}s) > {BACKLOG_NOISE}\n"
+            f"and {ready} > 0",
+            _in_any_queue(lambda before, now: now.ready - before.ready > BACKLOG_NOISE),
+            # A single burst keeps the rule true for one period, so this has to be longer.
+            for_=math.ceil(1.5 * task),
+            over=task,
+            of_queues=True,
+            select=_peaks,
+        ),
+        Rule(
+            "WaitsTooLong",
+            f"The last message in the queue will wait more than {wait:g} s.",
+            f"{ready} / on (vhost, queue)\n"
+            f"  {_per_queue('rate', ACKNOWLEDGED, task + short)}\n"
+            f"> {wait:g} < +Inf",
+            _in_any_queue(lambda before, now: _expected_wait(before, now) > wait),
+            # By then, the rate no longer includes the idle time before a burst.
+            for_=task + short,
+            over=task + short,
+            of_queues=True,
+        ),
+        Rule(
+            "OldestTooOld",
+            f"The oldest ready message has waited more than {wait:g} s.",
+            f"time() - ({QUEUE}head_message_timestamp > 0) > {wait:g}",
+            _in_any_queue(lambda before, now: now.oldest > wait),
+            for_=2,
+            of_queues=True,
+        ),
+        Rule(
+            "ResourceAlarm",
+            "Memory or disk space is low, so publishers are blocked.",
+            "rabbitmq_alarms_memory_used_watermark > 0 or rabbitmq_alarms_free_disk_space_watermark > 0",
+            lambda before, now: now.alarms,
+        ),
+        Rule(
+            "BrokerAway",
+            "The broker isn't responding.",
+            f'max_over_time(up{{job="rabbitmq"}}[{3 * short}s]) == 0',
+            lambda before, now: now.down,
+            for_=1,
+        ),
+    )
+
+
+RULES = rules_for()
+
+
+def named(name: str, rules: Iterable[Rule] = RULES) -> Rule:
+    """Return the rule with this name. Raises UsageError if there is none."""
+    by_name = {rule.name: rule for rule in rules}
+    if name not in by_name:
+        raise UsageError(f"There is no rule {name!r}.", do=f"Use one of {', '.join(by_name)}.")
+    return by_name[name]

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from labkit import checks
 from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
-from labkit.alerts.rules import RULES, Rule
+from labkit.alerts.rules import RULES, WHOLE_BROKER, Rule
 from labkit.brokers import Broker
 from labkit.errors import LabError, WaitTimeoutError
 from labkit.words import listed
@@ -22,13 +22,14 @@ STOP_TIMEOUT = 15.0  # seconds
 class Alert:
     """A rule that is or was true ``since`` a time, ``until`` another (None: still).
 
-    ``raised`` is when the alert was raised; None if it was not.
+    ``raised`` is when the alert was raised; None if it was not. ``queue`` is empty for a rule about the whole broker.
     """
 
     rule: Rule
     since: float
     raised: float | None = None
     until: float | None = None
+    queue: str = WHOLE_BROKER
 
     @property
     def name(self) -> str:
@@ -37,6 +38,8 @@ class Alert:
 
 class Watcher(threading.Thread):
     """Watch these queues, and the broker's counters, until ``stop()``; use it as a context manager.
+
+    Without any names, it watches every queue of the virtual host. Each queue raises its own alerts.
 
     The first snapshot is taken before it starts, so that it sees every change after that. Times are those of
     ``clock()``, in seconds. While the broker does not answer, ``problem`` says why.
@@ -57,10 +60,10 @@ class Watcher(threading.Thread):
         self.snapshots: list[Snapshot] = []
         self.alerts: list[Alert] = []  # in the order in which their rules became true
         self.problem = ""
-        self._true: dict[str, Alert] = {}
+        self._true: dict[str, dict[str, Alert]] = {}  # by rule, then by queue
         self._stop_event = threading.Event()
         self._clock = clock
-        self._new_reader = lambda: MetricsReader(broker, queues, clock)
+        self._new_reader = lambda: MetricsReader(broker, queues or None, clock)
         self._reader: MetricsReader | None = self._new_reader()
         try:
             self._check()  # the baseline, with which the counters are compared
@@ -111,16 +114,17 @@ class Watcher(threading.Thread):
     def _test_rules(self, now: Snapshot) -> None:
         self.snapshots.append(now)
         for rule in self.rules:
-            alert = self._true.get(rule.name)
-            if not rule.test(before(self.snapshots, rule.over), now):
-                if alert is not None:
-                    self._true.pop(rule.name).until = now.time
-                continue
-            if alert is None:
-                alert = self._true[rule.name] = Alert(rule, now.time)
-                self.alerts.append(alert)
-            if alert.raised is None and now.time - alert.since >= rule.for_:
-                alert.raised = now.time
+            queues = rule.true_for(self.snapshots)
+            pending = self._true.setdefault(rule.name, {})
+            for queue in pending.keys() - queues:
+                pending.pop(queue).until = now.time
+            for queue in queues:
+                if queue not in pending:
+                    pending[queue] = Alert(rule, now.time, queue=queue)
+                    self.alerts.append(pending[queue])
+                alert = pending[queue]
+                if alert.raised is None and now.time - alert.since >= rule.for_:
+                    alert.raised = now.time
 
     def _close(self) -> None:
         if self._reader is not None:
@@ -141,12 +145,6 @@ class Watcher(threading.Thread):
 
     def __exit__(self, *_: object) -> None:
         self.stop()
-
-
-def before(snapshots: Sequence[Snapshot], over: float) -> Snapshot:
-    """Return the snapshot of ``over`` seconds before the last one, or the first one."""
-    limit = snapshots[-1].time - over
-    return next((one for one in reversed(snapshots) if one.time <= limit and not one.down), snapshots[0])
 
 
 @dataclass(frozen=True)

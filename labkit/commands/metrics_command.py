@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -16,9 +16,12 @@ from labkit.setup.progress import say
 if TYPE_CHECKING:
     from labkit.alerts import Snapshot
     from labkit.brokers import Broker
-    from labkit.management.api_objects import Queue
+    from labkit.management.api_objects import Channel, Queue
 
 COUNTERS = ("delivered", "acknowledged", "redelivered", "dead_lettered", "unroutable")
+DEFAULT_SECONDS = 3.0
+POLL_SECONDS = 1.0
+STUCK = "NothingAcknowledged"  # the rule that a long task also makes true for a while
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -27,17 +30,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_option(
         parser, "--queue Q", "look at this queue alone (default: all queues)", arguments.name
     )
-    look = "how long it looks, to see what changes"
-    arguments.add_option(parser, "--seconds S", look, arguments.above_zero, 3.0)
+    look = "how long to watch, longer than a task takes (default: 3, or up to 15 if a queue seems stuck)"
+    arguments.add_option(parser, "--seconds S", look, arguments.above_zero)
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the state; return 1 if an alert would be raised, else 0."""
     bootstrap.ensure_environment(args.argv)
-    from labkit.alerts import RULES
+    from labkit.alerts import named
     from labkit.brokers.remote_broker import RemoteBroker
-    from labkit.results.table_text import text_table
-    from labkit.words import listed, plural
 
     broker = arguments.running_broker(args.url)
     if isinstance(broker, RemoteBroker):
@@ -48,37 +49,88 @@ def run(args: argparse.Namespace) -> int:
         if args.queue and not any(look.earlier for look in looks):
             looks[0].api.queue(args.queue)  # QueueMissingError
         before = _together(looks)
-        time.sleep(args.seconds)
+        time.sleep(args.seconds or DEFAULT_SECONDS)
         now = _together(looks)
-        later = {name: queue for look in looks for name, queue in look.queues().items()}
+        stuck = named(STUCK).queues(before, now)
+        if stuck and args.seconds is None:
+            now, stuck = _wait_for_long_tasks(looks, before, now, stuck)
+        queues = {name: queue for look in looks for name, queue in look.queues().items()}
         workers = [channel for look in looks for channel in look.api.channels() if channel.consumer_count]
-    earlier = {name: queue for look in looks for name, queue in look.earlier.items()}
-    rows = [
-        (name, later[name].type, ready, later[name].unacknowledged, consumers)
-        for name, (ready, consumers) in now.queues.items()
-        if name in later  # else it was deleted meanwhile
-    ]
+    _print_tables(queues, workers, before, now)
+    return 1 if _print_alerts(before, now, stuck) else 0
+
+
+def _wait_for_long_tasks(
+    looks: Sequence[Look], before: Snapshot, now: Snapshot, stuck: list[str]
+) -> tuple[Snapshot, list[str]]:
+    """Wait until these queues make progress, or longer than a task may take.
+
+    Return the last snapshot, and the queues that are still stuck.
+    """
+    from labkit.alerts import named
+    from labkit.words import listed
+
+    rule = named(STUCK)
+    say(
+        f"No acknowledgements from {listed(stuck)} yet. Watching for up to {rule.for_:g} s in case a task is slow.\n"
+    )
+    while stuck and now.time - before.time < rule.for_:
+        time.sleep(POLL_SECONDS)
+        now = _together(looks)
+        stuck = [name for name in rule.queues(before, now) if name in stuck]
+    return now, stuck
+
+
+def _print_tables(
+    queues: Mapping[str, Queue], workers: Sequence[Channel], before: Snapshot, now: Snapshot
+) -> None:
+    """Print the queues, the workers, and the counters of the whole broker."""
+    from labkit.results.table_text import text_table
+
+    period = f"in {now.time - before.time:.0f} s"
+    rows = []
+    for name, (ready, consumers) in now.queues.items():
+        # A queue may have been deleted in the meantime.
+        if name in queues:
+            activity = now.activity[name]
+            acknowledged = activity.acknowledged - before.activity[name].acknowledged
+            rows.append((name, queues[name].type, ready, activity.unacknowledged, consumers, acknowledged))
     rows.sort(key=lambda row: not any(row[2:]))  # those in use first
-    heads = ["queue", "type", "ready", "unacked", "consumers"]
-    say(text_table(rows, heads, align=_align(2, 3)) if rows else "There are no queues.")
+    heads = ["queue", "type", "ready", "unacked", "consumers", f"acked {period}"]
+    say(text_table(rows, heads, align=_align(2, 4)) if rows else "There are no queues.")
     busy = [
-        (one.worker, ", ".join(one.queues), one.delivered, one.acknowledged, one.unacknowledged, one.prefetch or "-")
-        for one in workers
-    ]  # fmt: skip
+        (
+            worker.worker,
+            ", ".join(worker.queues),
+            worker.delivered,
+            worker.acknowledged,
+            worker.unacknowledged,
+            worker.prefetch or "-",
+        )
+        for worker in workers
+    ]
     heads = ["worker", "queue", "delivered", "acknowledged", "unacked", "prefetch"]
     say("\n" + (text_table(busy, heads, align=_align(2, 4)) if busy else "There are no consumers."))
-    heads = ["the whole broker", "since its start", f"in {now.time - before.time:.0f} seconds"]
+    heads = ["the whole broker", "since its start", period]
     say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, align=_align(1, 2)))
-    wrong = [rule for rule in RULES if rule.test(before, now)]
-    say(f"\n{plural(len(wrong), 'alert')} would be raised if it stays so{':' if wrong else '.'}")
-    for rule in wrong:
-        about = rule.queues(before, now) or [
-            name
-            for name, queue in later.items()
-            if name in earlier and _concerns(rule.name, earlier[name], queue)
-        ]
-        say(f" [!] {rule.name}{f' ({listed(about)})' * bool(about)}: {rule.sentence}")
-    return 1 if wrong else 0
+
+
+def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str]) -> bool:
+    """Print the alerts that would be raised, each with its queues. Return True if there are any."""
+    from labkit.alerts import RULES
+    from labkit.words import listed, plural
+
+    lines = []
+    for rule in RULES:
+        queues = stuck if rule.name == STUCK else rule.queues(before, now)
+        if queues:
+            lines.append(f" [!] {rule.name} ({listed(queues)}): {rule.sentence}")
+        elif not rule.of_queues and rule.test(before, now):
+            lines.append(f" [!] {rule.name} (the whole broker): {rule.sentence}")
+    say(f"\n{plural(len(lines), 'alert')} would be raised if this continues{':' if lines else '.'}")
+    for line in lines:
+        say(line)
+    return bool(lines)
 
 
 def _virtual_hosts(broker: Broker) -> list[str]:
@@ -111,8 +163,12 @@ class Look:
 
     def take(self) -> Snapshot:
         """Return the metrics of now."""
-        found = self.reader.take()
-        return replace(found, queues={f"{name}{self._where}": depth for name, depth in found.queues.items()})
+        snapshot = self.reader.take()
+        return replace(
+            snapshot,
+            queues={f"{name}{self._where}": depth for name, depth in snapshot.queues.items()},
+            activity={f"{name}{self._where}": activity for name, activity in snapshot.activity.items()},
+        )
 
     def __enter__(self) -> Look:
         return self
@@ -124,8 +180,12 @@ class Look:
 
 def _together(looks: Sequence[Look]) -> Snapshot:
     """Return the metrics of now, with the queues of all virtual hosts."""
-    taken = [look.take() for look in looks]
-    return replace(taken[0], queues={name: depth for one in taken for name, depth in one.queues.items()})
+    snapshots = [look.take() for look in looks]
+    return replace(
+        snapshots[0],
+        queues={name: depth for snapshot in snapshots for name, depth in snapshot.queues.items()},
+        activity={name: activity for snapshot in snapshots for name, activity in snapshot.activity.items()},
+    )
 
 
 def _counted(name: str, before: Snapshot, now: Snapshot) -> tuple[str, object, object]:
@@ -136,13 +196,6 @@ def _counted(name: str, before: Snapshot, now: Snapshot) -> tuple[str, object, o
         if name in now.not_counted
         else (title, value, value - getattr(before, name))
     )
-
-
-def _concerns(rule: str, earlier: Queue, later: Queue) -> bool:
-    """Return True if this queue contributes to an alert about the whole broker."""
-    if rule == "NothingAcknowledged":
-        return later.unacknowledged > 0
-    return rule == "RedeliveryLoop" and later.redelivered > earlier.redelivered
 
 
 def _align(left: int, right: int) -> list[str]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from labkit import tasks
-from labkit.alerts import Detection, Snapshot, Watcher
+from labkit.alerts import Detection, Rule, Snapshot, Watcher, rules_for
 from labkit.alerts.metrics_snapshot import COUNTS_DEAD_LETTERS
 from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm
 from labkit.earlier_names import earlier_names
@@ -26,9 +26,10 @@ if TYPE_CHECKING:
 JOBS = 5  # published when the system fails
 FLOOD_INTERVAL = 0.05  # seconds between two tasks when there are too many
 FAILURE_TIMEOUT = 15.0  # seconds until the ledger must show the failure
-ALERT_TIMEOUT = 60.0  # seconds until the alert must be raised; it takes 7 on a quiet machine
+ALERT_TIMEOUT = 60.0  # seconds until the alert must be raised; it takes up to 7 on a quiet machine
 SNAPSHOT_INTERVAL = 0.25  # seconds
 ATTEMPT_SECONDS = 0.02  # of an attempt that fails
+LESSON_RULES = rules_for(longest_task=3)  # the lesson's tasks are short, so its alerts needn't wait long
 BROKEN = tasks.job("dance", {}, job_id="0")  # no worker can do it
 
 
@@ -151,11 +152,15 @@ class Watched:
     after: Snapshot
 
 
-def watch(lab: Lab, failure: Failure) -> Watched:
+def watch(lab: Lab, failure: Failure, rules: Sequence[Rule] = LESSON_RULES) -> Watched:
     """Start a system, cause the failure, and wait for its alert. Raises WaitTimeoutError if it is not raised."""
     queue = failure.begin(lab)
     with Watcher(
-        lab.broker, *filter(None, [queue]), clock=lab.ledger.now, interval=SNAPSHOT_INTERVAL
+        lab.broker,
+        *filter(None, [queue]),
+        rules=rules,
+        clock=lab.ledger.now,
+        interval=SNAPSHOT_INTERVAL,
     ) as watcher:
         lab.wait(lambda: len(watcher.snapshots) > 1, "two snapshots of the system before its failure")
         quiet = watcher.raised

@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from labkit.alerts import RULES, Rule
+from labkit.alerts.queue_activity import FAMILIES
 from labkit.exercises.closed_port import free_port
 from labkit.lab import Lab
 from labkit.management.http_client import get_json
@@ -23,12 +24,12 @@ READY_TIMEOUT = 30.0  # seconds; it takes a tenth of a second if the machine is 
 class RealPrometheus:
     """A Prometheus that reads the lab's broker every second and raises the lab's alerts; ``url`` is its page."""
 
-    def __init__(self, lab: Lab, program: str) -> None:
+    def __init__(self, lab: Lab, program: str, rules: Iterable[Rule] = RULES) -> None:
         self._folder = Path(tempfile.mkdtemp(prefix="labkit-prometheus-"))
         lab.at_end(lambda: shutil.rmtree(self._folder, ignore_errors=True))
         for name, content in {
             "config": _config(lab.broker.prometheus_url or ""),
-            "rules": rule_file(RULES),
+            "rules": rule_file(rules),
         }.items():
             (self._folder / name).write_text(json.dumps(content), encoding="utf-8")  # JSON is YAML
         address = f"{LOOPBACK}:{free_port()}"
@@ -52,11 +53,11 @@ class RealPrometheus:
         return sorted(labels["alertname"] for labels in firing if labels.get("queue") == queue)
 
 
-def prometheus(lab: Lab) -> RealPrometheus | None:
+def prometheus(lab: Lab, rules: Iterable[Rule] = RULES) -> RealPrometheus | None:
     """Start a new experiment and a Prometheus that ends with it. Return None if none is installed."""
     lab.begin()
     program = shutil.which(NAME)
-    return RealPrometheus(lab, program) if program and lab.broker.prometheus_url else None
+    return RealPrometheus(lab, program, rules) if program and lab.broker.prometheus_url else None
 
 
 def rule_file(rules: Iterable[Rule]) -> dict[str, Any]:
@@ -71,7 +72,7 @@ def rule_file(rules: Iterable[Rule]) -> dict[str, Any]:
 def _config(address: str) -> dict[str, Any]:
     parts = urlsplit(address)
     job = {"scheme": parts.scheme, "static_configs": [{"targets": [parts.netloc]}]}
-    of_queues = {"family": ["queue_coarse_metrics", "queue_metrics"]}
+    of_queues = {"family": list(FAMILIES)}
     return {
         "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
         "rule_files": ["rules"],

@@ -7,11 +7,12 @@ from dataclasses import replace
 import pytest
 from waiting import until
 
+from labkit import tasks
 from labkit.alerts import RULES, Detection, MetricsReader, Snapshot, Watcher, named
-from labkit.alerts.watcher import before
+from labkit.alerts.rules import before
 from labkit.commands import cli
 from labkit.errors import BrokerDownError, ManagementError, UsageError, WaitTimeoutError
-from labkit.exercises.failures import FAILURES, Figures, failures, watch
+from labkit.exercises.failures import FAILURES, LESSON_RULES, Figures, failures, watch
 from labkit.management import Prometheus
 
 SECONDS_PER_DOT = 0.1
@@ -39,8 +40,34 @@ def test_a_failure_raises_its_alert_and_none_before_it(lab, failure):
     # Different threads record ``true`` and ``visible``, so either may come first.
     assert watched.before.time < true
     assert watched.before.time < visible <= raised
-    assert raised - visible >= named(failure.alert).for_
+    assert raised - visible >= named(failure.alert, LESSON_RULES).for_
     assert failure.name in repr(Figures([watched]))
+
+
+@pytest.mark.parametrize("watched", [("healthy", "stuck"), ()], ids=["by name", "all queues"])
+def test_a_healthy_queue_does_not_hide_a_stuck_one(lab, home, channel, watched):
+    def both_hold_messages():
+        snapshot = reader.take()
+        holding = [name for name, queue in snapshot.activity.items() if queue.unacknowledged]
+        return snapshot if len(holding) == 2 else None
+
+    stuck = lab.queue("stuck", arguments={"x-queue-type": "quorum"})
+    healthy = lab.queue("healthy")
+    lab.workers(1, stuck, ack="forgotten", loads=False)
+    lab.publish(stuck, tasks.equal(3, cost=0))
+    lab.publish(healthy, tasks.equal(2, cost=0))
+    first, _, _ = channel.basic_get(healthy)
+    channel.basic_get(healthy)
+    reader = MetricsReader(home, watched or None)
+    earlier = until(both_hold_messages, "RabbitMQ to report the unacknowledged messages")
+    channel.basic_ack(first.delivery_tag)
+    count = earlier.only(healthy).acknowledged
+    until(lambda: reader.take().only(healthy).acknowledged > count, "RabbitMQ to count the acknowledgement")
+    now = reader.take()
+    reader.close()
+    assert now.acknowledged > earlier.acknowledged
+    assert named("NothingAcknowledged").test(earlier, now)
+    assert named("NothingAcknowledged").queues(earlier, now) == [stuck]
 
 
 def test_rabbitmq_3_9_counts_no_dead_letters(lab, broker, monkeypatch, capsys):

@@ -1,6 +1,7 @@
 """``labkit metrics``: the state of a broker, and an exit status of 1 for an alert."""
 
 import os
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -44,6 +45,58 @@ def test_ready_messages_without_a_consumer_are_an_alert(broker):
     assert answer.returncode == 1, answer.stderr
     assert f"NobodyConsumes ({queue}): Messages are ready, and the queue has no consumer." in answer.stdout
     assert "There are no consumers." in answer.stdout
+
+
+@pytest.fixture
+def holding(lab, channel, monkeypatch):
+    """Hold messages of the queues "stuck" and "busy", and return a function that acknowledges one of "busy"."""
+
+    def acknowledge():
+        expected = lab.management.queue("busy").acknowledged + 1
+        channel.basic_ack(tags.pop())
+        until(lambda: lab.management.queue("busy").acknowledged == expected, "RabbitMQ to count the ack")
+
+    for queue in (lab.queue("stuck"), lab.queue("busy")):
+        lab.publish(queue, tasks.equal(2))
+    channel.basic_consume("stuck", lambda *_: None)
+    tags = [channel.basic_get("busy")[0].delivery_tag for _ in range(2)]
+    for queue in ("stuck", "busy"):
+        until(lambda queue=queue: lab.management.queue(queue).unacknowledged == 2, "RabbitMQ to report them")
+    monkeypatch.setenv("LABKIT_VHOST", lab.broker.vhost)
+    return acknowledge
+
+
+def pause_with(monkeypatch, *steps):
+    """Replace the command's pauses with these steps, and its clock with one that only the pauses advance."""
+    remaining = list(steps)
+    clock = SimpleNamespace(now=0.0)
+    take = metrics_command.Look.take
+
+    def sleep(seconds):
+        clock.now += seconds
+        if remaining:
+            remaining.pop(0)()
+
+    monkeypatch.setattr(metrics_command, "time", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(metrics_command.Look, "take", lambda look: replace(take(look), time=clock.now))
+
+
+@pytest.mark.parametrize("options", [["--seconds", "1"], ["--queue", "stuck"]], ids=" ".join)
+def test_a_busy_queue_does_not_hide_a_stuck_one(holding, monkeypatch, capsys, options):
+    pause_with(monkeypatch, holding)
+    assert cli.main(["metrics", *options]) == 1
+    (alert,) = [line for line in capsys.readouterr().out.splitlines() if "NothingAcknowledged" in line]
+    assert "stuck" in alert
+    assert "busy" not in alert
+
+
+def test_a_task_that_takes_ten_seconds_is_not_an_alert(holding, monkeypatch, capsys):
+    pause_with(monkeypatch, *[lambda: None] * 7, holding)
+    status = cli.main(["metrics", "--queue", "busy"])
+    printed = capsys.readouterr().out
+    assert status == 0, printed
+    assert "in case a task is slow" in printed
+    assert "acked in 10 s" in printed
 
 
 def test_queues_in_use_come_first_and_the_others_show_which_lesson_has_them(broker, channel, new_queue):
