@@ -6,7 +6,7 @@ import pika
 from IPython.display import Markdown
 
 from labkit import lesson
-from labkit.alerts.watcher import Watcher
+from labkit.alerts.watcher import Alert, Watcher
 from labkit.exercises import lesson_08
 from labkit.exercises.failures import Watched
 from labkit.lab import Lab
@@ -45,8 +45,9 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
     latest = max(seen, key=lambda watched: watched.detection.silent)
     prediction.reveal(
         latest.failure.name,
-        "What happens, such as a killed worker, is seen within a second. To see that something does not"
-        " happen, a rule has to wait longer than the longest task takes.",
+        "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
+        " acknowledged, a rule has to outlast the longest task. To be sure that a backlog keeps growing, it"
+        " has to outlast a burst.",
     )
     claims: Claims = {
         **{
@@ -116,6 +117,16 @@ def ask_ui_question(lab: Lab) -> None:
     )
 
 
+def check_per_queue(lab: Lab, alert: Alert, stuck: str, total: int) -> None:
+    """Check the results for “Prometheus alerts for each queue”."""
+    claims: Claims = {
+        "the alert names the stuck queue": (alert.queue, stuck),
+        "the broker's total kept growing": total > 0,
+    }
+    lab.begin()
+    lesson.claims(lab, claims)
+
+
 def reveal_late(
     lab: Lab, prediction: Prediction, last: dict[str, float], counts: dict[str, int], run: Run
 ) -> Markdown:
@@ -138,21 +149,9 @@ def reveal_late(
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "*Ready* divided by *acknowledged per second* is how long the next message waits. This is"
-        " **Little's law**. Set an alert on the waiting time (`WaitsTooLong`) or on the age of the oldest"
-        " message (`OldestTooOld`), not on the length of the queue."
-    )
-
-
-def check_little(lab: Lab, run: Run, mean_ready: float, rate: float, mean_wait: float) -> None:
-    """Check the results for “Little's law on a run”."""
-    lesson.claims(
-        lab,
-        {
-            "the queue was drained": (run.counts.done, 100),
-            "L and λ · W agree within 15 % (or half a message)": abs(mean_ready - rate * mean_wait)
-            <= max(0.5, 0.15 * mean_ready),
-        },
+        "*Ready* divided by *acknowledged per second* is how long the next message will wait. (This is"
+        " Little's law, which returns in lesson 13.) Set an alert on the waiting time (`WaitsTooLong`) or"
+        " on the age of the oldest message (`OldestTooOld`), not on the length of the queue."
     )
 
 
@@ -191,9 +190,9 @@ def reveal_frozen(
         },
     )
     return Markdown(
-        "RabbitMQ needs 2.5 to 3.5 intervals: with the usual minute, the queue looks healthy for 2.5 to 3.5"
-        " minutes. The alert is raised when nothing was acknowledged for longer than the longest task"
-        " takes."
+        "RabbitMQ closes a silent connection after about three times the heartbeat timeout. With the default"
+        " of 60 s, the queue looks healthy for about three minutes. The alert only has to wait a little longer"
+        " than your longest task."
     )
 
 

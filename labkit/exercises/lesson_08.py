@@ -71,26 +71,33 @@ def _measured() -> dict[str, tuple[Snapshot, Snapshot]]:
     with Lab("08-check", progress=False, say=lambda *_: None) as lab:
         for name, (ack, count, shows) in _SITUATIONS.items():
             queue = lab.queue("alarm")
-            lab.workers(1, queue, ack=ack, loads=False)
-            if count:
-                lab.publish(queue, tasks.equal(count), wait=False)
-            found[name] = _two_snapshots(lab, queue, shows)
+            with lab.channel() as channel:
+                # An earlier acknowledgement, so that the queue's counter isn't 0. RabbitMQ 3 only keeps it while the
+                # channel is open.
+                channel.basic_publish("", queue, b"")
+                method, _, _ = channel.basic_get(queue)
+                channel.basic_ack(method.delivery_tag)
+                lab.workers(1, queue, ack=ack, loads=False)
+                if count:
+                    lab.publish(queue, tasks.equal(count), wait=False)
+                found[name] = _two_snapshots(lab, queue, shows)
     return found
 
 
 def _two_snapshots(lab: Lab, queue: str, shows: tuple[bool, bool]) -> tuple[Snapshot, Snapshot]:
-    """Return the first two successive snapshots that show this."""
+    """Return the first two successive snapshots of the queue that show this."""
 
     def fitting() -> list[tuple[Snapshot, Snapshot]]:
         return [
             (before, now)
-            for before, now in itertools.pairwise(watcher.snapshots)
-            if (before.unacknowledged > 0, _acknowledged(before, now) > 0) == shows
+            for before, now in itertools.pairwise(snapshot.only(queue) for snapshot in watcher.snapshots)
+            if before.acknowledged > 0
+            and (before.unacknowledged > 0, _acknowledged(before, now) > 0) == shows
             and (before.unacknowledged > 0) == (now.unacknowledged > 0)
         ]
 
     with Watcher(lab.broker, queue, interval=0.25) as watcher:
-        lab.wait(fitting, "the broker's metrics, with no other program at work", SNAPSHOT_TIMEOUT)
+        lab.wait(fitting, "the queue's metrics", SNAPSHOT_TIMEOUT)
     return fitting()[0]
 
 
@@ -106,7 +113,7 @@ def alarm(answer: Function) -> str:
     if not raised["forgets"]:
         raise Wrong(
             f"Your alert should have been raised, and it was silent: a worker held {forgets[1].unacknowledged} tasks,"
-            f" and acknowledged none. The broker's counter of acknowledgements was {forgets[0].acknowledged:,} before"
+            f" and acknowledged none. The queue's counter of acknowledgements was {forgets[0].acknowledged:,} before"
             f" and is {forgets[1].acknowledged:,} now; ready was {forgets[1].ready}."
         )
     if raised["works"]:

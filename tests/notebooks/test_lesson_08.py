@@ -1,19 +1,25 @@
 """Lesson 08: what its exercises refuse and accept, on the real broker; its incident, its watch.py, its Prometheus."""
 
+import contextlib
 import json
+import re
 import shutil
 import subprocess
+import sys
 import time
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
+import nbformat
 import pika
 import pytest
+import requests
 from answers import accepted, refused, variant, written
 from waiting import PATIENCE, until
 
 from labkit import tasks
-from labkit.alerts import RULES, named
+from labkit.alerts import RULES, named, rules_for
 from labkit.exercises import Mark, lesson_08
 from labkit.exercises.incident import CAUSES
 from labkit.exercises.real_prometheus import prometheus, rule_file
@@ -114,20 +120,130 @@ def watch_py(tmp_path, monkeypatch, lab):
     lab.queue("emails")
 
 
-def test_watch_py_exits_with_1_if_waiting_tasks_do_not_get_fewer(lab, watch_py):
+def test_watch_py_exits_with_1_if_the_queue_is_not_draining(lab, watch_py):
     lab.publish("emails", tasks.equal(5))
-    (watch,) = lab.program("watch.py")
+    (watch,) = lab.program("watch.py", arguments=[1])
     until(lambda: watch.exit_code is not None, lambda: watch.output)
-    assert watch.exit_code == 1 and "ALERT" in watch.output
+    assert watch.exit_code == 1 and "is not draining" in watch.output
 
 
-def test_watch_py_raises_no_alert_for_an_idle_or_healthy_queue(lab, watch_py):
+def alert_for(backlog, monkeypatch):
+    """Return the alert of watch.py if ``backlog(second)`` messages are ready, or None after 15 simulated minutes."""
+    seconds = iter(range(900))
+
+    def queue_declare(queue, passive):
+        return SimpleNamespace(method=SimpleNamespace(message_count=backlog(next(seconds)), consumer_count=1))
+
+    connection = SimpleNamespace(channel=lambda: SimpleNamespace(queue_declare=queue_declare))
+    (program,) = written(NOTEBOOK, "watch.py")
+    monkeypatch.setenv("AMQP_URL", "amqp://127.0.0.1")
+    monkeypatch.setattr(sys, "argv", ["watch.py"])
+    monkeypatch.setattr(pika, "Connection", lambda parameters: contextlib.nullcontext(connection))
+    try:
+        exec(program.replace("time.sleep(1)", "pass"), {})
+    except SystemExit as alert:
+        return alert.code
+    except StopIteration:
+        return None
+
+
+HEALTHY = {
+    "idle": lambda second: 0,
+    "10 s tasks": lambda second: max(0, 50 - second // 10),
+    "30 s tasks": lambda second: max(0, 20 - second // 30),
+    "10 s tasks that keep arriving": lambda second: 2 + (second % 10 < 4),
+    "a batch that takes a while to publish": lambda second: max(0, min(20 * second, 100) - second // 10),
+    "a second batch": lambda second: max(0, 20 + 100 * (second > 60) - second // 10),
+    "ever larger bursts that drain": lambda second: max(0, 10 + second // 20 - 5 * (second % 20)),
+}
+
+
+@pytest.mark.parametrize("backlog", HEALTHY.values(), ids=HEALTHY)
+def test_watch_py_stays_silent_while_the_worker_keeps_up(backlog, monkeypatch):
+    assert alert_for(backlog, monkeypatch) is None
+
+
+@pytest.mark.parametrize("period", [3, 10, 25, 60, 120])
+def test_watch_py_notices_a_backlog_that_grows_in_bursts(period, monkeypatch):
+    def backlog(second):
+        """Each burst has 50% more tasks than the worker can process before the next one."""
+        return 3 * period * (second // period + 1) - 2 * second
+
+    assert "keeps growing" in alert_for(backlog, monkeypatch)
+
+
+def test_watch_py_notices_a_worker_that_stops_halfway(monkeypatch):
+    assert "is not draining" in alert_for(lambda second: max(40, 100 - second), monkeypatch)
+
+
+@pytest.mark.night
+def test_watch_py_tells_long_tasks_from_bursts_on_a_real_broker(lab, watch_py):
+    def readings():
+        return watch.output.count("ready")
+
+    lab.workers(1, "emails", prefetch=1, seconds_per_dot=10, loads=False)
+    lab.publish("emails", tasks.equal(8))
     (watch,) = lab.program("watch.py")
-    until(lambda: watch.output.count("ready 0 consumers 0") > 5, "six lines about an idle queue")
-    lab.workers(1, "emails", names=["Ada"], loads=False)
-    lab.publish("emails", tasks.steady(60, 0.1), wait=False)
-    until(lambda: watch.output.count("consumers 1") > 5, "six lines about Ada's work")
-    assert watch.exit_code is None and "ALERT" not in watch.output
+    until(lambda: readings() > 35 or watch.exit_code is not None, lambda: watch.output, 2 * PATIENCE)
+    assert watch.exit_code is None, watch.output
+    while watch.exit_code is None and readings() < 120:
+        lab.publish("emails", tasks.equal(10))
+        next_burst = readings() + 8
+        until(lambda due=next_burst: readings() >= due or watch.exit_code is not None, lambda: watch.output)
+    assert "keeps growing" in watch.output
+
+
+# ---------------------------------------------------------------- the numbers that the lesson names
+
+
+def test_the_three_numbers_belong_to_one_queue(lab, channel):
+    names = {"lab": lab}
+    exec(cell_source("read-numbers"), names)
+    for queue, count in {"tasks": 2, "other": 3}.items():
+        lab.publish(lab.queue(queue), tasks.equal(count + 1))
+        for _ in range(count):
+            channel.basic_ack(channel.basic_get(queue)[0].delivery_tag)
+    until(lambda: lab.management.queue("other").acknowledged == 3, "RabbitMQ to count the other queue's acks")
+    assert names["three_numbers"](channel) == (1, 0, 2)
+
+
+def test_each_metric_in_the_table_is_at_the_endpoint_that_it_names(lab):
+    if lab.version < (4,):
+        pytest.skip("RabbitMQ 3 has no counters per queue.")
+    text = cell_source("counter-how")
+    rows = re.findall(r"`(rabbitmq_\w+)`.* \| `(/metrics[/\w]*)` \|", text)
+    families = re.search(r"family: \[(.+)\]", text)[1].split(", ")
+    queue = lab.queue("table")
+    lab.workers(1, queue, loads=False)
+    lab.publish(queue, tasks.equal(1, cost=0))
+
+    def missing():
+        pages = {
+            path: requests.get(lab.broker.prometheus_url + path, {"family": families}, timeout=PATIENCE).text
+            for path in ("/metrics", "/metrics/detailed")
+        }
+        return [name for name, path in rows if f"\n{name}" not in pages[path]]
+
+    assert len(rows) == 9
+    until(lambda: not missing(), lambda: f"these metrics: {missing()}")
+
+
+def test_a_task_that_exceeds_the_delivery_limit_is_not_counted_as_rejected(lab, channel):
+    def counters():
+        prefix = "rabbitmq_global_messages_dead_lettered_"
+        totals = metrics_of(lab.broker).totals(prefix)
+        return totals[f"{prefix}rejected_total"], totals[f"{prefix}delivery_limit_total"]
+
+    rejected, over_the_limit = counters()
+    queue = lab.queue("limited", arguments={"x-queue-type": "quorum", "x-delivery-limit": 0})
+    lab.publish(queue, tasks.equal(1))
+    channel.basic_reject(channel.basic_get(queue)[0].delivery_tag, requeue=True)
+    until(lambda: counters()[1] > over_the_limit, "the delivery limit to be counted")
+    assert counters()[0] == rejected
+
+
+def cell_source(cell_id):
+    return next(cell.source for cell in nbformat.read(NOTEBOOK, as_version=4).cells if cell.id == cell_id)
 
 
 # ---------------------------------------------------------------- a real Prometheus
@@ -154,6 +270,24 @@ def test_a_real_prometheus_raises_the_alert_and_is_deleted_afterwards(lab):
     program = lab.programs["prometheus"]
     lab.begin()
     assert program.exit_code is not None and not folder.exists()
+
+
+@pytest.mark.night
+@installed
+def test_in_a_real_prometheus_a_healthy_queue_does_not_hide_other_queues(lab):
+    server = prometheus(lab, rules_for(longest_task=3))
+    for queue in ("healthy", "stuck", "slow"):
+        lab.queue(queue)
+    lab.workers(1, "healthy", names=["Ada"], loads=False)
+    lab.workers(1, "stuck", names=["Ben"], ack="forgotten", loads=False)
+    lab.workers(1, "slow", names=["Cleo"], prefetch=1, seconds_per_dot=1, loads=False)
+    lab.publish("healthy", tasks.steady(5000, 0.05, cost=0), wait=False)
+    lab.publish("stuck", tasks.equal(5))
+    lab.publish("slow", tasks.equal(150))
+    until(lambda: "NothingAcknowledged" in server.firing("stuck"), "the stuck queue's alert", 2 * PATIENCE)
+    until(lambda: "WaitsTooLong" in server.firing("slow"), "the slow queue's alert", 2 * PATIENCE)
+    assert lab.management.queue("healthy").acknowledged > 0
+    assert server.firing("healthy") == []
 
 
 @pytest.mark.skipif(not shutil.which("promtool"), reason="no promtool on this machine")
