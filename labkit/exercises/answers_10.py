@@ -115,12 +115,6 @@ def ask_ui_question(lab: Lab, tagged_user: Callable[[], set[str]]) -> None:
     )
 
 
-def check_signatures(lab: Lab, genuine: list[bool]) -> None:
-    """Check the results for “Who sent this message?”"""
-    claims: Claims = {"only the first of the last three is genuine": (genuine[-3:], [True, False, False])}
-    lesson.claims(lab, claims)
-
-
 def check_external(lab: Lab, shown: dict[str, object]) -> None:
     """Check the results for “A certificate instead of a password”."""
     if lab.broker.certificates:

@@ -209,7 +209,8 @@ def test_a_lesson_has_its_parts_in_their_order(path):
     assert all(isinstance(place, int) for place in places), places
     assert places == sorted(places)
     code = "\n".join(cell.source for cell in cells_of(path, "code"))
-    assert any(words in code for words in WRITES)
+    # Lesson 10 only changes how the existing programs connect.
+    assert any(words in code for words in WRITES) or number == "10"
     for words in (
         *("pika.Connection(", "lesson.predict(", ".reveal_", ".ask_ui_question("),
         *(".check(", ".hint(1)", ".solution()", "pager.ask()"),

@@ -2,12 +2,18 @@
 
 import json
 import pickle
+import re
+import runpy
 import ssl
 
+import nbformat
 import pika
 import pytest
 from answers import accepted, refused, variant
+from lessons import FOLDER
+from waiting import until
 
+from labkit.brokers import node_config
 from labkit.exercises import lesson_10
 
 # ---------------------------------------------------------------- careful
@@ -65,6 +71,62 @@ def test_a_worker_that_checks_the_body_first_is_accepted():
     first = "    if body.count(b'[') > 100:\n        return None\n    try:"
     changes = {"    try:": first, "(ValueError, RecursionError)": "ValueError"}
     accepted(lesson_10.unpack, variant(lesson_10.unpack, changes), only=[True])
+
+
+# ---------------------------------------------------------------- the settings that the lesson recommends
+
+
+def cell_source(cell_id):
+    cells = nbformat.read(FOLDER / "10_security.ipynb", as_version=4).cells
+    return next(cell.source for cell in cells if cell.id == cell_id)
+
+
+def permissions_of(user):
+    """Return a row of the lesson's table of permissions."""
+    row = re.search(rf"^\| {user} \| `(.+)` \| `(.+)` \| `(.+)` \|$", cell_source("questions"), re.M)
+    return dict(zip(("configure", "write", "read"), row.groups(), strict=True))
+
+
+@pytest.fixture
+def shop(lab):
+    if "administrator" not in lab.management.get("whoami")["tags"]:
+        pytest.skip("It creates users, and the lab is not an administrator of this broker.")
+    return lab.vhost("shop")
+
+
+def test_the_production_worker_needs_the_permissions_in_the_table(lab, shop, monkeypatch):
+    monkeypatch.delenv("QUEUE", raising=False)
+    declare_queues = runpy.run_path(str(FOLDER / "production" / "worker.py"))["declare_queues"]
+    permissions = permissions_of("worker")
+    with (
+        pika.BlockingConnection(lab.user("reader", shop, **permissions | {"write": "^$"})) as connection,
+        pytest.raises(pika.exceptions.ChannelClosedByBroker, match=r"403.*amq\.default"),
+    ):
+        declare_queues(connection.channel())
+    with pika.BlockingConnection(lab.user("worker", shop, **permissions)) as connection:
+        channel = connection.channel()
+        declare_queues(channel)
+        with pika.BlockingConnection(lab.user("producer", shop, **permissions_of("producer"))) as producer:
+            producer.channel().basic_publish("", "tasks", b"a task")
+        assert until(lambda: channel.basic_get("tasks")[2], "the task") == b"a task"
+
+
+def test_rabbitmq_refuses_the_user_id_of_another_user(lab, shop):
+    login = lab.user("web", shop, write=".*")
+    with pika.BlockingConnection(login) as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        channel.basic_publish("", "orders", b"", pika.BasicProperties(user_id=login.credentials.username))
+        with pytest.raises(pika.exceptions.ChannelClosedByBroker, match=r"406.*user_id"):
+            channel.basic_publish("", "orders", b"", pika.BasicProperties(user_id="kitchen"))
+
+
+def test_the_lesson_lists_every_setting_that_the_lab_uses_for_certificate_login():
+    text = cell_source("external-why")
+    listed = set(re.findall(r"^[\w.]+ = \w+$", text, re.M))
+    needed = {line for line in node_config.TLS.splitlines() if not re.search("file =|fail_if", line)}
+    assert listed == needed
+    assert re.search(r"rabbitmq-plugins enable (\w+)", text)[1] in node_config.PLUGINS
 
 
 # ---------------------------------------------------------------- what is shown
