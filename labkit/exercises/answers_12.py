@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from statistics import median
 from typing import Protocol
 
@@ -59,19 +60,22 @@ def reveal_compute(prediction: Prediction, computing: Rates, workers: int) -> Ma
 
 def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
+    queue = lab.queue("clicks")
+    lab.workers(1, queue, names=["Ada"], prefetch=random.randint(2, 5), loads=False)
     lesson.look(
         lab,
-        "How many of the 5,000 does this page say are In memory?",
+        "Expand Consumers. What's this worker's Prefetch count?",
         at="queues",
-        queue="look",
-        answer=lambda: lesson_12.in_memory(lab, "look"),
-        why="In RabbitMQ 4, a classic queue keeps only a few messages in memory. In 3.10, it kept them all.",
+        queue=queue,
+        answer=lambda: {channel.prefetch for channel in lab.management.channels() if queue in channel.queues},
+        why="That's fine for long tasks, but with tiny ones the worker often has to wait for the network.",
     )
 
 
 def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]) -> Markdown:
     """Show the outcome for “A connection for each message?”"""
-    gain = median(rates["all kept"]) / median(rates["new connections"])
+    gain = median(rates["reuse both"]) / median(rates["new connections"])
+    channel_gain = median(rates["reuse both"]) / median(rates["new channels"])
     if 0.67 <= gain < 1.5:
         outcome = "about the same"
     elif gain < 2:
@@ -80,7 +84,8 @@ def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]
         outcome = f"{lesson_12.describe_factor(gain, 2, 5)} times"
     prediction.reveal(
         outcome,
-        f"{gain:.0f} times here. Before each message the program waits for a new connection or channel.",
+        f"Reusing both was {gain:.1f} times as fast as a new connection per message, and {channel_gain:.1f} times"
+        " as fast as a new channel. Opening a channel takes one round trip, and a connection takes several.",
     )
     lesson.claims(lab, {"it is faster to keep the connection": gain > 1.5})
     return Markdown(

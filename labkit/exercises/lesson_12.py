@@ -26,13 +26,16 @@ def describe_factor(factor: float, low: float, high: float) -> str:
 
 
 def in_memory(lab: Lab, queue: str) -> set[str]:
-    """Return how many messages of the queue are in memory, as a learner may write it: "5000", "5,000"."""
+    """Return how many messages of the queue are in memory, as a learner may write it: "5000", "5,000".
+
+    Only the notebooks of earlier releases ask this.
+    """
     row = lab.management.get(f"queues/{quote(lab.broker.vhost, safe='')}/{quote(queue, safe='')}")
     count = row.get("messages_ram", 0)
     return {f"{count}", f"{count:,}"}
 
 
-# ---------------------------------------------------------------- on_message
+# ---------------------------------------------------------------- on_message, in the notebooks of earlier releases
 
 _MESSAGES, _BATCH = 30, 10
 

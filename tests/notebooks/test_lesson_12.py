@@ -1,10 +1,47 @@
 """The checks of lesson 12 refuse typical mistakes and accept right answers."""
 
+from types import SimpleNamespace
+
+import nbformat
+import pika
 import pytest
 from answers import accepted, refused, variant
+from lessons import FOLDER
+from waiting import until
 
-from labkit import tasks
-from labkit.exercises import Mark, lesson_12
+from labkit import lesson, tasks
+from labkit.exercises import Mark, answers_12, lesson_12
+
+
+@pytest.mark.parametrize("way", ["reuse both", "new channels", "new connections"])
+def test_the_time_that_pika_takes_to_close_is_not_measured(lab, way):
+    """The clock advances by a second for each reading, and by an hour for each connection that is closed."""
+    clock = SimpleNamespace(seconds=0)
+
+    def perf_counter():
+        clock.seconds += 1
+        return clock.seconds
+
+    class SlowToClose(pika.Connection):
+        def close(self):
+            super().close()
+            clock.seconds += 3600
+
+    cells = nbformat.read(FOLDER / "12_throughput.ipynb", as_version=4).cells
+    names = {"lab": lab, "pika": SimpleNamespace(Connection=SlowToClose), "perf_counter": perf_counter}
+    exec(next(cell.source for cell in cells if cell.id == "reuse-code"), names)
+    queue = lab.queue("reuse")
+    assert names["messages_per_second"](queue, way, 2) == 2
+    assert clock.seconds > 3600
+    until(lambda: lab.depth(queue)[0] == 2, "both messages")
+
+
+def test_the_answer_in_the_management_ui_is_the_workers_prefetch(lab, monkeypatch):
+    questions = []
+    monkeypatch.setattr(lesson, "look", lambda *_, answer, **__: questions.append(answer))
+    monkeypatch.setattr(answers_12.random, "randint", lambda low, high: 4)
+    answers_12.ask_ui_question(lab)
+    until(lambda: questions[0]() == {4}, "RabbitMQ to report the prefetch")
 
 
 def test_the_number_of_messages_in_memory_is_the_brokers(lab):
