@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from labkit.judge.batches import judge_batches_by_count, judge_batches_by_timer
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
@@ -23,8 +24,6 @@ COUNTS_SECONDS = 5.0  # how much longer than they say tasks take if their dots a
 ROUND_TRIP = 0.15  # seconds until an answer that may be only the way there and back
 CLOCK_ERROR = 0.05  # seconds by which the tap may see a delivery later than the program
 IDLE_TIME = 0.1  # seconds between the end of a task and the next one
-# Tasks, and seconds, in which a program that acknowledges several at a time does so
-BATCH, BATCH_TIMEOUT = 50, 5.0
 PARALLEL_TASKS = 12  # more than most programs do at a time
 
 
@@ -70,27 +69,30 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
         return _unknown_duration(runner, answered)
     if takes is None or answered < WHOLE_WORK * takes:
         return _acknowledged_soon(runner, answered, takes)
+    if result := judge_batches_by_timer(runner):
+        return AckTiming(result)
     what = f"it answers after {duration(answered)}, however long a task says that it takes"
     return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
 def result_given_timing(
-    result: TrialResult, timing: AckTiming, undone: Sequence[TriedTask] = ()
+    result: TrialResult, timing: AckTiming, undone: Sequence[TriedTask], advice_on_tasks: str
 ) -> TrialResult:
     """Return what the result of a trial is worth: a program that acknowledges before the work passes none.
 
     ``undone`` are tasks of this trial that were acknowledged in less time than they take.
     """
-    if result.verdict is Verdict.PASSED and timing.result.verdict is Verdict.NOT_SHOWN:
+    if result.lost_nothing and timing.result.verdict is Verdict.NOT_SHOWN:
         return timing.result
-    if not undone or result.verdict is not Verdict.PASSED:
+    if not undone or not result.lost_nothing:
         return result
     # A redelivered one is worth more than others: the first program was killed, or lost its connection.
     history = max(undone, key=lambda each: (not each.task.repeated, len(each.deliveries)))
     task, again, after = history.task, len(history.deliveries) > 1, duration(history.answered_after)
     if not (timing.measured and task.seconds) or task.repeated or (task.from_user and not again):
-        do = "Say in the file of --tasks how long each task takes, and write {number} where it has its own number."
-        return not_shown(f"it acknowledged {task} after {after}: it may know it, or be quick", do)
+        return not_shown(
+            f"it acknowledged {task} after {after}: it may know it, or be quick", advice_on_tasks
+        )
     how = ", when it was delivered again," if again else ""
     what = f"it acknowledged {plural(len(undone), 'task')} without doing the work: one of {duration(task.seconds)}"
     do = "Acknowledge a task when its work is done, and remember it as done only then: lesson 03."
@@ -166,12 +168,8 @@ def _not_acknowledged(runner: TrialRunner, history: TriedTask, program: TappedPr
         return AckTiming(
             not_shown(what, runner.source.advice_on_tasks()), decides_all=not runner.source.from_user
         )
-    if not history.endless and program.prefetch != 1:
-        many = runner.publish_new(BATCH, 0.1, equal=True)
-        if runner.wait_until(lambda: any(each.acknowledged for each in many), BATCH * 0.1 + BATCH_TIMEOUT):
-            what = f"it acknowledges only when it has done several tasks: a single one waited for {STUCK_AFTER:g} s"
-            do = "Acknowledge the tasks that are done when no other task arrives."
-            return AckTiming(not_shown(what, do), decides_all=True)
+    if not history.endless and program.prefetch != 1 and (result := judge_batches_by_count(runner)):
+        return AckTiming(result, decides_all=not result.lost_nothing)
     what = f"it did not acknowledge {history.task} within {STUCK_AFTER:g} s. {program.last_output}"
     return AckTiming(not_shown(what, runner.advise("ack")))
 

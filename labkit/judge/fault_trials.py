@@ -1,67 +1,24 @@
-"""Trials by faults: of the program, its connection, its channel, its queue, and the broker."""
+"""Trials by faults: of the program's connection, its channel, its queue, and the broker."""
 
 from __future__ import annotations
 
-import sys
-import time
 from typing import Any
 
-from labkit.errors import WaitTimeoutError
+from labkit.judge.evidence import possible_duplicates
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import REQUEUED
 from labkit.judge.trial_runner import AWAY_TIMEOUT, NotConsumingError, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import expect_done, expect_held_task, too_quick, why_unfinished
-from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed
+from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
 from labkit.tap import amqp_events
 from labkit.words import seconds as duration
 
-SIGTERM_TIMEOUT = 10.0  # seconds in which a program must end after SIGTERM, beside the time for its task
 TASK_SECONDS = 0.6  # of a task during which a fault happens
 SHUTDOWN_SECONDS = 2.5  # of a task: RabbitMQ takes a while until it closes its connections
 SHORT_HEARTBEAT = 1  # seconds, so that the trial is soon over; RabbitMQ's own is 60
 LONG_TASK = 5.0  # seconds: RabbitMQ closes a connection after three missed heartbeats
 MISSES = 3  # connections that RabbitMQ must close for missed heartbeats
 FAULT_TIMEOUT = 5.0  # seconds until a fault must show on the wire
-WINDOWS_STOP_ADVICE = (
-    "In Python, give every wait in the main thread a timeout, as in event.wait(1). In other languages, exit on Ctrl-C."
-    " Or run this trial on Linux or macOS."
-)
-
-
-def program_killed(runner: TrialRunner) -> TrialResult:
-    """Kill one of two programs at work; pass if the other one does its task."""
-    runner.start("Ada", "Ben")
-    runner.publish_new(8, TASK_SECONDS)
-    program, delivery = expect_held_task(runner)
-    program.kill()
-    if not runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT):
-        return not_shown("RabbitMQ did not notice that the connection was lost")
-    _expect_done_after_fault(runner, program, "it was killed between two tasks")
-    return passed("its task was requeued, and the other program did it: nothing is lost")
-
-
-def program_stopped(runner: TrialRunner) -> TrialResult:
-    """Send SIGTERM to one of two programs, as every deployment does; pass if it ends and no task is lost."""
-    runner.start("Ada", "Ben")
-    runner.publish_new(8, TASK_SECONDS)
-    (program, delivery), stopped = expect_held_task(runner), time.perf_counter()
-    program.stopped_by_judge = True
-    timeout = SIGTERM_TIMEOUT + max(history.task.seconds or 0 for history in runner.log.tasks)
-    try:
-        program.stop(timeout)
-    except WaitTimeoutError:
-        what = f"it is still running {timeout:g} s after SIGTERM"
-        if sys.platform == "win32":  # the same program may exit on Linux
-            return not_shown(f"{what}, which the judge can only imitate on Windows", WINDOWS_STOP_ADVICE)
-        return failed(what, runner.advise("stop", program))
-    runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT)
-    expect_done(runner)
-    if delivery.answer != "ack":
-        what = "nothing is lost; it broke off its task, and the other program did it from the start"
-        return passed(what, runner.advise("stop", program))
-    if delivery.answered < stopped:
-        raise NothingTriedError("it got SIGTERM between two tasks")
-    return passed("it finished its task, and ended")
 
 
 def connection_cut(runner: TrialRunner) -> TrialResult:
@@ -69,7 +26,8 @@ def connection_cut(runner: TrialRunner) -> TrialResult:
     program = _start_at_work(runner)
     if not program.tap.cut():
         return not_shown("there was no connection to cut")
-    return _reconnected(runner, program, "reconnect", "its connection was cut between two tasks")
+    result = _reconnected(runner, program, "reconnect", "its connection was cut between two tasks")
+    return result._replace(do=runner.advise("twice")) if possible_duplicates(runner.log.tasks) else result
 
 
 def channel_closed(runner: TrialRunner) -> TrialResult:
@@ -141,7 +99,7 @@ def long_task(runner: TrialRunner) -> TrialResult:
         runner.wait_until(decided, timeout)
     if history.acknowledged and missed() and history.may_be_done(seconds or 0.0):
         what = "RabbitMQ missed its heartbeats and closed the connection, but the program remembered the task as done"
-        return passed(what, runner.advise("heartbeat"))
+        return warning(what, runner.advise("heartbeat"))
     if history.acknowledged:
         took = history.deliveries[-1].seconds
         if took <= 3 * heartbeat:
@@ -152,8 +110,8 @@ def long_task(runner: TrialRunner) -> TrialResult:
         return why_unfinished(runner)
     what = (
         f"RabbitMQ missed its heartbeats during a task of {duration(seconds or LONG_TASK)} (heartbeat {heartbeat} s),"
-        " closed the connection, and will deliver the task again and again. By default that happens to tasks of over"
-        " 2 minutes"
+        " closed the connection, and will deliver the task again and again, so its work is repeated. By default that"
+        " happens to tasks of over 2 minutes"
     )
     return failed(what, runner.advise("heartbeat"))
 
@@ -166,11 +124,11 @@ def _start_at_work(runner: TrialRunner, count: int = 5, seconds: float = TASK_SE
 
 
 def _reconnected(runner: TrialRunner, program: TappedProgram, topic: str, missed: str) -> TrialResult:
-    _expect_done_after_fault(runner, program, missed, topic)
+    expect_done_after_fault(runner, program, missed, topic)
     return passed(f"it {_came_back(runner, 'connected')}, and every task was done")
 
 
-def _expect_done_after_fault(
+def expect_done_after_fault(
     runner: TrialRunner, program: TappedProgram, missed: str, topic: str = "ack"
 ) -> None:
     """Wait until every task is done; ``missed`` says that the fault came between two tasks of the program."""

@@ -15,6 +15,15 @@ from labkit.words import called, plain
 
 PERSISTENT: Literal[2] = 2  # delivery mode
 SHORTEST, LONGEST = 0.2, 1.0  # seconds of the judge's own tasks, unless a trial needs a long one
+MAX_DOTS_IN_ID = 200  # AMQP's ids hold 255 bytes
+FILLER_SECONDS = 0.1  # of a task that is only published to complete a batch
+
+
+@dataclass(frozen=True)
+class Batch:
+    """How many tasks a worker acknowledges at a time; None if it goes by the clock."""
+
+    size: int | None
 
 
 @dataclass(frozen=True, eq=False)
@@ -52,6 +61,7 @@ class TaskSource:
     def __init__(self, *, texts: bool = False) -> None:
         self._texts, self._numbers = texts, itertools.count(1)
         self.dots_per_second = 10.0  # for programs that count dots, as in the lessons
+        self.batch: Batch | None = None  # for programs that acknowledge in batches
 
     def make(
         self, count: int, seconds: float, *, equal: bool = False, measure: bool = False
@@ -73,7 +83,11 @@ class TaskSource:
             body = f"job {number} {'.' * int(seconds)}"
             return _message(body, seconds, job_id or f"{number}-{fresh_id()}", message_id)
         # A program that counts dots does it, too. There is one in the number of seconds.
-        job_id = job_id or f"{number}-{fresh_id()}{'.' * (round(seconds * self.dots_per_second) - 1)}"
+        dots = "." * (round(seconds * self.dots_per_second) - 1)
+        if len(dots) > MAX_DOTS_IN_ID:
+            job_id = f"{number}-{fresh_id()}"
+            return _message(_job(job_id + dots, "sleep", seconds=float(seconds)), seconds, job_id)
+        job_id = job_id or f"{number}-{fresh_id()}{dots}"
         return _message(_job(job_id, "sleep", seconds=float(seconds)), seconds, job_id, message_id)
 
     def with_known_ids(self, task: SampleTask, *, same_message_id: bool) -> SampleTask:

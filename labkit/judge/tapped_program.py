@@ -22,6 +22,7 @@ from labkit.words import called, plain
 QUEUE_VARIABLES = ("QUEUE", "QUEUE_NAME", "AMQP_QUEUE", "RABBITMQ_QUEUE")
 FETCH_INTERVAL = 5.0  # seconds in which a program that fetches its tasks does so again
 MOST_QUOTED = 240  # characters of its output
+QUOTATION = "It printed"  # begins each sentence about its output
 # Colors, cursor movements and hyperlinks
 _ESCAPE_SEQUENCE = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(\x07|\x1b\\)|\([0-~])")
 _MARKER = re.compile(r"[~^]+")
@@ -132,7 +133,7 @@ class TappedProgram(Program):
     def last_output(self) -> str:
         """Return a sentence with the last error that it printed, or else its last line."""
         last = last_message(self.output)
-        return f"It printed last: {plain(called(last, MOST_QUOTED))}" if last else "It printed nothing."
+        return f"{QUOTATION} last: {plain(called(last, MOST_QUOTED))}" if last else f"{QUOTATION} nothing."
 
     def advice_on_connecting(self) -> str:
         """Return what to change if it does not consume from its queue."""

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from labkit.judge.frameworks import is_retry_queue, retry_destination
 from labkit.judge.sample_tasks import SampleTask
 from labkit.tap import amqp_events
 from labkit.trial.wire_log import Listener, WireLog
@@ -30,7 +31,8 @@ class TaskDelivery:
     wire: WireLog
     time: float
     automatic: bool  # acknowledged automatically, when it was sent
-    counted: bool = False  # RabbitMQ counts the deliveries of this task: it is in a quorum queue
+    earlier_deliveries: int = 0  # of this task, as a quorum queue counts them
+    killed: float = 0.0  # when the judge killed the process that was working on it
     answer: str = ""
     answered: float = 0.0
 
@@ -55,6 +57,7 @@ class TriedTask:
     deliveries: list[TaskDelivery] = field(default_factory=list)
     returning: bool = False  # a program has published it to its queue again
     moved_to: str = ""  # the queue or exchange to which a program has published it otherwise
+    will_be_retried: bool = False  # it only waits there until its next attempt
 
     @property
     def answer(self) -> str:
@@ -122,6 +125,7 @@ class TaskLog:
     def __init__(self, queue: str = "") -> None:
         self.queue = queue
         self.tasks: list[TriedTask] = []
+        self.fillers: list[TriedTask] = []  # tasks that only complete a batch, and aren't judged
         # When a task was last begun or finished (perf_counter). A redelivery is no progress.
         self.last_progress = time.perf_counter()
         self.last_answer = 0.0  # when a program answered, or RabbitMQ requeued a task
@@ -129,13 +133,13 @@ class TaskLog:
         self._by_body: dict[bytes, list[TriedTask]] = {}
         self._held: dict[DeliveryId, tuple[TriedTask, TaskDelivery]] = {}
 
-    def add(self, tasks: Sequence[SampleTask]) -> list[TriedTask]:
+    def add(self, tasks: Sequence[SampleTask], *, as_fillers: bool = False) -> list[TriedTask]:
         """Add tasks that are about to be published, and return their histories."""
         with self._lock:
             histories = [TriedTask(task) for task in tasks]
             for history in histories:
                 self._by_body.setdefault(history.task.body, []).append(history)
-            self.tasks += histories
+            (self.fillers if as_fillers else self.tasks).extend(histories)
             return histories
 
     def listener(self, wire: WireLog) -> Listener:
@@ -161,11 +165,13 @@ class TaskLog:
         candidates = self._by_body.get(event.message.body)
         if event.queue != self.queue or not candidates:
             return
-        counted = "x-delivery-count" in (event.message.headers or {})
-        delivery = TaskDelivery(wire, time.perf_counter(), event.automatic, counted)
+        count = (event.message.headers or {}).get("x-delivery-count")
+        delivery = TaskDelivery(
+            wire, time.perf_counter(), event.automatic, count if isinstance(count, int) else 0
+        )
         history = _next_in_line(candidates, event.redelivered)
         history.deliveries.append(delivery)
-        history.returning, history.moved_to = False, ""
+        history.returning, history.moved_to, history.will_be_retried = False, "", False
         if not event.automatic:
             self._held[connection, event.channel, event.delivery_tag] = history, delivery
         if len(history.deliveries) == 1:
@@ -194,16 +200,34 @@ class TaskLog:
         """Find out which task a program publishes again, perhaps with another number of attempts in it."""
         body = event.message.body
         held = [history for history, delivery in self._held.values() if delivery.wire is wire]
-        same = [history for history in held if history in self._by_body.get(body, ())]
         if not held:
             return
-        history, own_queue = (same or held)[0], (event.exchange, event.routing_key) == ("", self.queue)
+        destination = event.routing_key or event.exchange
+        own_queue = (event.exchange, event.routing_key) == ("", self.queue)
+        same = [history for history in held if history in self._by_body.get(body, ())]
+        for history in held:
+            if retry := retry_destination(event, history.task.body, history.task.properties):
+                same = [history]
+                destination = retry
+                own_queue = retry == self.queue
+        history = (same or held)[0]
         if body not in self._by_body:
             self._by_body[body] = [history]
         if own_queue:
             history.returning = True
         elif same:
-            history.moved_to = event.routing_key or event.exchange
+            history.moved_to = destination
+            history.will_be_retried = _is_delay_queue(wire, destination, event.message)
+
+
+def _is_delay_queue(wire: WireLog, name: str, message: amqp_events.Message) -> bool:
+    """Return True if this message will be passed on from the queue after a delay."""
+    for declared in wire.all(amqp_events.QueueDeclared):
+        arguments = declared.settings.arguments
+        expires = "x-message-ttl" in arguments or message.ttl is not None
+        if declared.queue == name and expires and "x-dead-letter-exchange" in arguments:
+            return True
+    return is_retry_queue(name)
 
 
 def _next_in_line(candidates: list[TriedTask], redelivered: bool) -> TriedTask:

@@ -6,7 +6,7 @@ import time
 
 from labkit.judge.trial_runner import RETURN_TIMEOUT, STUCK_AFTER, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC, expect_done, expect_held_task, too_quick, why_unfinished
-from labkit.judge.verdicts import TrialResult, failed, not_shown, passed
+from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed
 from labkit.words import plural
 
 WORK_SHARE = 0.5  # of the time that the first task took: a program that answers sooner has not worked
@@ -33,16 +33,24 @@ def good_tasks(runner: TrialRunner) -> TrialResult:
 def impossible_task(runner: TrialRunner) -> TrialResult:
     """Pass if the program does the good tasks although one among them cannot be done."""
     (program,) = runner.start("Ada")
-    good = runner.source.make(4, 0.2)
-    histories = runner.publish([*good[:2], runner.source.impossible(), *good[2:]])
-    bad = histories.pop(len(good[:2]))
+    *good, last = runner.source.make(4, 0.2)
+    before = len(good) // 2
+    histories = runner.publish([*good[:before], runner.source.impossible(), *good[before:]])
+    bad = histories.pop(before)
+    timeout = STUCK_AFTER + sum(task.seconds or 0 for task in [*good, last]) + RETURN_TIMEOUT
+    deadline = time.perf_counter() + timeout
+
+    def dealt_with() -> bool:
+        return program.ended or any(not delivery.held for delivery in bad.deliveries)
 
     def decided() -> bool:
         done = all(history.finished for history in histories) and runner.given_up(bad)
         return program.ended or bad.endless or done
 
-    timeout = STUCK_AFTER + sum(task.seconds or 0 for task in good) + RETURN_TIMEOUT
-    in_time = runner.wait_until(decided, timeout, supervise=False)
+    # A worker with several threads may finish all the others first, so the last task waits for the bad one.
+    if runner.wait_until(dealt_with, timeout, supervise=False):
+        histories += runner.publish([last])
+    in_time = runner.wait_until(decided, deadline - time.perf_counter(), supervise=False)
     if any(delivery.automatic for delivery in runner.log.deliveries()):
         return failed(AUTOMATIC, runner.advise("automatic"))
     if program.ended and bad.deliveries:
@@ -51,24 +59,37 @@ def impossible_task(runner: TrialRunner) -> TrialResult:
     if bad.endless:
         what = f"it puts the task back into its queue again and again: {len(bad.deliveries)} deliveries"
         return failed(what, runner.advise("reject"))
-    if not in_time and len(bad.deliveries) > 1:
+    if not in_time and len(bad.deliveries) > 1 and not bad.moved_to:
         return not_shown(f"after {STUCK_AFTER:g} s it was still trying the bad task again")
     if program.ended or (in_time and not all(history.acknowledged for history in histories)):
         return why_unfinished(runner)
     if not in_time:
-        what = "the bad task was never answered" if bad.held else "some tasks were never answered"
+        what = (
+            "the bad task was never answered" if bad.held else "it stopped doing good tasks after the bad one"
+        )
         return failed(f"{what}. {program.last_output}", runner.advise("error"))
-    if bad.moved_to:
-        how = "is kept in another queue"
+    do = ""
+    if bad.will_be_retried:
+        how = f"went to {bad.moved_to} to be retried"
+    elif bad.moved_to:
+        how = f"was moved to {bad.moved_to}"
     elif not bad.finished:
         how = f"was given up by RabbitMQ after {len(bad.deliveries)} deliveries"
+    elif bad.rejected:
+        how = "was rejected"
     else:
-        how = "was rejected" if bad.rejected else "was acknowledged, so its sender gets no sign of it"
-    return passed(f"the others were done, and the bad one {how}")
+        how = "was acknowledged, so RabbitMQ keeps no record of it"
+        # A worker that only counts dots has simply done the judge's own bad task.
+        do = runner.advise("silent") if runner.source.from_user else ""
+    return passed(f"the others were done, and the bad one {how}", do)
 
 
 def repeated_ids(runner: TrialRunner) -> TrialResult:
     """Pass if the program does new tasks although it has seen their ids before."""
+    if runner.source.batch:
+        return left_out(
+            "it acknowledges in batches, so the judge can't tell a skipped task from a finished one"
+        )
     runner.start("Ada")
     (first,) = runner.publish_new(1, 0.5)
     expect_done(runner, [first])

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import functools
 import threading
 import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from pika.exceptions import AMQPError
+
 from labkit.errors import CancelledError, LabError
 from labkit.judge.advice import advice
 from labkit.judge.program_arguments import WorkerCommand
-from labkit.judge.sample_tasks import SampleTask, TaskSource
+from labkit.judge.sample_tasks import FILLER_SECONDS, SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TaskDelivery, TaskLog, TriedTask
 from labkit.judge.trial_queue import TrialQueue
+from labkit.log import ignoring
 from labkit.management.api_objects import Queue
 from labkit.waiting import becomes_true
 
@@ -27,6 +31,7 @@ RESTART_DELAY = 0.2  # seconds until a program that has ended is started again, 
 # name by then.
 CANCEL_DELAY = 0.5
 OTHER_QUEUE_DELAY = 1.5  # seconds in which a program with several consumers subscribes to all of its queues
+DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 NOT_FOUND = 404  # reply code for a queue that does not exist
 TAKE_THE_QUEUE = "Have it take the queue from its arguments, or use a broker where that queue does not exist."
 USE_PLAIN_AMQP = (
@@ -75,6 +80,8 @@ class TrialRunner:
         self._settings: dict[str, Any] = {}  # with which the programs were started
         self._declared: set[str] = set()  # queues, by programs that were removed
         self._problems: list[str] = []  # of the taps of programs that were removed
+        self._earlier_declaration: Queue | None = None  # by a program that was removed
+        self._next_filler = 0.0  # when the next one is due (perf_counter)
 
     def __enter__(self) -> TrialRunner:
         return self
@@ -115,6 +122,8 @@ class TrialRunner:
         program.close()
         self.programs.remove(program)
         self._declared |= program.shared_queues
+        if program.consumes:
+            self._earlier_declaration = program.declaration
         self._problems += program.tap.problems
 
     def restart(self, program: TappedProgram) -> TappedProgram:
@@ -160,6 +169,11 @@ class TrialRunner:
             self._use(queue)
         return program.consumes
 
+    @property
+    def last_output(self) -> str:
+        """Return a sentence that quotes what a program printed last; "" if none has printed anything."""
+        return next((program.last_output for program in self.programs if program.output.strip()), "")
+
     def _use(self, queue: str) -> None:
         self.queue.use(queue)
         self.log.queue = queue
@@ -176,10 +190,46 @@ class TrialRunner:
         """Publish new tasks; the arguments are those of ``TaskSource.make``."""
         return self.publish(self.source.make(count, seconds, **wishes))
 
+    def _complete_batches(self) -> None:
+        """Publish another short task while a program that acknowledges in batches is holding back finished ones."""
+        size = self.source.batch and self.source.batch.size
+        now = time.perf_counter()
+        if not size or now < self._next_filler:
+            return
+        held = [history for history in self.log.tasks if history.held]
+        if not any(now > history.deliveries[-1].time + (history.task.seconds or 0.0) for history in held):
+            return
+        pending = sum(filler.held or not filler.deliveries for filler in self.log.fillers)
+        if pending < size * len(self.programs):
+            (task,) = self.source.make(1, FILLER_SECONDS, equal=True)
+            (filler,) = self.log.add([task.for_queue(self.log.queue)], as_fillers=True)
+            with ignoring(AMQPError):  # the next attempt reconnects
+                self.queue.publish([filler.task])
+            self._next_filler = now + FILLER_SECONDS / len(self.programs)
+
+    # --- the queue ---------------------------------------------------------------------------
+
+    @property
+    def has_dead_letter_exchange(self) -> bool:
+        return "x-dead-letter-exchange" in self.queue.settings(self.declaration()).arguments
+
+    def delivery_limit(self, history: TriedTask) -> int:
+        """Return after how many redeliveries RabbitMQ will give up on the task; 0 if it isn't counting toward that."""
+        if not history.deliveries[-1].earlier_deliveries:
+            return 0
+        limit = self.queue.settings(self.declaration()).arguments.get("x-delivery-limit")
+        if isinstance(limit, int):
+            return max(0, limit)
+        return DEFAULT_DELIVERY_LIMIT if self._has_default_limit else 0
+
+    @functools.cached_property
+    def _has_default_limit(self) -> bool:
+        return not (self.queue.broker.status().rabbitmq_version or "3.").startswith("3.")
+
     def declaration(self) -> Queue | None:
         """Return how the program has declared the trial's queue; None if it has not."""
         declared = (program.declaration for program in reversed(self.programs))
-        return next(filter(None, declared), None)
+        return next(filter(None, declared), self._earlier_declaration)
 
     def recreate_queue(self) -> None:
         """Delete the queue, with its consumers, and declare it again with the same settings."""
@@ -205,6 +255,7 @@ class TrialRunner:
                 if program.ended and time.perf_counter() - program.wire.ended > RESTART_DELAY:
                     self.restart(program)
                     break
+            self._complete_batches()
             return condition()
 
         return becomes_true(holds, timeout)

@@ -6,23 +6,38 @@ import os
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed, wait
+from dataclasses import replace
+from typing import NamedTuple
 
 from labkit.errors import LabError
 from labkit.judge.ack_timing import AckTiming, measure_ack_timing, result_given_timing
-from labkit.judge.evidence import acknowledged_undone, counts
+from labkit.judge.evidence import acknowledged_undone, counts, sentence_on_duplicates
 from labkit.judge.judgement import Finding
+from labkit.judge.tapped_program import QUOTATION
 from labkit.judge.task_log import TriedTask
 from labkit.judge.trial_runner import IncompleteEvidenceError, NothingTriedError, TrialRunner
 from labkit.judge.trials import TIMING, TRIALS
 from labkit.judge.unfinished import DecidedError
-from labkit.judge.verdicts import TrialResult, not_shown
+from labkit.judge.verdicts import TrialResult, Verdict, not_shown
 
 PARALLEL_TRIALS = max(4, 3 * (os.cpu_count() or 1))  # they mostly wait
 ATTEMPTS = 3  # of a trial that shows nothing: this machine may be very busy
 
 MakeRunner = Callable[[str], TrialRunner]
-# The name of a trial, its result, its evidence, and the tasks that were acknowledged without the work
-TrialRecord = tuple[str, TrialResult, dict[str, int], list[TriedTask]]
+
+
+class TrialRecord(NamedTuple):
+    """A trial's result, before it is known what the worker's acknowledgements are worth.
+
+    ``undone`` are the tasks that were acknowledged without the work, and ``output`` quotes the worker.
+    """
+
+    name: str
+    result: TrialResult
+    evidence: Mapping[str, int] = {}
+    undone: Sequence[TriedTask] = ()
+    output: str = ""
+    advice_on_tasks: str = ""
 
 
 def run_trials(
@@ -36,8 +51,10 @@ def run_trials(
     """
     others = [name for name in names if name != TIMING]
     together = [name for name in others if not TRIALS[name].disturbs]
+    together.sort(key=lambda name: not TRIALS[name].slow)
+    slow = [name for name in together if TRIALS[name].slow]
     begun: list[Future[TrialRecord]] = []
-    with ThreadPoolExecutor(PARALLEL_TRIALS, "trial") as pool:
+    with ThreadPoolExecutor(PARALLEL_TRIALS + len(slow), "trial") as pool:
 
         def begin(group: Sequence[str]) -> list[Future[TrialRecord]]:
             return [pool.submit(_run_trial, name, make_runner) for name in group]
@@ -45,7 +62,7 @@ def run_trials(
         try:
             timing, evidence, one_queue = _measure(make_runner, lambda: begun.extend(begin(together)))
             if begun and not timing.exact:  # the other programs may have disturbed it
-                wait(begun)
+                wait(begun[len(slow) :])
                 timing, evidence, _ = _measure(make_runner, lambda: None)
             if TIMING in names:
                 yield finding(TIMING, timing.result, evidence)
@@ -78,7 +95,9 @@ def _measure(
 
     try:
         with make_runner(TIMING) as runner:
-            return measure_ack_timing(runner, on_time), counts(runner.log.tasks), runner.queue.is_only_one
+            timing = measure_ack_timing(runner, on_time)
+            timing = replace(timing, result=_with_output(timing.result, runner.last_output))
+            return timing, counts(runner.log.tasks), runner.queue.is_only_one
     except IncompleteEvidenceError as error:  # no other trial can pass without this one
         return AckTiming(not_shown(error.what, error.do), decides_all=True), {}, False
     except LabError as error:  # of the broker: it says nothing of the program
@@ -86,29 +105,45 @@ def _measure(
 
 
 def _findings(trials: Sequence[Future[TrialRecord]], timing: AckTiming) -> Iterator[Finding]:
-    for name, result, evidence, undone in (trial.result() for trial in as_completed(trials)):
-        yield finding(name, result_given_timing(result, timing, undone), evidence)
+    for trial in as_completed(trials):
+        record = trial.result()
+        result = result_given_timing(record.result, timing, record.undone, record.advice_on_tasks)
+        result = _with_output(result, record.output)
+        if result.verdict is Verdict.NOT_SHOWN and TRIALS[record.name].optional:
+            result = result._replace(verdict=Verdict.LEFT_OUT)
+        yield finding(record.name, result, record.evidence)
+
+
+def _with_output(result: TrialResult, output: str) -> TrialResult:
+    """Quote the worker when a trial shows nothing: its output often names the cause."""
+    if result.verdict is Verdict.NOT_SHOWN and QUOTATION not in result.what:
+        return result.adding(output)
+    return result
 
 
 def _run_trial(name: str, make_runner: MakeRunner) -> TrialRecord:
-    """Run one trial; an error that prevents it becomes its result."""
+    """Run one trial, again if it tried nothing; an error that prevents it becomes its result."""
     for _ in range(ATTEMPTS):
-        evidence: dict[str, int] = {}
         try:
             with make_runner(name) as runner:
                 try:
-                    result = TRIALS[name].run(runner)
+                    return _record(name, runner, TRIALS[name].run(runner))
                 except DecidedError as decided:
-                    result = decided.result
-                finally:
-                    evidence = counts(runner.log.tasks)
-                # In this trial a program may know a task, and acknowledge it without work: that is its own result.
-                undone = [] if name == "repeated" else acknowledged_undone(runner.log.tasks)
-                return name, result, evidence, undone
-        except IncompleteEvidenceError as error:
-            return name, not_shown(error.what, error.do), {}, []
-        except (NothingTriedError, LabError) as error:
-            result = not_shown(error.what, error.do)
-            if isinstance(error, LabError):  # of the broker: it says nothing of the program
-                break
-    return name, result, evidence, []
+                    return _record(name, runner, decided.result)
+                except NothingTriedError as error:
+                    record = _record(name, runner, not_shown(error.what, error.do))
+        except LabError as error:  # of the broker or the tap: it says nothing of the program
+            return TrialRecord(name, not_shown(error.what, error.do))
+    return record
+
+
+def _record(name: str, runner: TrialRunner, result: TrialResult) -> TrialRecord:
+    tasks = runner.log.tasks
+    duplicates = sentence_on_duplicates(tasks)
+    if result.lost_nothing and duplicates not in result.what:
+        result = result.adding(duplicates)
+    # In this trial a program may know a task, and acknowledge it without work: that is its own result.
+    undone = [] if name == "repeated" else acknowledged_undone(tasks)
+    return TrialRecord(
+        name, result, counts(tasks), undone, runner.last_output, runner.source.advice_on_tasks()
+    )

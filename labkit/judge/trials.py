@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
-from labkit.judge import fault_trials, task_trials
+from labkit.judge import fault_trials, stop_trials, task_trials
 from labkit.judge.ack_timing import measure_ack_timing
 from labkit.judge.deadly_task import deadly_task
+from labkit.judge.hanging_task import hanging_task
+from labkit.judge.kill_trial import program_killed
 from labkit.judge.trial_runner import TrialRunner
 from labkit.judge.verdicts import TrialResult
 
@@ -16,12 +18,16 @@ from labkit.judge.verdicts import TrialResult
 class Trial:
     """What is done to the program, as a ``title``, and the function that does it.
 
-    One that ``disturbs`` other programs on the same broker runs when the other trials are over.
+    One that ``disturbs`` other programs on the same broker runs when the other trials are over. A ``slow`` one mostly
+    waits, so it starts first and runs alongside the others. An ``optional`` one is left out instead of "not shown":
+    missing evidence there must not break a build.
     """
 
     title: str
     run: Callable[[TrialRunner], TrialResult]
     disturbs: bool = False
+    slow: bool = False
+    optional: bool = False
 
 
 TIMING = "early"  # the trial that decides what all others are worth
@@ -30,14 +36,18 @@ TRIALS = {
     TIMING: Trial(
         "It acknowledges after the work, not before it", lambda runner: measure_ack_timing(runner).result
     ),
-    "kill": Trial("kill -9 in the middle of a task", fault_trials.program_killed),
-    "stop": Trial("SIGTERM in the middle of a task", fault_trials.program_stopped),
+    "kill": Trial("kill -9 in the middle of a task", program_killed),
+    "stop": Trial("SIGTERM in the middle of a task", stop_trials.program_stopped),
+    "deploy": Trial(
+        "SIGTERM during a long task", stop_trials.stopped_during_long_task, slow=True, optional=True
+    ),
     "cut": Trial("The connection breaks in the middle of a task", fault_trials.connection_cut),
     "closed": Trial("RabbitMQ closes its channel in the middle of a task", fault_trials.channel_closed),
     "cancelled": Trial("Its queue is deleted and declared again", fault_trials.queue_deleted),
     "long": Trial("A task takes longer than three heartbeats", fault_trials.long_task),
     "impossible": Trial("One task cannot be done", task_trials.impossible_task),
-    "deadly": Trial("One task ends every process that begins it", deadly_task),
+    "deadly": Trial("One task crashes every process that starts it", deadly_task),
+    "hang": Trial("One task hangs", hanging_task, slow=True, optional=True),
     "repeated": Trial("New tasks have ids that it has seen before", task_trials.repeated_ids),
     "late": Trial("A second worker starts when the first one has its tasks", task_trials.second_worker),
     "restart": Trial(

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TaskDelivery, TriedTask
 from labkit.judge.trial_runner import TrialRunner
-from labkit.judge.verdicts import TrialResult, failed, not_shown
+from labkit.judge.verdicts import TrialResult, failed, not_shown, warning
 from labkit.tap import amqp_events
 from labkit.tap.proxied_connection import UNKNOWN_TAG
 from labkit.words import plural
@@ -50,6 +50,17 @@ def too_quick(runner: TrialRunner) -> TrialResult:
     return not_shown("all tasks were done before anything could be tried", runner.source.advice_on_tasks())
 
 
+def rejected_good_task(runner: TrialRunner, subject: str, do: str) -> TrialResult:
+    """Return the result for a worker that rejected a good task after a fault. ``subject`` begins the sentence."""
+    what = f"{subject} rejected the unfinished task"
+    if runner.has_dead_letter_exchange:
+        return warning(f"{what}. It isn't lost, but it was dead-lettered instead of being tried again", do)
+    if runner.declaration() or runner.queue.user_knows:
+        return failed(f"{what}, and its queue has no dead-letter exchange: the task is lost", do)
+    what = f"{what}. That task is lost unless your queue has a dead-letter exchange"
+    return warning(what, f"{do} Use --queue to tell the judge how the queue is declared.")
+
+
 def why_unfinished(runner: TrialRunner, topic: str = "ack") -> TrialResult:
     """Return why tasks of this trial were not acknowledged.
 
@@ -79,7 +90,7 @@ def why_unfinished(runner: TrialRunner, topic: str = "ack") -> TrialResult:
     if queue is not None and (queue.private or not queue.durable) and not runner.queue.ready_count():
         what = f"RabbitMQ deleted its queue with the tasks in it: {not_done}"
         return failed(what, runner.advise("queue", program))
-    counted = [task for task in undone if any(delivery.counted for delivery in task.deliveries)]
+    counted = [task for task in undone if any(delivery.earlier_deliveries for delivery in task.deliveries)]
     if lost := next((task for task in counted if not task.finished and runner.given_up(task)), None):
         what = f"RabbitMQ gave up {lost.task} after {plural(len(lost.deliveries), 'delivery', 'deliveries')}"
         return failed(f"{what}. {program.last_output}", runner.advise("limit", program))

@@ -5,8 +5,7 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-import psutil
-
+from labkit.judge.process_activity import context_switches_by_thread, descendants
 from labkit.judge.trial_runner import TrialRunner
 
 TASK_SECONDS = (0.7, 1.3, 1.0, 1.6)  # no timer of a program's own ends together with all of them
@@ -51,19 +50,9 @@ def _a_thread_works_on_it(runner: TrialRunner, seconds: float) -> bool:
     )
 
 
-def _context_switches(pid: int) -> dict[int, str]:
+def _context_switches(pid: int) -> dict[int, int]:
     """Return the context switches of each thread, by its id: those of the program and of the processes it started."""
-    found: dict[int, str] = {}
-    try:
-        program = psutil.Process(pid)
-        processes = [program, *program.children(recursive=True)]
-    except psutil.Error:
-        return found
-    for process in processes:
-        for status in Path(f"/proc/{process.pid}/task").glob("*/status"):
-            try:
-                lines = status.read_text(encoding="utf-8", errors="replace").splitlines()
-            except OSError:  # it has ended meanwhile
-                continue
-            found[int(status.parent.name)] = "".join(line for line in lines if "ctxt_switches" in line)
-    return found
+    switches = context_switches_by_thread(pid)
+    for process in descendants(pid):
+        switches |= context_switches_by_thread(process.pid)
+    return switches

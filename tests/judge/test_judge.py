@@ -3,6 +3,7 @@
 import json
 import sys
 import threading
+from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -297,7 +298,7 @@ def test_an_interrupted_judge_leaves_no_program(at, broker, monkeypatch):
 @pytest.mark.parametrize(
     ("program", "trials", "more", "said"),
     [
-        (WORKER, ["hang"], {}, "trial"),
+        (WORKER, ["explode"], {}, "trial"),
         (WORKER, [], {}, "trials"),
         ("nothing.py", ["works"], {}, r"nothing\.py"),
         (WORKER, ["works"], {"arguments": "it's"}, "quotation"),
@@ -317,6 +318,8 @@ def test_the_help_names_all_trials():
     [
         ("✔✔", "", judge_command.PASSED),
         ("✔–", "", judge_command.PASSED),
+        ("✔!", "", judge_command.PASSED),
+        ("!✘", "", judge_command.LOSES_TASKS),
         ("✔✘", "", judge_command.LOSES_TASKS),
         ("?✘", "", judge_command.LOSES_TASKS),
         ("✔?", "", judge_command.NOT_SHOWN),
@@ -357,6 +360,24 @@ def test_a_build_can_read_the_results():
     ]
     written = json.loads(json.dumps(found.as_json()))
     assert not written["passed"] and written["trials"][1]["verdict"] == "failed"
+
+
+def test_a_warning_is_shown_everywhere_and_breaks_no_build():
+    finding = Finding("One task hangs", Verdict.WARNING, "it kept the task", {}, "Set a limit.", name="hang")
+    judgement = Judgement("worker.py", (finding,))
+    assert judgement.passed
+    assert repr(judgement).splitlines() == [
+        "! One task hangs: warning: it kept the task",
+        "    → Set a limit.",
+        "worker.py passed 1 of 1 trial, with 1 warning.",
+    ]
+    assert "warning: it kept the task" in judgement._repr_html_()
+    assert judgement.as_json()["trials"][0]["verdict"] == "warning"
+    suite = ElementTree.fromstring(judgement.as_junit())
+    assert [suite.get(key) for key in ("failures", "errors", "skipped")] == ["0", "0", "0"]
+    assert "Set a limit." in suite.findtext("testcase/system-out")
+    assert [line.split()[0] for line in judgement.as_annotations()] == ["::warning"]
+    assert Judgement("worker.py", (replace(finding, allowed=True),)).as_annotations() == []
 
 
 def test_html_in_a_judgement_is_escaped_for_notebooks():

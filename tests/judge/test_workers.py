@@ -15,7 +15,8 @@ import pytest
 from labkit.judge import TRIALS, Verdict, judge, task_trials, trial_runner, worker_activity
 
 WORKERS = Path(__file__).parent / "workers"
-TOGETHER = [name for name in TRIALS if name != "restart"]  # which takes as long as all others
+SLOW = [name for name, trial in TRIALS.items() if trial.slow]
+TOGETHER = [name for name in TRIALS if name not in (*SLOW, "restart")]  # these take as long as all others
 LIMITED = {"x-queue-type": "quorum", "x-delivery-limit": 3}  # for workers that do not declare their queue
 LINUX = sys.platform == "linux"  # only there can the judge see what a program does after acknowledging
 

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -202,7 +203,48 @@ class InBatches(Worker):
             channel.basic_ack(method.delivery_tag, multiple=True)
 
 
+class EarlyBatches(InBatches):
+    def handle(self, channel, method, properties, body):
+        self.done += 1
+        if self.done % 5 == 0:
+            channel.basic_ack(method.delivery_tag, multiple=True)
+        self.work(body)
+
+
+class OnATimer(Worker):
+    prefetch = 20
+
+    def consume(self, connection):
+        self.finished, self.due = [], time.monotonic()
+        super().consume(connection)
+
+    def handle(self, channel, method, properties, body):
+        try:
+            self.work(body)
+        except (ValueError, KeyError):
+            self.fail(channel, method)
+        else:
+            self.finished.append(method.delivery_tag)
+
+    def goes_on(self, channel):
+        if time.monotonic() > self.due or self.leaving:
+            self.due = time.monotonic() + 3
+            if self.finished:
+                channel.basic_ack(self.finished[-1], multiple=True)
+                self.finished.clear()
+        return super().goes_on(channel)
+
+
 # --- tasks that cannot be done ---------------------------------------------------------------
+
+
+class StopsAfterBadTask(Worker):
+    def work(self, body):
+        time.sleep(json.loads(body)["seconds"])
+
+    def fail(self, channel, method):
+        super().fail(channel, method)
+        threading.Event().wait()
 
 
 class DiesAtBadTask(Worker):

@@ -1,0 +1,121 @@
+"""The trial ``hang``: a task that never finishes, such as a network call without a timeout.
+
+Real time limits are minutes long, and the judge can't wait for them. So it offers the worker a short one through
+TASK_TIME_LIMIT. A worker that keeps the task anyway gets only a warning, because its limit may just be longer.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from dataclasses import replace
+
+from labkit.judge.task_log import REQUEUED, TriedTask
+from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
+from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
+from labkit.words import seconds as duration
+
+LIMIT_VARIABLE = "TASK_TIME_LIMIT"
+SHORT_LIMIT = 3  # seconds, offered in that variable
+DEFAULT_WAIT = 20.0  # seconds: the longest time limit that the judge sees without being told
+LATENESS = 2.0  # seconds by which a worker may overrun its limit
+RECOVERY_SECONDS = 8.0  # after the wait, in which the worker must get to the good tasks
+HANG_SECONDS, MIN_HANG_SECONDS = 600.0, 120.0  # of the task that stands in for one that never finishes
+GOOD_SECONDS = 0.2
+IMMEDIATELY = 0.5  # seconds: a task that is answered sooner was refused, and didn't hang
+TIMED_OUT_SHARE = 0.9  # of the time limit: a short task that takes this long has probably run into it
+HOW_TO_SHOW_A_LIMIT = (
+    f"If it already has a longer limit, read that from {LIMIT_VARIABLE} (seconds), or"
+    " pass --time-limit SECONDS."
+)
+
+
+def hanging_task(runner: TrialRunner) -> TrialResult:
+    """Pass if the worker gives up on a task that hangs, and then does the good tasks behind it."""
+    wait = runner.time_limit or DEFAULT_WAIT
+    (task,) = runner.source.make(1, max(HANG_SECONDS, 2 * wait), measure=True)
+    if (task.seconds or 0.0) < max(MIN_HANG_SECONDS, wait + RECOVERY_SECONDS):
+        return left_out("none of the tasks hangs", runner.source.how_to_add(3600))
+    configured = runner.command.time_limit
+    if configured and configured > wait and not runner.time_limit:
+        what = f"its settings limit a task to {configured:g} s. The judge read that setting, and didn't wait for it"
+        return passed(what)
+    good = runner.source.make(2, GOOD_SECONDS, equal=True)
+    longest = max(sample.seconds or SHORT_LIMIT for sample in good)
+    offered = {} if runner.time_limit else {LIMIT_VARIABLE: str(max(SHORT_LIMIT, math.ceil(2 * longest + 1)))}
+    runner.supervised = True  # exiting is often the only way to stop code that hangs
+    runner.start("Ada", variables=offered)
+    hung, behind = runner.publish([replace(task, fails=True), good[0]])
+    if not runner.wait_until(lambda: hung.deliveries, STUCK_AFTER):
+        return not_shown("it didn't take the task")
+    delivery = hung.deliveries[0]
+    if not runner.wait_until(lambda: not delivery.held, wait + LATENESS):
+        return _never_gave_up(runner, behind, wait)
+    if delivery.automatic or delivery.seconds < IMMEDIATELY:
+        return not_shown("it refused or finished the task immediately, so nothing hung")
+    (afterward,) = runner.publish(good[1:])
+    deadline = delivery.time + wait + RECOVERY_SECONDS + 2 * longest
+    runner.wait_until(
+        lambda: all(history.acknowledged or runner.given_up(history) for history in (behind, afterward)),
+        deadline - time.perf_counter(),
+    )
+    return _after_giving_up(runner, hung, [behind, afterward])
+
+
+def _never_gave_up(runner: TrialRunner, behind: TriedTask, wait: float) -> TrialResult:
+    effect = "Other tasks were still done" if behind.acknowledged else "The task behind it had to wait"
+    what = f"it was still holding the task after {wait:g} s, so its time limit is longer than that, or it has none"
+    do = runner.advise("hang")
+    if not runner.time_limit:
+        do = f"{do} {HOW_TO_SHOW_A_LIMIT}"
+    return warning(what, do).adding(effect)
+
+
+def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]) -> TrialResult:
+    """Return what became of the ``good`` tasks once the worker had let go of the one that hung."""
+    limit = hung.deliveries[0].seconds
+    gave_up = f"after {duration(limit)}, {_how_it_gave_up(hung)}"
+    undone = [history for history in good if not history.acknowledged or history.moved_to]
+    if not undone:
+        last = good[-1]
+        usual = last.task.seconds or limit
+        timed_out = last.answered_after >= max(TIMED_OUT_SHARE * limit, usual + LATENESS)
+        if timed_out and len(hung.deliveries) == 1 and not runner.source.batch:
+            what = (
+                f"{gave_up}. But it then needed {duration(last.answered_after)} for a task of {duration(usual)},"
+                " which may have timed out without being started"
+            )
+            return warning(what, runner.advise("hang"))
+        return passed(f"{gave_up}, and the tasks behind it were done")
+    if any(history.task.repeated and history.rejected for history in undone):
+        return not_shown(f"{gave_up}. It then rejected a task that it may have seen before")
+    if any(history.rejected for history in undone):
+        what = f"{gave_up}, but then it rejected a good task, too. {runner.last_output}"
+        return failed(what, runner.advise("hang"))
+    if any(not history.acknowledged and runner.given_up(history) for history in undone):
+        what = f"{gave_up}. In the end, RabbitMQ also gave up on a good task that the worker was holding"
+        return failed(what, runner.advise("limit"))
+    if len(hung.deliveries) == 1 or hung.finished:
+        what = f"{gave_up}, but it didn't complete the good tasks behind it. {runner.last_output}"
+        return warning(what, runner.advise("hang"))
+    if delivery_limit := runner.delivery_limit(hung):
+        return passed(
+            f"{gave_up}. RabbitMQ counts the attempts, and gives up after {delivery_limit} redeliveries"
+        )
+    what = f"{gave_up}, but the task keeps coming back and blocks the tasks behind it"
+    return warning(what, runner.advise("deadly"))
+
+
+def _how_it_gave_up(hung: TriedTask) -> str:
+    delivery = hung.deliveries[0]
+    if delivery.answer == REQUEUED:
+        return (
+            "it exited and was restarted" if delivery.wire.ended else "its channel or connection was closed"
+        )
+    if hung.moved_to:
+        return f"it moved the task to {hung.moved_to}"
+    if delivery.answer == "reject":
+        return "it rejected the task"
+    if delivery.answer == "requeue" or hung.returning or len(hung.deliveries) > 1:
+        return "it gave the task back"
+    return "it acknowledged the unfinished task"

@@ -1,0 +1,101 @@
+"""The trial ``kill``: SIGKILL for the whole program, and then for only the child process that does the work."""
+
+from __future__ import annotations
+
+from labkit.judge.evidence import sentence_on_duplicates
+from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS, expect_done_after_fault
+from labkit.judge.tapped_program import TappedProgram
+from labkit.judge.task_log import WHOLE_WORK
+from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
+from labkit.judge.unfinished import (
+    DecidedError,
+    expect_done,
+    expect_held_task,
+    rejected_good_task,
+    why_unfinished,
+)
+from labkit.judge.verdicts import TrialResult, failed, not_shown, passed, warning
+from labkit.judge.working_process import ChildProcesses, Suspect
+from labkit.words import seconds as duration
+
+CHILD_KILLED = "when only the child process that was running a task was killed"
+NOT_IDENTIFIED = (
+    "The judge couldn't show that one of its child processes does the work,"
+    " so it only killed the whole program"
+)
+ATTEMPTS = 3
+FIRST_SECONDS, MAX_SECONDS = 1.0, 10.0  # of a task whose process is killed
+TOLERANCE = 0.5  # seconds by which a task that the parent does itself may be late
+
+
+def program_killed(runner: TrialRunner) -> TrialResult:
+    """Kill one of two busy programs, and then the working child of the other one. Pass if no task is lost."""
+    programs = runner.start("Ada", "Ben")
+    histories = runner.publish_new(8, TASK_SECONDS)
+    program, delivery = expect_held_task(runner)
+    program.kill()
+    if not runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT):
+        return not_shown("RabbitMQ did not notice that the connection was lost")
+    (survivor,) = (other for other in programs if other is not program)
+    children = ChildProcesses(runner, survivor)
+    has_children = children.appear_during(histories)
+    expect_done_after_fault(runner, program, "it was killed between two tasks")
+    result = passed("its task was requeued, and the other worker did it: nothing is lost")
+    result = result.adding(sentence_on_duplicates(histories))
+    if not has_children:
+        return result
+    runner.supervised = True  # exiting is a valid way to react to the death of a child
+    seconds = FIRST_SECONDS
+    for attempt in range(1, ATTEMPTS + 1):
+        suspect = children.catch_at_work(seconds)
+        if suspect is None:
+            return result.adding(NOT_IDENTIFIED)
+        outcome = _kill_child(runner, survivor, suspect)
+        if outcome:
+            break
+        # Starting a new pool can look like running the task again. Only the latter takes longer with a longer task.
+        if attempt > 1 and suspect.done_by_another_process():
+            outcome = "another child ran the task again"
+            break
+        seconds = min(MAX_SECONDS, 2 * (suspect.delivery.answered - suspect.delivery.killed) + FIRST_SECONDS)
+    outcome = outcome or "the worker took long enough to have run the task again"
+    expect_done(runner, runner.publish_new(1, TASK_SECONDS), "child")
+    return result.adding(f"{CHILD_KILLED.capitalize()}, {outcome}")
+
+
+def _kill_child(runner: TrialRunner, program: TappedProgram, suspect: Suspect) -> str:
+    """Kill the working process, and return how its task was saved; "" if the worker may have run it again itself.
+
+    Raises DecidedError if the task is lost or stuck.
+    """
+    history, delivery = suspect.history, suspect.delivery
+    suspect.kill()
+
+    def answered() -> bool:
+        suspect.watch.sample_if_due()
+        return not delivery.held
+
+    do = runner.advise("child", program)
+    if not runner.wait_until(answered, STUCK_AFTER + suspect.seconds):
+        what = (
+            f"{CHILD_KILLED}, the worker was still holding that task {STUCK_AFTER:g} s later. The task isn't lost, but"
+            " it may be stuck until the worker restarts"
+        )
+        raise DecidedError(warning(what, do))
+    if history.moved_to:
+        return f"the worker moved the task to {history.moved_to}"
+    if not runner.finish([history]):
+        if history.rejected:
+            raise DecidedError(rejected_good_task(runner, f"{CHILD_KILLED}, the worker", do))
+        raise DecidedError(why_unfinished(runner, "child"))
+    if len(history.deliveries) > 1:
+        return "the task went back to the queue and was done"
+    waited = delivery.answered - delivery.killed
+    parent_had_time = WHOLE_WORK * suspect.seconds <= waited <= suspect.seconds + TOLERANCE
+    if parent_had_time or suspect.done_by_another_process():
+        return ""
+    what = (
+        f"{CHILD_KILLED}, as happens when memory runs out, the worker acknowledged the unfinished task"
+        f" {duration(waited)} later: the task is lost"
+    )
+    raise DecidedError(failed(what, do).adding(program.last_output if program.output.strip() else ""))

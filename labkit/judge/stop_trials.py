@@ -1,0 +1,151 @@
+"""The trials ``stop`` and ``deploy``: SIGTERM during a short task, and during a long one."""
+
+from __future__ import annotations
+
+import sys
+import time
+from dataclasses import replace
+
+from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS
+from labkit.judge.tapped_program import TappedProgram
+from labkit.judge.task_log import TaskDelivery, TriedTask
+from labkit.judge.trial_runner import STUCK_AFTER, NothingTriedError, TrialRunner
+from labkit.judge.unfinished import expect_done, expect_held_task, rejected_good_task
+from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
+from labkit.words import seconds as duration
+
+SIGTERM_TIMEOUT = 10.0  # seconds in which a program must exit after SIGTERM, on top of the time for its task
+LONG_SECONDS = 15.0  # longer than the 10 s after which many libraries stop waiting for a task
+MIN_LONG_SECONDS, MAX_LONG_SECONDS = 12.0, 120.0  # of a user's task that can stand in for it
+UNDER_WAY = 1.0  # seconds after its delivery when a task has surely been started
+FINISHED_SHARE = 0.95  # of a long task's time: a worker that answers or exits sooner hasn't finished it
+WATCHED_SECONDS = 2.0  # for which the other worker must keep a redelivered task, instead of dropping it
+SAME_TIME = 1.5  # seconds by which two runs of a long task may differ
+WINDOWS_STOP_ADVICE = (
+    "In Python, give every wait in the main thread a timeout, as in event.wait(1). In other languages, exit on Ctrl-C."
+    " Or run this trial on Linux or macOS."
+)
+
+
+def program_stopped(runner: TrialRunner) -> TrialResult:
+    """Send SIGTERM to one of two programs, as every deployment does; pass if it exits and no task is lost."""
+    runner.start("Ada", "Ben")
+    runner.publish_new(8, TASK_SECONDS)
+    program, delivery = expect_held_task(runner)
+    stopped = time.perf_counter()
+    timeout = SIGTERM_TIMEOUT + max(history.task.seconds or 0 for history in runner.log.tasks)
+    if not _stop(runner, program, timeout):
+        what = f"it is still running {timeout:g} s after SIGTERM"
+        if sys.platform == "win32":
+            return _only_imitated(what)
+        return failed(what, runner.advise("stop", program))
+    runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT)
+    expect_done(runner)
+    if delivery.answer != "ack":
+        what = "nothing is lost, but it exited without acknowledging its task, and the other worker took over"
+        return warning(what, runner.advise("stop", program))
+    if delivery.answered < stopped:
+        raise NothingTriedError("it got SIGTERM between two tasks")
+    return passed("it finished its task and exited")
+
+
+def stopped_during_long_task(runner: TrialRunner) -> TrialResult:
+    """Send SIGTERM to one of two programs early in a long task; pass if it finishes and acknowledges that task."""
+    (task,) = runner.source.make(1, LONG_SECONDS, measure=True)
+    seconds = task.seconds or 0.0
+    if not MIN_LONG_SECONDS <= seconds <= MAX_LONG_SECONDS:
+        return left_out(
+            f"none of the tasks takes about {LONG_SECONDS:g} s", runner.source.how_to_add(LONG_SECONDS)
+        )
+    runner.start("Ada", "Ben")
+    (history,) = runner.publish([replace(task, fails=True)])  # this trial checks the work itself
+    program, delivery = expect_held_task(runner)
+    if runner.wait_until(lambda: delivery.answer, UNDER_WAY):
+        return not_shown(f"it gave up or finished a task of {seconds:g} s after {duration(delivery.seconds)}")
+    stopped = time.perf_counter()
+    exited = _stop(runner, program, seconds + SIGTERM_TIMEOUT)
+    if not exited and sys.platform == "win32":
+        return _only_imitated("it is still running after SIGTERM")
+    runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT)
+    if delivery.answer in ("ack", "reject") and not history.moved_to and not _comes_back(runner, history):
+        if delivery.answer == "reject" or delivery.seconds < FINISHED_SHARE * seconds:
+            return _dropped(runner, program, history, stopped)
+        if exited:
+            return passed(f"it finished and acknowledged a task of {seconds:g} s, and then exited")
+    if not exited:
+        what = f"nothing is lost, but it is still running {seconds + SIGTERM_TIMEOUT:g} s after SIGTERM"
+        return warning(what, runner.advise("stop", program))
+    return _handed_over(runner, program, history, delivery, stopped)
+
+
+def _stop(runner: TrialRunner, program: TappedProgram, timeout: float) -> bool:
+    """Send SIGTERM, and return True if the program exits in time."""
+    program.stopped_by_judge = True
+    program.ask_to_end()
+    return runner.wait_until(lambda: program.ended, timeout, supervise=False)
+
+
+def _only_imitated(what: str) -> TrialResult:
+    """Return no verdict, because the same program may exit on Linux."""
+    return not_shown(f"{what}, which the judge can only imitate on Windows", WINDOWS_STOP_ADVICE)
+
+
+def _comes_back(runner: TrialRunner, history: TriedTask) -> bool:
+    """Return True if a task that was answered is delivered again, as a copy or as a dead letter."""
+    if history.rejected:
+        runner.wait_until(lambda: len(history.deliveries) > 1, WATCHED_SECONDS)
+    return history.returning or len(history.deliveries) > 1
+
+
+def _dropped(runner: TrialRunner, program: TappedProgram, history: TriedTask, stopped: float) -> TrialResult:
+    """Judge a worker that answered its long task too soon. That may have nothing to do with SIGTERM."""
+    delivery, seconds = history.deliveries[0], history.task.seconds or 0.0
+    (task,) = runner.source.make(1, LONG_SECONDS, measure=True)
+    (control,) = runner.publish([replace(task, fails=True)])
+    if not runner.wait_until(lambda: control.deliveries, STUCK_AFTER):
+        return not_shown("the other worker didn't take the next task")
+    undisturbed = control.deliveries[0]
+    runner.wait_until(lambda: undisturbed.answer, delivery.seconds + SAME_TIME)
+    if undisturbed.answer == delivery.answer and abs(undisturbed.seconds - delivery.seconds) < SAME_TIME:
+        what = f"even without SIGTERM, it ends a task of {seconds:g} s after {duration(undisturbed.seconds)}"
+        return not_shown(what, f"If that is its time limit, raise it above {seconds:g} s for this trial.")
+    when = f"{duration(delivery.answered - stopped)} after SIGTERM, it"
+    if delivery.answer == "reject":
+        return rejected_good_task(runner, when, runner.advise("long_stop", program))
+    what = f"{when} acknowledged a task of {seconds:g} s that it hadn't finished: the task is lost"
+    return failed(what, runner.advise("long_stop", program))
+
+
+def _handed_over(
+    runner: TrialRunner, program: TappedProgram, history: TriedTask, delivery: TaskDelivery, stopped: float
+) -> TrialResult:
+    """Judge a worker that exited and left its long task to the other one."""
+    seconds = history.task.seconds or 0.0
+    do = runner.advise("long_stop", program)
+    gave_back = (
+        f"{duration(delivery.answered - stopped)} after SIGTERM, it gave up on a task of {seconds:g} s"
+    )
+    if history.moved_to:
+        return warning(
+            f"{gave_back} and moved it to {history.moved_to}. Part of the work may be done twice", do
+        )
+    if not runner.wait_until(lambda: len(history.deliveries) > 1, STUCK_AFTER):
+        return not_shown(f"{gave_back}, and the other worker didn't get that task")
+    second = history.deliveries[1]
+    runner.wait_until(lambda: second.answer, second.time + WATCHED_SECONDS - time.perf_counter())
+    ran_to_the_end = program.wire.ended - delivery.time >= FINISHED_SHARE * seconds
+    dropped = history.finished and not history.moved_to and second.seconds < FINISHED_SHARE * seconds
+    if dropped and ran_to_the_end:
+        return warning(
+            f"{gave_back} but kept running until it was due to finish. The other worker skipped it", do
+        )
+    if dropped:
+        return failed(f"{gave_back}, and the other worker dropped that task without doing it", do)
+    if ran_to_the_end:
+        what = (
+            f"{gave_back}, and the other worker started it again. The first worker kept running until the task was due"
+            " to finish, so the task was most likely done twice"
+        )
+        return warning(what, do)
+    what = f"{gave_back}, and the other worker started it again. Nothing is lost, but part of it may be done twice"
+    return warning(what, do)
