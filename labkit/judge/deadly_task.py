@@ -25,7 +25,7 @@ TIME_TO_GIVE_UP = 0.7  # seconds: a program that counts the deliveries may park 
 # Kills after which the task would come back forever: RabbitMQ counts in quorum queues, and gives up after
 # 20 redeliveries by default. In others only the program can count.
 KILLS, COUNTED_KILLS = 8, 25
-PATIENCE = 15.0  # seconds after which the judge trusts a delivery limit instead of waiting to reach it
+PATIENCE = 10.0  # seconds after which the judge trusts a delivery limit instead of waiting to reach it
 
 
 def deadly_task(runner: TrialRunner) -> TrialResult:
@@ -146,7 +146,10 @@ def _given_up(runner: TrialRunner, history: TriedTask) -> TrialResult:
     """Return the result for a task that no longer comes back, or soon won't."""
     deliveries = plural(len(history.deliveries), "delivery", "deliveries")
     if history.finished or history.moved_to:
-        return passed(f"the worker gave up on the task after {deliveries}, and the other tasks were done")
+        action = "rejected the task" if history.rejected else "acknowledged the unfinished task"
+        if history.moved_to:
+            action = f"moved the task to {history.moved_to}"
+        return passed(f"the worker {action} after {deliveries}, and the other tasks were done")
     do = "" if runner.has_dead_letter_exchange or not runner.declaration() else runner.advise("dead_letter")
     if runner.given_up(history):
         return passed(f"RabbitMQ gave up on the task after {deliveries}, and the other tasks were done", do)

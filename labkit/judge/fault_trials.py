@@ -78,8 +78,8 @@ def long_task(runner: TrialRunner) -> TrialResult:
             return not_shown(what)
     heartbeat = program.wire.heartbeat or 0
     # The user may have supplied a task that is long enough for the program's own heartbeat.
-    fixed_tasks = runner.source.how_to_add(LONG_TASK)
-    (history,) = runner.publish_new(1, max(LONG_TASK, 4 * heartbeat) if fixed_tasks else LONG_TASK)
+    wanted = LONG_TASK if runner.source.adjustable else max(LONG_TASK, 4 * heartbeat)
+    (history,) = runner.publish_new(1, wanted)
     seconds = history.task.seconds
     if heartbeat and (seconds is None or seconds <= 3.5 * heartbeat):
         what = f"it agreed on a heartbeat of {heartbeat} s, and no task is known to take longer than three of them"

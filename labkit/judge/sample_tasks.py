@@ -63,6 +63,11 @@ class TaskSource:
         self.dots_per_second = 10.0  # for programs that count dots, as in the lessons
         self.batch: Batch | None = None  # for programs that acknowledge in batches
 
+    @property
+    def adjustable(self) -> bool:
+        """True if the source makes new tasks of any duration."""
+        return True
+
     def make(
         self, count: int, seconds: float, *, equal: bool = False, measure: bool = False
     ) -> list[SampleTask]:

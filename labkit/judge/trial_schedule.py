@@ -21,6 +21,7 @@ from labkit.judge.unfinished import DecidedError
 from labkit.judge.verdicts import TrialResult, Verdict, not_shown
 
 PARALLEL_TRIALS = max(4, 3 * (os.cpu_count() or 1))  # they mostly wait
+LONGER_TRIALS = ("deadly", "kill", "long")  # these don't wait for a free slot
 ATTEMPTS = 3  # of a trial that shows nothing: this machine may be very busy
 
 MakeRunner = Callable[[str], TrialRunner]
@@ -51,7 +52,7 @@ def run_trials(
     """
     others = [name for name in names if name != TIMING]
     together = [name for name in others if not TRIALS[name].disturbs]
-    together.sort(key=lambda name: not TRIALS[name].slow)
+    together.sort(key=lambda name: (not TRIALS[name].slow, name not in LONGER_TRIALS))
     slow = [name for name in together if TRIALS[name].slow]
     begun: list[Future[TrialRecord]] = []
     with ThreadPoolExecutor(PARALLEL_TRIALS + len(slow), "trial") as pool:
@@ -89,8 +90,8 @@ def _measure(
     """Return the program's timing, the evidence for it, and True if all trials must use one queue in turn."""
 
     def on_time() -> None:
-        # Other trials would use up the user's tasks, and a program may remember them.
-        if not (runner.queue.is_only_one or runner.source.from_user):
+        # Other trials would use up the user's fixed tasks, and a program may remember them.
+        if runner.source.adjustable and not runner.queue.is_only_one:
             begin_others()
 
     try:

@@ -46,7 +46,7 @@ def consume(connection, pool):
             return
     channel.basic_cancel(channel.consumer_tags[0])
     pool.shutdown()
-    connection.process_data_events(time_limit=0.1)
+    connection.sleep(0.2)  # sends the last acknowledgements; one process_data_events() may return before that
 
 
 while not leaving:
