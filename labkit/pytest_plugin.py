@@ -3,6 +3,9 @@
 def test_the_worker_loses_no_task(judge):
     assert judge("worker.py", allow=["cut"]).passed
 
+def test_the_celery_worker_loses_no_task(judge):
+    assert judge("celery -A shop worker", task="shop.send", args=[7]).passed
+
 pytest loads this in every run, so it imports nothing else before a test needs it.
 """
 

@@ -21,7 +21,10 @@ if TYPE_CHECKING:
     from labkit.judge import Judgement
 
 # The names in labkit.judge.TRIALS, which cannot be imported before its packages are installed.
-TRIALS = "works, early, kill, stop, cut, closed, cancelled, long, impossible, deadly, repeated, late, restart"
+TRIALS = (
+    "works, early, kill, stop, deploy, cut, closed, cancelled, long, impossible, deadly, hang, repeated, late,"
+    " restart"
+)
 PASSED, LOSES_TASKS, COULD_NOT_RUN, NOT_SHOWN = 0, 1, 2, 4  # 3 is a broker that is down
 
 

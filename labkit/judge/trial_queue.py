@@ -117,30 +117,23 @@ class TrialQueue:
 
     def publish(self, tasks: Sequence[SampleTask]) -> None:
         """Publish the tasks. If the queue does not exist, they are lost, as any client's would be."""
-        if not self.in_own_vhost:  # an exchange there may also lead to real queues
-            self._publish_directly(tasks)
-            return
         for task in tasks:
-            if not self._publish_by_route(task):
-                self._publish_directly([task])
-
-    def _publish_directly(self, tasks: Sequence[SampleTask]) -> None:
-        with ignoring(UnroutableError):
-            self._queues.publish(self.name, [(task.body, task.properties) for task in tasks])
+            # In a shared virtual host, the task's own exchange may also lead to real queues.
+            if not (self.in_own_vhost and self._publish_by_route(task)):
+                with ignoring(UnroutableError):
+                    self._queues.publish(self.name, [(task.body, task.properties)])
 
     def _publish_by_route(self, task: SampleTask) -> bool:
-        """Publish the task to its own exchange, since a program may pick its handler by the routing key.
-
-        Return False if that doesn't lead to a queue: a trial may have deleted the queue together with its bindings.
-        """
-        if isinstance(task, UserTask) and task.routing_key is not None:
-            with ignoring(UnroutableError, ChannelClosedByBroker):
-                channel = self._queues.channel
-                channel.confirm_delivery()
-                channel.basic_publish(
-                    task.exchange, task.routing_key, task.body, task.properties, mandatory=True
-                )
-                return True
+        """Publish the task with its recorded routing key, which a program may depend on. Return True if that worked."""
+        if not isinstance(task, UserTask) or not task.exchange or task.routing_key is None:
+            return False
+        with ignoring(UnroutableError, ChannelClosedByBroker):  # the exchange or the queue may not exist
+            channel = self._queues.channel
+            # A queue that a trial has deleted and declared again has lost its bindings.
+            channel.queue_bind(self.name, task.exchange, task.routing_key)
+            channel.confirm_delivery()
+            channel.basic_publish(task.exchange, task.routing_key, task.body, task.properties, mandatory=True)
+            return True
         return False
 
     def ready_count(self) -> int:

@@ -48,6 +48,11 @@ class UserTask(SampleTask):
         """Return True if the text occurs in the body or in the properties."""
         return text.encode() in self.body or text in repr(vars(self.properties))
 
+    @property
+    def varies(self) -> bool:
+        """True if its copies can differ from each other."""
+        return bool(self.ids) or self.contains(NUMBER) or self.contains(SECONDS)
+
     def with_text(self, old: str, new: str) -> UserTask:
         """Return a copy in which ``old`` is replaced everywhere."""
         properties = _changed_properties(self.properties, lambda text: text.replace(old, new))
@@ -92,7 +97,7 @@ class UserTasks(TaskSource):
         closest = min(distances.values())
         limit = closest + SIMILAR if measure else max(SLOW, closest)
         fitting = [task for task, distance in distances.items() if distance <= limit]
-        if not equal and not any(task.ids or task.contains(NUMBER) for task in fitting):
+        if not equal and not any(task.varies for task in fitting):
             count = min(count, len(fitting))
         with self._lock:
             fitting.sort(key=lambda task: (self._uses[task], distances[task]))

@@ -2,10 +2,14 @@
 
 import json
 
+import pika
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from labkit.errors import UsageError
-from labkit.judge.task_file import read_tasks
+from labkit.judge.task_file import read_tasks, write_tasks
+from labkit.judge.user_tasks import UserTask, UserTasks
 
 
 @pytest.fixture
@@ -96,3 +100,55 @@ def test_the_error_for_a_missing_file_names_it(tmp_path):
         read_tasks(tmp_path / "nothing.txt")
     with pytest.raises(UsageError, match="cannot be read"):
         read_tasks(tmp_path)
+
+
+@settings(derandomize=True, max_examples=50)
+@given(
+    st.binary(), st.dictionaries(st.text("aé", max_size=9), st.text('a"\n\u2028') | st.integers(0, 2**31 - 1)), st.booleans()
+)
+def test_saved_tasks_are_read_back_unchanged(tmp_path_factory, body, headers, fails):
+    task_id = "5d73d3b1-b1b0"
+    properties = pika.BasicProperties(headers=headers, message_id=task_id)
+    task = UserTask(body, 2.5, properties, fails, ids=(task_id,), queue="q", exchange="e", routing_key="")
+    file = tmp_path_factory.getbasetemp() / "saved.jsonl"
+    write_tasks(file, [task, task])
+    first, _ = read_tasks(file)
+    assert vars(first) | {"properties": vars(first.properties)} == vars(task) | {
+        "properties": vars(properties)
+    }
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        {"body": "order 7", "ids": ["not-in-the-message"]},
+        {"body": "order 7", "ids": ["7"]},
+        {"body": "order 7", "ids": "order 7"},
+        {"body": "order 7", "routing_key": 7},
+        {"body_base64": "?"},
+    ],
+)
+def test_wrong_ids_routes_and_binary_bodies_are_refused_by_name(saved, line):
+    with pytest.raises(UsageError, match=f'Line 1 of tasks.txt: "{[*line][-1]}"'):
+        read_tasks(saved(json.dumps(line)))
+
+
+def test_a_task_with_a_placeholder_takes_any_duration_above_its_own(saved):
+    source = UserTasks(read_tasks(saved('{"body": {"sleep": "{seconds}"}, "seconds": 0.3}')))
+    for wanted, expected in [(0.1, 0.3), (1, 1), (600, 600)]:
+        (task,) = source.make(1, wanted, measure=True)
+        assert json.loads(task.body)["sleep"] == task.seconds == expected
+    assert "say how long" not in source.advice_on_tasks()
+
+
+def test_a_hanging_task_is_only_used_where_a_trial_asks_for_one(saved):
+    lines = [json.dumps({"body": f"task {seconds}", "seconds": seconds}) for seconds in (1, 5, 15, 600)]
+    source = UserTasks(read_tasks(saved("\n".join(lines))))
+    assert [source.make(1, wanted, measure=True)[0].seconds for wanted in (5, 15, 500, 600)] == [
+        5,
+        15,
+        15,
+        600,
+    ]
+    assert [task.seconds for task in source.all()] == [1, 5]
+    assert "say how long" not in source.advice_on_tasks()
