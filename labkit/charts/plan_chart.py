@@ -35,6 +35,8 @@ class Planned(Protocol):
     def by_burst(self) -> bool: ...
     @property
     def is_batch(self) -> bool: ...
+    @property
+    def knows_waits(self) -> bool: ...
     def cost(self, setting: Any) -> float: ...
     def setting(self, workers: int, prefetch: int | None) -> Any: ...
     def by_hour(self, setting: Any) -> dict[int, float]: ...
@@ -47,11 +49,13 @@ def plan(made: Planned) -> Chart:
     """
     several, hours = len(made.numbers) > 1, made.by_hour(made.best)
     heights = [LINES_HEIGHT if several else ROW_HEIGHT * len(made.prefetches)]
-    heights += [HOURS_HEIGHT] if len(hours) > 1 and any(hours.values()) else []
-    chart = Chart(made.title, made.text)
+    heights += [HOURS_HEIGHT] if made.knows_waits and len(hours) > 1 and any(hours.values()) else []
+    chart = Chart(made.title.replace("`", "'"), made.text)
     panels = chart.panels(len(heights), height_ratios=heights)
     (_draw_lines if several else _draw_bars)(panels[0], made)
-    if made.by_burst and not made.target:
+    if not made.knows_waits:
+        panels[0].head("Delay added to the times in the file (95th percentile)", WIDTH - 1)
+    elif made.by_burst and not made.target:
         panels[0].head("Total time" if made.is_batch else "How long a burst takes")
     else:
         panels[0].head("95% wait no longer than")
@@ -64,7 +68,8 @@ def _draw_bars(panel: Panel, made: Planned) -> None:
     """Draw a bar for each prefetch, for a plan with one number of workers."""
     panel.rows([prefetch_limit(one.prefetch) for one in made.settings], max(map(made.cost, made.settings)))
     for row, one in enumerate(made.settings):
-        cost, best = made.cost(one), one is made.best
+        cost = made.cost(one)
+        best = one is made.best and made.knows_waits
         panel.barh(row, cost, 0.7, **Style("", BLUE if best else SKY).patch_style())
         panel.label(cost, row, duration(cost), weight="bold" if best else "normal")
 
@@ -87,7 +92,7 @@ def _draw_lines(panel: Panel, made: Planned) -> None:
         label_heights.append(at)
         panel.write(last, at, _prefetches(prefetches), 0.15, color=colour, weight="bold")
     marks = {top: duration(top)} if any(map(max, lines)) else {}
-    if made.target:
+    if made.target and made.knows_waits:
         panel.axhline(made.target.seconds, color=INK, linestyle="--", linewidth=1.6)
         marks = {mark: text for mark, text in marks.items() if abs(mark - made.target.seconds) > top * 0.1}
         marks[made.target.seconds] = duration(made.target.seconds)
@@ -125,4 +130,4 @@ def _draw_hours(panel: Panel, made: Planned, waits: Mapping[int, float]) -> None
         panel.set_xticks(ticks, [f"{tick % 24}:00" if has_dates else f"{tick} h" for tick in ticks])
     period = "The week" if week else "Hour by hour"
     workers = plural(made.best.workers, "worker")
-    panel.head(f"{period} with {workers}: 95 % wait up to {duration(top)} in the worst hour", WIDTH - 1)
+    panel.head(f"{period} with {workers}: 95% wait up to {duration(top)} in the worst hour", WIDTH - 1)

@@ -190,6 +190,8 @@ def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
 
     workload = read_workload(args.workload, args)
     _say_wrapped(f"{workload.understood}.")
+    for caveat in workload.caveats:
+        _say_wrapped(caveat.text("command line"))
     settings: dict[str, Any] = {"workload": workload, "title": Path(args.workload).name}
     # A file has seconds, so any length of a dot will do, provided that its longest task isn't too many dots.
     shortest_dot = float(workload.seconds.max()) / MAX_COST

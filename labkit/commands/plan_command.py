@@ -1,9 +1,9 @@
 """Find the prefetch and the number of workers that your own workload needs.
 
 FILE has a row for each task, with the time at which it arrived and how long it took: a CSV, Excel or JSON export of
-a database, of logs or monitoring, the answer of Flower's /api/tasks, or a run that `labkit tap` saved. With durations
-alone, all tasks arrive at once. A model of RabbitMQ's dispatch replays all tasks with each setting. Then real workers
-do the busiest part on your broker, to check the model.
+a database, of logs or monitoring, the answer of Flower's /api/tasks, a Celery worker's log, or a run that
+`labkit tap` saved. With durations alone, all tasks arrive at once. A model of RabbitMQ's dispatch replays all tasks
+with each setting. Then real workers do the busiest part on your broker, to check the model.
 """
 
 from __future__ import annotations
@@ -81,10 +81,12 @@ def run(args: argparse.Namespace) -> int:
         redelivered=_share(args.redelivered),
     )
     if args.json:
+        for caveat in workload.caveats:
+            say(caveat.text("command line"))
         print(json.dumps(report.rows(result), indent=1))
     else:
-        say(f"\n{result}")
-        if not (args.wait or args.workers or args.speeds):
+        say("\n" + result.render("command line"))
+        if result.knows_waits and not (args.wait or args.workers or args.speeds):
             say(
                 'Say how long tasks may wait with --wait "95% < 30s", or how many workers you have with --workers.'
             )
@@ -92,7 +94,7 @@ def run(args: argparse.Namespace) -> int:
         paths = save(result, args.save, args.file, reading)
         arguments.remember_files(paths)
         say("\n".join(f"  {path}" for path in paths))
-    if not (args.json or args.no_check):
+    if result.knows_waits and not (args.json or args.no_check):
         _check_on_broker(result)
     return 0
 

@@ -12,10 +12,10 @@ if TYPE_CHECKING:
     from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = {
-    "arrival": "when a task arrived",
+    "arrival": "when a task joined the queue",
     "took": "how long the work took",
-    "start": "when the work began, instead of --took",
-    "end": "when the work ended, together with --start",
+    "start": "when the work began",
+    "end": "when the work ended",
 }
 READING_OPTIONS = (
     *COLUMNS,

@@ -8,7 +8,6 @@ from labkit import lesson
 from labkit.exercises import lesson_13
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.plan.broker_check import Checked
 from labkit.plan.plan import Plan
 
 
@@ -54,9 +53,8 @@ def reveal_fifth(prediction: Prediction, made: Plan, workers: list[int]) -> Mark
         " with five, who are busy 72% of the time instead of 90%.",
     )
     return Markdown(
-        "RabbitMQ did not do these orders: `plan` **calculates** what RabbitMQ and the workers would do,"
-        " order by order. In Deeper you compare it with your RabbitMQ. The chart also shows when more"
-        " workers no longer help."
+        "These orders never went through RabbitMQ: `plan` **simulates** what the broker and the workers would"
+        " do, order by order. The chart also shows the point at which more workers no longer help."
     )
 
 
@@ -91,10 +89,3 @@ def reveal_bursts(prediction: Prediction, made: Plan, speeds: list[float]) -> No
         f"{ratio:.1f} times as long. Without a limit RabbitMQ gives every fourth picture to the slow worker,"
         " and the others have nothing to do in the end.",
     )
-
-
-def check_calculation(lab: Lab, checked: Checked) -> None:
-    """Check the results for “Is the calculation right?”"""
-    close = abs(checked.broker_median / checked.model_median - 1) < 0.2
-    if checked.shown:  # not on a very busy computer
-        lesson.claims(lab, {"the calculated wait is within 20 % of the broker's": close})

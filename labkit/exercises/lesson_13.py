@@ -47,7 +47,7 @@ def example(path: str | Path) -> Path:
         for hour in range(9, 13)
         for at, took in zip(sorted(random.integers(0, 20, 100)), random.uniform(0.2, 9, 100), strict=True)
     ]
-    path.write_text("\n".join(["received,runtime", *rows, ""]), encoding="utf-8")
+    path.write_text("\n".join(["enqueued_at,runtime", *rows, ""]), encoding="utf-8")
     return path
 
 

@@ -58,6 +58,8 @@ class Checked:
     model_95: float = 0.0
     broker_median: float = 0.0
     broker_95: float = 0.0
+    # If False, the times are only delays on top of an unknown wait.
+    knows_waits: bool = True
 
     @property
     def shown(self) -> bool:
@@ -65,20 +67,25 @@ class Checked:
         return self.longer <= MAX_LONGER
 
     def __str__(self) -> str:
-        busy = f"the tasks took {self.longer * 100:.0f} % longer than planned, because this computer is busy"
+        busy = f"the tasks took {self.longer * 100:.0f}% longer than planned, because this computer is busy"
         if not self.shown:
             return f"Not shown: {busy}. Try again when it has less to do."
         part = self.tasks < self.all_tasks
         which = f"the busiest part, {self.tasks:,} of {self.all_tasks:,}" if part else f"all {self.tasks:,}"
         text = (
-            f"Checked on your broker with {which} tasks, {self.speed_up:.3g} times as fast: 95 % wait up to"
+            f"Checked on your broker with {which} tasks, {self.speed_up:.3g} times as fast: 95% wait up to"
             f" {duration(self.broker_95)}{' there' * part}, half up to {duration(self.broker_median)}."
             f" Calculated for the tasks as they ran, it is {duration(self.model_95)} and {duration(self.model_median)}."
         )
+        if not self.knows_waits:
+            return (
+                f"Checked on your broker with {which} tasks: 95% start at most {duration(self.broker_95)} later than in"
+                f" the file, and the model says {duration(self.model_95)}. The real waiting times are unknown."
+            )
         if self.longer > NOTICEABLY_LONGER:
             planned = f"{duration(self.planned_95)} and {duration(self.planned_median)}"
             text += f" Without delays it would be {planned}: {busy}."
-        return text + f" Of all tasks, 95 % wait up to {duration(self.all_95)}." * part
+        return text + f" Of all tasks, 95% wait up to {duration(self.all_95)}." * part
 
 
 def check(plan: Plan, lab: HasExperiments, *, seconds: float = 15.0) -> Checked:
@@ -101,11 +108,29 @@ def check(plan: Plan, lab: HasExperiments, *, seconds: float = 15.0) -> Checked:
     arrivals, took, ways = as_measured(run, {one.name: one.speed for one in workers})
     planned = dispatch(part.arrivals, part.seconds, speeds, best.prefetch).started - part.arrivals
     model = dispatch(arrivals + ways, took, speeds, best.prefetch).started - arrivals
-    times = []  # half of the tasks, and 95 % of them: as planned, in the model, and on the broker
-    for waits in (np.maximum(planned, 0.0), model, np.array(waited(run))):
-        times += [part.speed_up * float(np.median(waits)), part.speed_up * up_to(waits)]
-    longer, counts = float(took.sum() / part.seconds.sum()) - 1, (len(part), len(plan.workload))
-    return Checked(best.workers, best.prefetch, *counts, part.speed_up, longer, best.waited_95, *times)
+    planned_median, planned_95 = _median_and_95(np.maximum(planned, 0.0) * part.speed_up)
+    model_median, model_95 = _median_and_95(model * part.speed_up)
+    broker_median, broker_95 = _median_and_95(np.array(waited(run)) * part.speed_up)
+    return Checked(
+        workers=best.workers,
+        prefetch=best.prefetch,
+        tasks=len(part),
+        all_tasks=len(plan.workload),
+        speed_up=part.speed_up,
+        longer=float(took.sum() / part.seconds.sum()) - 1,
+        all_95=best.waited_95,
+        planned_median=planned_median,
+        planned_95=planned_95,
+        model_median=model_median,
+        model_95=model_95,
+        broker_median=broker_median,
+        broker_95=broker_95,
+        knows_waits=plan.knows_waits,
+    )
+
+
+def _median_and_95(waits: Seconds) -> tuple[float, float]:
+    return float(np.median(waits)), up_to(waits)
 
 
 def busiest_part(plan: Plan, seconds: float) -> RecordedWorkload:

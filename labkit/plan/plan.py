@@ -11,9 +11,11 @@ from labkit.plan import report
 from labkit.plan.dispatch import MAX_WORKERS
 from labkit.plan.target import Target
 from labkit.plan.worker_counts import TriedSettings
+from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
 
 PREFETCHES: tuple[int | None, ...] = (1, 10, None)
+MIN_TARGET = 0.001  # seconds: the broker's own time for a message
 BATCH_WORKERS = (1, 2, 4, 8, 16)  # tried by default if all tasks arrive at once
 
 
@@ -25,8 +27,12 @@ class Plan(TriedSettings):
     notes = property(report.notes)
     to_csv = report.to_csv
 
+    def render(self, interface: Interface = "python") -> str:
+        """Return the table, the answer and the notes, with advice for someone who uses this interface."""
+        return "\n".join([report.table(self), "", self.text, *report.notes(self, interface)])
+
     def __str__(self) -> str:
-        return "\n".join([report.table(self), "", self.text, *self.notes])
+        return self.render()
 
     __repr__ = __str__
 
@@ -51,16 +57,24 @@ def plan(
     smallest number with which the tasks wait no longer than ``wait`` allows, such as ``"95% < 30s"`` (default: 95 %
     wait no longer than an average task takes). If all tasks arrive at once, the default is to compare the total time
     with 1 to 16 workers. ``redelivered`` is the share of deliveries that are done again because a worker failed.
+
+    The workload's ``caveats`` qualify the title and appear in the notes. If the file has start times but no arrivals,
+    the result's ``knows_waits`` is False, and it reports the load instead of waiting times.
     """
     if not isinstance(workload, RecordedWorkload):
         raise checks.refused("workload", workload, "Give what tasks.read(FILE) returned.")
     checks.number("redelivered", redelivered, most=0.99)
+    if not workload.seconds.any():
+        raise UsageError(
+            f"Every task takes no time at all ({workload.understood or 'all durations are 0'}).",
+            do="Use a column that measures the work, in a unit that is fine enough.",
+        )
     target = Target.parse(wait) if isinstance(wait, str) else wait
     if workers is None and speeds is None and target is None and not workload.arrivals[-1]:
         workers = [number for number in BATCH_WORKERS if number <= len(workload)]
     search = workers is None and (target is not None or speeds is None)
     if search and target is None:
-        target = Target(0.95, float(workload.seconds.mean()))
+        target = Target(0.95, max(float(workload.seconds.mean()), MIN_TARGET))
     prefetches = [checks.prefetch(one) for one in prefetch]
     result = Plan(workload, checks.workers(list(speeds or [1.0])), prefetches, target, redelivered)
     if search:

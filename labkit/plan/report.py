@@ -8,28 +8,49 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import numpy as np
+
 from labkit.plan.dispatch import ACK_TIMEOUT, MAX_WORKERS, SAFE_TO_HOLD
 from labkit.words import duration, listed, plural, prefetch_limit
 
 if TYPE_CHECKING:
     from labkit.plan.worker_counts import Setting, TriedSettings
+    from labkit.tasks.reading.reading_error import Interface
 
 COLUMNS = ("workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy")
+UNKNOWN_WAITS = "Waiting times are unknown, because the file has no arrival times"
+OVERLAP = 0.1  # of a typical task: two tasks that overlap by less ran one after the other
+NOTICEABLE_WAIT = 0.001  # seconds
 SIMILAR = 1.1  # times as long: below this factor two settings count as equally good
 
 
 def share(part: float) -> str:
     """Return a share as a percentage, with a decimal if it is small."""
-    return f"{part * 100:.{0 if part >= 0.1 or not part else 1}f} %"
+    if 0 < part < 0.0005:
+        return "under 0.1%"
+    return f"{part * 100:.{0 if part >= 0.1 or not part else 1}f}%"
 
 
 def title(tried: TriedSettings) -> str:
-    """Return the decision: how many workers, which prefetch, and the resulting waiting time."""
+    """Return the decision, with whatever it assumes about the file."""
+    text = _decision(tried) if tried.knows_waits else UNKNOWN_WAITS
+    assumptions = [caveat.assumption for caveat in tried.workload.caveats if caveat.assumption]
+    if tried.knows_waits and tried.workload.stand_in_share:
+        assumptions.insert(0, "the tasks without an arrival time didn't wait")
+    if assumptions and tried.knows_waits:
+        return f"{text} (assuming {listed(assumptions)})"
+    return text
+
+
+def _decision(tried: TriedSettings) -> str:
+    """Return how many workers, which prefetch, and the resulting waiting time."""
     best, target = tried.best, tried.target
     workers, limit = plural(best.workers, "worker"), prefetch_limit(best.prefetch)
     if target is not None:
-        wait = f"{target.share * 100:g} % of the tasks wait less than {duration(target.seconds)}"
-        return f"{workers} with {limit}: {wait}" if best.on_time else f"{workers} cannot have {wait}"
+        tasks = f"{target.share * 100:g}% of the tasks"
+        if best.on_time:
+            return f"{workers} with {limit}: {tasks} wait less than {duration(target.seconds)}"
+        return f"{workers} can't start {tasks} within {duration(target.seconds)}"
     if len(tried.numbers) == 1:
         return f"{workers} with {limit}: {_compared(tried, best)}"
     numbers = [*tried.numbers[:2], *tried.numbers[2:][-1:]]
@@ -39,7 +60,7 @@ def title(tried: TriedSettings) -> str:
         text = f"With {limit}, all tasks are done in {first} with {plural(numbers[0], 'worker')}"
     else:
         first, *others = (duration(setting.waited_95) for setting in settings)
-        text = f"95 % of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
+        text = f"95% of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
     return listed([text, *(f"{wait} with {one:,}" for wait, one in zip(others, numbers[1:], strict=True))])
 
 
@@ -50,8 +71,10 @@ def _compared(tried: TriedSettings, best: Setting) -> str:
         text = f"all tasks are done in {duration(least)}"
     elif tried.by_burst:
         text = f"a burst takes {duration(least)}"
+    elif least or tried.trusts_arrivals:
+        text = _waits("95% of the tasks", least)
     else:
-        text = _waits("95 % of the tasks", least)
+        return f"busy {share(best.busy)} of the time"
     others = [one for one in tried.settings if one.workers == best.workers]
     worst = max(others, key=tried.cost)
     most, limit = tried.cost(worst), prefetch_limit(worst.prefetch)
@@ -63,11 +86,13 @@ def _compared(tried: TriedSettings, best: Setting) -> str:
 
 
 def _waits(tasks: str, seconds: float) -> str:
-    return f"{tasks} {f'wait up to {duration(seconds)}' if seconds else 'do not wait'}"
+    return f"{tasks} {f'wait up to {duration(seconds)}' if seconds else 'start immediately'}"
 
 
 def sentence(tried: TriedSettings) -> str:
     """Return the title and the results behind it."""
+    if not tried.knows_waits:
+        return " ".join([f"{title(tried)}.", *_without_arrivals(tried)])
     best = tried.best
     parts = [f"{title(tried)}."]
     others: dict[int, list[str]] = {}  # prefetches, by the smallest number of workers that meet the target
@@ -76,27 +101,105 @@ def sentence(tried: TriedSettings) -> str:
         if numbers and one != best.prefetch:
             others.setdefault(min(numbers), []).append(prefetch_limit(one))
     for number, limits in others.items():
-        also = "also " * (number == best.workers)
-        parts.append(f"With {listed(limits, 'or')} it {also}takes {plural(number, 'worker')}.")
-    waits = "No task waits"
-    if best.waited_longest:
-        some = [_waits("Half of the tasks", best.waited_median)] * bool(best.waited_95)
-        waits = ", ".join([*some, _waits("95 %", best.waited_95), f"one {duration(best.waited_longest)}"])
+        if number == best.workers:
+            parts.append(f"That also holds with {listed(limits, 'or')}.")
+        else:
+            parts.append(f"With {listed(limits, 'or')} you need {plural(number, 'worker')}.")
     if tried.target or not tried.is_batch:
-        parts.append(f"{waits}; the workers are busy {share(best.busy)} of the time.")
+        parts.append(_waits_and_load(tried))
     if tried.by_burst and not tried.is_batch:
-        half, longest = duration(best.burst_median or 0), duration(best.burst_longest or 0)
+        half = duration(best.burst_median or 0)
+        longest = duration(best.burst_longest or 0)
         parts.append(
-            f"Of {len(tried.bursts) - 1} bursts half are done within {half}, the longest takes {longest}."
+            f"Half of the {tried.burst_count:,} bursts are done within {half}, and the longest takes {longest}."
         )
     return " ".join(parts)
 
 
-def notes(tried: TriedSettings) -> list[str]:
-    """Return what the waiting times do not show: RabbitMQ's time limit, and when more workers would not help."""
-    best, cost = tried.best, round(tried.cost(tried.best), 3)
-    same = [one for one in tried.settings if one.workers == best.workers]
-    found = [_too_long_held(tried, one) for one in same if one.held > SAFE_TO_HOLD]
+def _waits_and_load(tried: TriedSettings) -> str:
+    best = tried.best
+    busy = f"{'worker is' if best.workers == 1 else 'workers are'} busy {share(best.busy)} of the time."
+    if not best.waited_95 and not tried.trusts_arrivals:
+        return f"The {busy}"
+    if not best.waited_longest:
+        return f"No task waits; the {busy}"
+    waits = [_waits("95%", best.waited_95), f"the longest wait is {duration(best.waited_longest)}"]
+    if best.waited_95:
+        waits.insert(0, _waits("Half of the tasks", best.waited_median))
+    return f"{', '.join(waits[:-1])}, and {waits[-1]}; the {busy}"
+
+
+def _without_arrivals(tried: TriedSettings) -> list[str]:
+    """Return what start times do show. They can't show that some workers are enough, because those workers set them."""
+    workload = tried.workload
+    starts = (
+        workload.arrivals if workload.waits is None else workload.arrivals + np.nan_to_num(workload.waits)
+    )
+    ends = np.sort(starts + workload.seconds)
+    starts = np.sort(starts)
+    # Rounded times make a task seem to overlap the next one on the same worker.
+    slack = min(1.0, OVERLAP * float(np.median(workload.seconds)))
+    running = np.arange(1, len(starts) + 1) - np.searchsorted(ends, starts + slack, "right")
+    peak = int(running.max())
+    overlap = f"up to {peak:,} tasks ran at the same time" if peak > 1 else "the tasks ran one at a time"
+    period = duration(float(ends[-1] - starts[0]))
+    sentences = [
+        f"The work adds up to {duration(float(workload.seconds.sum()))} within {period}, and {overlap}."
+    ]
+    best = tried.best
+    target = tried.target
+    if target is None:
+        return sentences
+    too_few = max(
+        (setting.workers for setting in tried.settings if not _some_on_time(tried, setting)), default=0
+    )
+    if too_few:
+        sentence = f"With {plural(too_few, 'worker')}, more than {100 - target.share * 100:g}% of the tasks"
+        sentence += f" would start at least {duration(target.seconds)} later than in the file"
+        sentences.append(
+            f"{sentence}, so plan for at least {best.workers:,}."
+            if best.workers == too_few + 1
+            else f"{sentence}."
+        )
+    return sentences
+
+
+def _some_on_time(tried: TriedSettings, setting: Setting) -> bool:
+    """Return True if this number of workers meets the target with some prefetch."""
+    return any(tried.setting(setting.workers, prefetch).on_time for prefetch in tried.prefetches)
+
+
+def notes(tried: TriedSettings, interface: Interface = "python") -> list[str]:
+    """Return what the table doesn't show: doubts about the file, RabbitMQ's time limit, and what wouldn't help."""
+    lines = [caveat.text(interface) for caveat in tried.workload.caveats]
+    if tried.knows_waits:
+        lines += _recorded_waits(tried)
+    else:
+        lines.append("The table shows only the delay that each setting would add to the times in the file.")
+    settings = [setting for setting in tried.settings if setting.workers == tried.best.workers]
+    unsafe = [setting for setting in settings if setting.held > SAFE_TO_HOLD]
+    if tried.workload.seconds.max() / min(tried.speeds) > SAFE_TO_HOLD:
+        unsafe = unsafe[:1]  # no prefetch helps, so the advice would be the same for each
+    lines += [_too_long_held(tried, setting) for setting in unsafe]
+    if tried.trusts_arrivals:
+        lines += _useless_workers(tried)
+    return lines
+
+
+def _recorded_waits(tried: TriedSettings) -> list[str]:
+    """Return how long the tasks really waited, for comparison, if the file has both arrivals and starts."""
+    waits = tried.workload.waits
+    if waits is None or not np.nanmax(waits) >= NOTICEABLE_WAIT:
+        return []
+    longest = duration(float(np.nanmax(waits)))
+    median = duration(float(np.nanmedian(waits)))
+    return [f"As recorded in the file, the tasks waited up to {longest} (median: {median})."]
+
+
+def _useless_workers(tried: TriedSettings) -> list[str]:
+    """Return why more workers wouldn't help, if that is so."""
+    best = tried.best
+    cost = round(tried.cost(best), 3)
     more = tried.setting(min(2 * best.workers, MAX_WORKERS), best.prefetch)
     reason = ""
     if not cost:
@@ -108,15 +211,13 @@ def notes(tried: TriedSettings) -> list[str]:
     elif cost <= SIMILAR * tried.cost(more) and tried.redelivered:
         reason = "only redelivered tasks still wait"
     if reason:
-        found.append(f"More workers would change nothing: {reason}.")
-    elif (best.prefetch or len(tried.workload)) * best.workers >= tried.longest_queue(
+        return [f"More workers would change nothing: {reason}."]
+    if best.prefetch != 1 and (best.prefetch or len(tried.workload)) * best.workers >= tried.longest_queue(
         best
-    ) and best.prefetch != 1:
+    ):
         limit = prefetch_limit(best.prefetch)
-        found.append(
-            f"Workers started while tasks wait change nothing: with {limit} the others hold these tasks."
-        )
-    return found
+        return [f"Workers started while tasks wait change nothing: with {limit} the others hold these tasks."]
+    return []
 
 
 def _too_long_held(tried: TriedSettings, setting: Setting) -> str:
@@ -133,19 +234,24 @@ def _too_long_held(tried: TriedSettings, setting: Setting) -> str:
     )
 
 
-def rows(tried: TriedSettings) -> list[Mapping[str, float | int | None]]:
+def rows(tried: TriedSettings) -> list[Mapping[str, float | int | str | None]]:
     """Return the settings as dictionaries with the ``COLUMNS``: seconds, ``busy`` from 0 to 1, None for no limit.
 
-    If all tasks arrive at once, ``total_time`` follows.
+    If all tasks arrive at once, ``total_time`` follows. If the workload has caveats, each row ends with a ``warning``.
     """
     attributes = {name: name for name in COLUMNS}
     if tried.is_batch:
         attributes["total_time"] = "burst_longest"
+    caveats = [caveat.what for caveat in tried.workload.caveats]
+    if not tried.knows_waits:
+        caveats.insert(0, f"{UNKNOWN_WAITS}: these numbers are only the delay that a setting would add.")
+    warning = {"warning": " ".join(caveats)} if caveats else {}
     return [
         {
             column: round(value, 3) if isinstance(value := getattr(setting, attribute), float) else value
             for column, attribute in attributes.items()
         }
+        | warning
         for setting in tried.settings
     ]
 
@@ -165,20 +271,25 @@ def table(tried: TriedSettings, form: str = "simple") -> str:
     """Return the settings as a table; ``form`` is a format of tabulate."""
     from tabulate import tabulate
 
-    head = ["workers", "prefetch", "waited: half", "95 %", "longest", "busy"]
-    bursty = tried.by_burst and not tried.is_batch
-    lines = [
-        [
-            f"{one.workers:,}", str(one.prefetch or "no limit"), duration(one.waited_median),
-            duration(one.waited_95), duration(one.waited_longest), share(one.busy),
-            *([duration(one.burst_median or 0), duration(one.burst_longest or 0)] if bursty else []),
-            *([duration(one.burst_longest or 0)] if tried.is_batch else []),
-            *(["yes" if one.on_time else "no"] if tried.target else []),
-        ]
-        for one in tried.settings
-    ]  # fmt: skip
-    head += ["burst: half", "longest"] * bursty
+    wait = "wait" if tried.knows_waits else "added delay"
+    head = ["workers", "prefetch", f"{wait}: median", "95%", "longest", "busy"]
+    has_bursts = tried.by_burst and not tried.is_batch
+    target = tried.target if tried.knows_waits else None
+    if has_bursts:
+        head += ["burst: median", "longest"]
     if tried.is_batch:
         head.append("total time")
-    head += [f"{tried.target.share * 100:g} % < {duration(tried.target.seconds)}"] if tried.target else []
+    if target:
+        head.append(f"{target.share * 100:g}% < {duration(target.seconds)}")
+    lines = []
+    for setting in tried.settings:
+        waits = map(duration, (setting.waited_median, setting.waited_95, setting.waited_longest))
+        line = [f"{setting.workers:,}", str(setting.prefetch or "no limit"), *waits, share(setting.busy)]
+        if has_bursts:
+            line.append(duration(setting.burst_median or 0))
+        if tried.by_burst:
+            line.append(duration(setting.burst_longest or 0))
+        if target:
+            line.append("yes" if setting.on_time else "no")
+        lines.append(line)
     return tabulate(lines, head, form, disable_numparse=True, stralign="right")

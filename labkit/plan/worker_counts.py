@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 import numpy as np
+import numpy.typing as npt
 
 from labkit.plan.dispatch import MAX_WORKERS, SAFE_TO_HOLD, Replayed, dispatch
 from labkit.plan.target import Target
@@ -16,7 +17,8 @@ from labkit.tasks.workloads import find_bursts
 
 HOUR, HOURS_OF_WEEK = 3600.0, 7 * 24
 LONGER_THAN_ARRIVAL = 2  # times: a burst that takes longer than that depends on the workers
-TASKS_OF_BURST = 3  # on average, or these are no bursts
+MIN_BURST_SIZE = 3  # tasks
+MAX_STAND_INS = 0.5  # the share of tasks without a real arrival above which waiting times are unknown
 
 
 @dataclass(frozen=True)
@@ -26,6 +28,9 @@ class Setting:
     95 % of the tasks wait no longer than ``waited_95`` from their arrival until a worker begins them. ``busy`` is the
     share of the workers' time in which they work, 0 to 1. A burst lasts from its first arrival until its last task is
     done. ``held`` is how long a worker that has as many tasks as it may hold takes to acknowledge the last one.
+
+    Unless the plan ``knows_waits``, the waiting times come on top of an unknown wait, and ``on_time`` only says that
+    this added wait meets the target.
     """
 
     workers: int
@@ -54,8 +59,36 @@ class TriedSettings:
         self.workload, self.speeds, self.redelivered = workload, tuple(speeds), redelivered
         self.prefetches, self.target = tuple(prefetches), target
         self.bursts = bursts(workload.arrivals)
+        self._is_burst = self._find_real_bursts()
         self.numbers: list[int] = []  # of workers, in the table
         self._tried: dict[tuple[int, int | None], Setting] = {}
+
+    def _find_real_bursts(self) -> npt.NDArray[np.bool_]:
+        """Return for each group of tasks between two pauses whether its work arrives faster than a worker can do it."""
+        work = np.add.reduceat(self.workload.seconds, self.bursts[:-1])
+        is_burst = (np.diff(self.bursts) >= MIN_BURST_SIZE) & (work > self._arrival_spans())
+        # A single group is the whole workload, which is only a burst if it arrives at once.
+        return is_burst if len(is_burst) > 1 and not self.is_batch else np.array([self.is_batch])
+
+    def _arrival_spans(self) -> Seconds:
+        """Return the seconds from the first arrival to the last in each group."""
+        edges = np.array(self.bursts)
+        return self.workload.arrivals[edges[1:] - 1] - self.workload.arrivals[edges[:-1]]
+
+    @property
+    def burst_count(self) -> int:
+        """How many groups of tasks are bursts."""
+        return int(self._is_burst.sum())
+
+    @property
+    def knows_waits(self) -> bool:
+        """False if most arrivals are really start times. Waiting times are then only delays on top of the real wait."""
+        return self.workload.stand_in_share <= MAX_STAND_INS
+
+    @property
+    def trusts_arrivals(self) -> bool:
+        """False if some tasks may have arrived earlier than the workload says, so that "no wait" proves nothing."""
+        return not any(caveat.is_about_arrivals for caveat in self.workload.caveats)
 
     @property
     def load(self) -> float:
@@ -89,10 +122,11 @@ class TriedSettings:
         """True if the tasks come in bursts, and the workers decide how long one takes, not the tasks' arrival."""
         if self.is_batch:
             return True
-        arrivals, edges = self.workload.arrivals, np.array(self.bursts)
-        if len(edges) <= 2 or len(arrivals) < TASKS_OF_BURST * (len(edges) - 1):
+        sizes = np.diff(self.bursts)[self._is_burst]
+        if not self.knows_waits or len(sizes) < 2 or 2 * sizes.sum() < len(self.workload):
             return False
-        arrive = float(np.median(arrivals[edges[1:] - 1] - arrivals[edges[:-1]]))
+        # Of the burst that a typical task is in, so that many small bursts don't outvote a day of steady traffic.
+        arrive = float(np.median(np.repeat(self._arrival_spans()[self._is_burst], sizes)))
         return min(one.burst_median or 0.0 for one in self.settings) > LONGER_THAN_ARRIVAL * arrive
 
     def cost(self, setting: Setting) -> float:
@@ -122,8 +156,10 @@ class TriedSettings:
         waited = np.maximum(replayed.started - arrivals, 0.0).round(6)  # without errors of rounding
         work = float((replayed.finished - replayed.started).sum()) / (1 - self.redelivered)
         took = np.maximum.reduceat(replayed.finished, self.bursts[:-1]) - arrivals[self.bursts[:-1]]
-        held = ((prefetch or 1) - 1) * seconds.mean() + seconds.max()
-        has_bursts = len(took) > 1 or self.is_batch
+        took = took[self._is_burst]
+        has_bursts = len(took) > 0
+        # A worker can't hold more work than there is.
+        held = min(((prefetch or 1) - 1) * seconds.mean() + seconds.max(), seconds.sum())
         return Setting(
             workers=workers,
             prefetch=prefetch,
@@ -182,5 +218,5 @@ def up_to(waited: Seconds) -> float:
 
 
 def bursts(arrivals: Seconds) -> list[int]:
-    """Return the index at which each burst begins, and the number of tasks last; [0, number] if there are no bursts."""
+    """Return the index at which each group between two pauses begins, then the number of tasks."""
     return [*find_bursts(np.diff(arrivals).tolist()), len(arrivals)]

@@ -285,10 +285,13 @@ class Page:
         return not race.in_turn or race.lanes[0].running
 
     def _file_contents(self) -> str:
-        """Return what was read from which columns of the uploaded file."""
+        """Return what was read from which columns of the uploaded file, and what is uncertain about that."""
         if self.form.settings is not None and self.form.workload == FILE and self.tab == "workload":
             with ignoring(UsageError):  # the file was deleted a moment ago
-                return self.form.settings.source.recorded().understood
+                workload = self.form.settings.source.recorded()
+                return ". ".join(
+                    [workload.understood, *(caveat.text("upload").rstrip(".") for caveat in workload.caveats)]
+                )
         return ""
 
     def _code(self) -> str:

@@ -37,10 +37,10 @@ def test_the_fewest_workers_that_meet_a_target_are_found(hourly):
     made = plan(workload, wait="95% < 30s")
     best = made.best
     assert best.on_time and best.waited_95 < 30
-    assert made.title == f"{best.workers} workers with prefetch 1: 95 % of the tasks wait less than 30 s"
+    assert made.title == f"{best.workers} workers with prefetch 1: 95% of the tasks wait less than 30 s"
     fewer = plan(workload, best.workers - 1, wait="95% < 30s")
     assert not any(one.on_time for one in fewer.settings)
-    assert "cannot have" in fewer.title
+    assert "can't start 95% of the tasks within 30 s" in fewer.title
 
 
 def test_the_title_says_how_much_longer_bursts_take_without_a_prefetch_limit(hourly):
@@ -64,6 +64,28 @@ def test_plan_and_compare_find_the_same_bursts():
     assert bursts(steady) == [0, 10_000]
 
 
+def test_short_tasks_that_are_minutes_apart_are_no_burst():
+    morning = [300 * number for number in range(20)]
+    pairs = [86_400 * day + second for day in range(1, 8) for second in (0, 1)]
+    made = plan(tasks.read([{"arrived": at, "took": 4} for at in [*morning, *pairs]]), [1, 2])
+    assert not made.by_burst
+    assert made.best.burst_longest is None
+    assert "burst" not in str(made)
+
+
+def test_single_tasks_between_bursts_do_not_count_as_bursts():
+    rows = [{"arrived": 3600 * hour, "took": 6} for hour in range(3) for _ in range(20)]
+    rows += [{"arrived": 3600 * hour + at, "took": 6} for hour in range(3) for at in (1200, 2400)]
+    made = plan(tasks.read(rows), 2, prefetch=[1])
+    assert "Half of the 3 bursts are done within 60 s" in made.text
+
+
+def test_a_worker_does_not_hold_more_work_than_there_is():
+    made = plan(tasks.read([{"arrived": at, "took_s": took} for at, took in enumerate([5, 700, 5])]), 1)
+    assert made.setting(1, 10).held == 710
+    assert "may hold" not in str(made)
+
+
 def test_a_log_of_steady_arrivals_in_whole_seconds_has_no_bursts():
     times = np.datetime64("2026-11-02T09:00:00") + np.repeat(np.arange(60), 5).astype("timedelta64[s]")
     workload = tasks.read([{"received": str(time), "runtime": 0.1} for time in times])
@@ -78,9 +100,9 @@ def steady(count, every, took):
 @pytest.mark.parametrize(
     ("workload", "settings", "said"),
     [
-        ((50, 10, 2.0), {"prefetch": [5000]}, "hold a task for 2.8 h. RabbitMQ closes its channel"),
-        ((50, 10, 2.0), {"prefetch": [5000]}, "Use a prefetch of at most 720."),
-        ((50, 10, 2.0), {"prefetch": [5000], "speeds": [0.5]}, "Use a prefetch of at most 360."),
+        ((6000, 10, 2.0), {"prefetch": [5000]}, "hold a task for 2.8 h. RabbitMQ closes its channel"),
+        ((6000, 10, 2.0), {"prefetch": [5000]}, "Use a prefetch of at most 720."),
+        ((6000, 10, 2.0), {"prefetch": [5000], "speeds": [0.5]}, "Use a prefetch of at most 360."),
         ((50, 100, 2900.0), {"prefetch": [1]}, "Set its consumer_timeout to more than 48.3 min."),
         ((50, 10, 2.0), {"prefetch": [1]}, "More workers would change nothing: no task waits."),
         ((50, 0, 2.0), {"prefetch": [100]}, "Workers started while tasks wait change nothing"),
@@ -113,15 +135,15 @@ def test_for_tasks_that_arrive_all_day_the_title_speaks_of_waiting_and_not_of_bu
     ]
     made = plan(tasks.read(rows), 3)
     assert len(made.bursts) == 6 and "burst" not in made.text
-    assert made.title.startswith("3 workers with prefetch 1: 95 % of the tasks wait up to ")
+    assert made.title.startswith("3 workers with prefetch 1: 95% of the tasks wait up to ")
     assert "times as long with" in made.title
 
 
 def test_tasks_that_never_wait_are_not_said_to_wait_up_to_zero_seconds():
     made = plan(tasks.read([{"arrived": 10 * at, "took": 1} for at in range(9)]), 2)
     assert made.text == (
-        "2 workers with prefetch 1: 95 % of the tasks do not wait; the prefetch makes no difference. No task waits;"
-        " the workers are busy 5.6 % of the time."
+        "2 workers with prefetch 1: 95% of the tasks start immediately; the prefetch makes no difference."
+        " No task waits; the workers are busy 5.6% of the time."
     )
 
 
@@ -243,7 +265,7 @@ def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hou
     assert not checked.shown and str(checked).startswith("Not shown: the tasks took ")
     assert "longer than planned" in str(replace(checked, longer=0.3))
     assert "the busiest part, 60 of 240 tasks" in str(replace(checked, longer=0.0, tasks=60))
-    assert "Of all tasks, 95 % wait up to" in str(replace(checked, longer=0.0, tasks=60))
+    assert "Of all tasks, 95% wait up to" in str(replace(checked, longer=0.0, tasks=60))
 
 
 def test_a_plan_for_durations_alone_compares_the_total_time(tmp_path):

@@ -1,231 +1,259 @@
-"""Find the columns of a table that say when a task arrived and how long it took."""
+"""List the columns that may say when a task arrived, started and ended, and how long it took.
+
+Only the names and the first rows are known here. ``arrivals`` and ``durations`` choose among the candidates once all
+values have been read.
+"""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from collections import defaultdict
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
 
 import pandas as pd
 
 from labkit.errors import UsageError
-from labkit.tasks.reading import values
+from labkit.tasks.reading import column_contents as contents
 from labkit.tasks.reading.attributes import is_attribute
+from labkit.tasks.reading.column_names import LENGTHS, Meaning, Role, bare_name, meaning_of, role_of
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.words import some
 
-DAY = 86_400.0  # seconds
-# What a column's name says in exports of databases, logs and monitoring, the most specific first. Case, spaces,
-# punctuation, units and the words of BESIDE do not matter: "created" finds "created_at" and "gmtCreated".
-ARRIVAL = (
-    "arrived", "arrival", "received", "enqueued", "queued", "published", "submitted", "submission", "submit",
-    "requested", "inserted", "created", "creation", "create",
-)  # fmt: skip
-TIMESTAMP = ("timestamp", "datetime", "eventtime", "ts", "time", "date")  # only as the whole name
-START = ("started", "start", "began", "begin", "dequeued", "processingstarted", "attempted", "answered")
-END = (
-    "finished", "finish", "ended", "end", "completed", "complete", "completion", "succeeded", "done", "stopped", "stop",
-)  # fmt: skip
-TOOK = (
-    "took", "realtime", "runtimes?", "durations?", "elapsed", "taken",
-    "(?:processing|execution|exec|service|work|running|handling|talk)(?:time|length|duration)",
-    "requesttime", "responsetime", "latency", "seconds",
-)  # fmt: skip
-BESIDE = "(?:job|task|call|run|message|date|timestamp|time|dttm|dt|at|on|when|gmt|utc)*"
-SHORT_UNITS = ("s", "ms", "us", "ns")  # a column called "seconds" has durations, one called "hour" has not
-COUNTS = ("id", "nr", "no", "number", "count", "size", "index")
-ID_COLUMN = re.compile(r"(?:job|task|row|run|call|message)(?:id|nr|no|number)")
-EARLIEST = 946_684_800.0  # the year 2000, in seconds since 1970
+ARRIVALS = (Role.ENQUEUED, Role.SENT, Role.RECEIVED, Role.CREATED)
+# Beside "received", these names give away Celery's events; the weaker signs yield to the user's choice of column.
+CELERY_FIELDS = {"sent", "succeeded"}
+WEAK_CELERY_FIELDS = {"uuid", "worker", "hostname", "routingkey", "started"}
+BULLMQ_DELAY = "opts.delay"  # milliseconds after its "timestamp" at which a job is due
 
 
 @dataclass(frozen=True)
-class Columns:
-    """The columns that are read: ``arrival``, and either ``took`` or both ``start`` and ``end``.
-
-    Without ``arrival``, all tasks arrive at once. If it has only the time of day, ``day`` is the column with the date.
-    If the numbers in ``took`` have no unit, ``start`` and ``end`` tell it. ``step`` is a column with ids such as
-    "17.batch", for a part of the job 17.
-    """
+class Chosen:
+    """The columns that the user named."""
 
     arrival: str = ""
     took: str = ""
     start: str = ""
     end: str = ""
-    day: str = ""
-    step: str = ""
 
     @property
     def names(self) -> list[str]:
-        return list(dict.fromkeys(name for name in vars(self).values() if name))
+        return [name for name in vars(self).values() if name]
 
 
-def _split(name: str) -> tuple[str, str]:
-    """Return a column's name in lower case without spaces and unit, and the unit."""
-    name = name.rpartition(".")[2]  # of nested JSON: _source.duration
-    words, unit = re.findall(r"[A-Z]?[a-zµμß-öø-ÿ]+|[A-Z]+|\d+", name), ""
-    for each, spelled in values.UNIT_WORDS.items():
-        if words and re.fullmatch(spelled, words[-1], re.IGNORECASE):
-            unit, words = each, words[:-1] or ["seconds"] * (each in SHORT_UNITS)
-    return "".join(words[: -1 if unit and words[-1:] == ["in"] else None]).lower(), unit
+@dataclass
+class Columns:
+    """The candidates for each purpose, the best first. The meaning of the ``guessed`` ones is uncertain."""
+
+    header: list[str]
+    chosen: Chosen
+    arrivals: list[str] = field(default_factory=list)
+    due: list[str] = field(default_factory=list)
+    starts: list[str] = field(default_factory=list)
+    ends: list[str] = field(default_factory=list)
+    durations: list[str] = field(default_factory=list)
+    guessed: set[str] = field(default_factory=set)
+    days: dict[str, str] = field(
+        default_factory=dict
+    )  # for each column with times of day, the one with the date
+    delay: str = ""  # milliseconds from the arrival until the task is due
+    step: str = ""  # IDs such as "17.batch", which is a part of Slurm's job 17
+
+    @property
+    def moments(self) -> list[str]:
+        """The candidates that hold points in time."""
+        return list(dict.fromkeys([*self.arrivals, *self.due, *self.starts, *self.ends]))
+
+    @property
+    def names(self) -> list[str]:
+        """All columns with times or durations."""
+        names = [*self.moments, *self.durations, *self.days.values(), self.delay]
+        return list(dict.fromkeys(filter(None, names)))
+
+    @property
+    def is_celery(self) -> bool:
+        """True for Celery's events, in which a task is "received" by the worker, after its wait in the queue."""
+        names = set(map(bare_name, self.header))
+        signs = CELERY_FIELDS if self.chosen.arrival else CELERY_FIELDS | WEAK_CELERY_FIELDS
+        return "received" in names and bool(names & signs)
+
+    def missing(self, what: str, option: str, header: str) -> ReadingError:
+        """Return the error for a table in which no column says ``what``."""
+        return ReadingError(
+            f"No column name says {what}; the table has {some([repr(name) for name in self.header], 12)}.",
+            in_file=f"Give that column the header {header!r}.",
+            options=[f"{option}=COLUMN"],
+        )
 
 
-def unit_of(name: str) -> str:
-    """Return the unit that a column's name ends with, as a key of ``values.UNITS``; "" if there is none."""
-    return _split(name)[1]
+def find_columns(sample: pd.DataFrame, chosen: Chosen, reserved: Collection[str] = ()) -> Columns:
+    """Return the candidates among the columns of a table. ``reserved`` columns hold something other than times.
 
-
-def find(names: Iterable[str], *words: str) -> str:
-    """Return the column whose name has the first possible one of the ``words``; "" if there is none."""
-    keys = {_split(name)[0]: name for name in reversed(list(names))}
-    found = (keys[key] for word in words for key in keys if re.fullmatch(BESIDE + word + BESIDE, key))
-    return next(found, "")
-
-
-def is_known(name: object) -> bool:
-    """Return True if this is a name for one of the columns that are read."""
-    return bool(find([str(name)], *ARRIVAL, *TIMESTAMP, *START, *END, *TOOK))
-
-
-def is_duration(name: str) -> bool:
-    """Return True if this is a usual name for the column with the durations."""
-    return bool(find([name], *TOOK))
-
-
-def find_columns(sample: pd.DataFrame, chosen: Columns, unit: str, reserved: Collection[str] = ()) -> Columns:
-    """Return the columns of this table to read, among them the ``chosen`` ones; ``unit`` is that of the durations.
-
-    ``reserved`` columns hold something other than times. Raise ReadingError if the names don't tell which to read.
+    Raise UsageError if a ``chosen`` column doesn't exist.
     """
-    names = [str(name) for name in sample]
+    columns = Columns([str(name) for name in sample], chosen)
     for name in chosen.names:
-        if name not in names:
-            raise UsageError(f"There is no column {name!r}.", do=f"Use one of {some(names, 12)}.")
-    all_names = names
-    names = [name for name in names if name not in reserved or name in chosen.names]
-    sample = sample[names]
-    arrival = chosen.arrival or find(names, *ARRIVAL)
-    if arrival == "received" and "sent" in names and sample["sent"].notna().all():
-        arrival = "sent"  # of Celery: a worker receives a task only after it has waited in the queue
-    stamps = {_split(name)[0]: name for name in reversed(names)}
-    start, end = chosen.start or find(names, *START), chosen.end or find(names, *END)
-    arrival = arrival or next((stamps[each] for each in TIMESTAMP if each in stamps), start)
-    took = chosen.took or ("" if chosen.start or chosen.end else find(names, *TOOK))
-    if not arrival or not (took or (start and end)):
-        arrival, took = _guess_by_content(sample, arrival, took)
-    if not took and not (start and end):
-        raise _unnamed(all_names, "how long a task took", "took", "duration")
-    if arrival == took and not chosen.arrival:
-        arrival = ""
-    # Dates that were left unread would turn a day's traffic into one burst.
-    if not arrival and any(_may_hold_arrivals(name, sample[name]) for name in names if name != took):
-        raise _unnamed(all_names, "when a task arrived", "arrival", "arrived")
-    day = ""
-    arrivals_hold = _holds(sample[arrival]) if arrival else ""
-    if arrivals_hold == "clock":
-        day = next((name for name in names if _holds(sample[name]) == "day"), "")
-    elif arrivals_hold == "day":
-        clocks = [name for name in names if name != took and _holds(sample[name]) == "clock"]
-        if clock := find(clocks, *ARRIVAL, *START, "time", "clock"):
-            arrival, day = clock, arrival
-    if took and (unit or unit_of(took) or not values.are_numbers(sample[took])):
-        start = end = ""
-    ids = [name for name in names if _split(name)[0] in ("jobid", "jobidraw")]
-    steps = (name for name in ids if 0 < sample[name].astype("str").str.contains(".", regex=False).mean() < 1)
-    return Columns(arrival, took, start if end else "", end if start else "", day, next(steps, ""))
+        if name not in columns.header:
+            raise UsageError(f"There is no column {name!r}.", do=f"Use one of {some(columns.header, 12)}.")
+    free = [name for name in columns.header if name not in reserved and name not in chosen.names]
+    if role_of(chosen.arrival) in (Role.START, Role.END):
+        free.append(chosen.arrival)  # it keeps that meaning too, which ``arrivals`` then reports
+    meanings = {name: meaning for name in free if (meaning := _plausible_meaning(name, sample[name]))}
+    _add_named(columns, _without_common_prefix(meanings))
+    _add_unnamed(columns, sample, [name for name in free if name not in meanings])
+    _pair_clocks_with_days(columns, sample, [*free, *chosen.names])
+    if BULLMQ_DELAY in free and not chosen.arrival:
+        columns.delay = BULLMQ_DELAY
+    for name in [name for name in free if bare_name(name) in ("jobid", "jobidraw")]:
+        if 0 < sample[name].astype("str").str.contains(".", regex=False).mean() < 1:
+            columns.step = name
+            break
+    return columns
 
 
-def _unnamed(names: list[str], what: str, option: str, word: str) -> ReadingError:
-    return ReadingError(
-        f"No column name says {what}; the table has {some([repr(name) for name in names], 12)}.",
-        in_file=f"Give that column the header {word!r}.",
-        options=[f"{option}=COLUMN"],
-    )
+def _plausible_meaning(name: str, cells: pd.Series) -> Meaning | None:
+    """Return what the name says, unless the values contradict it. An empty column may have values further down."""
+    meaning = meaning_of(name)
+    if meaning is None or contents.is_empty(cells):
+        return meaning
+    if meaning.role in (*LENGTHS, Role.WAIT) and contents.holds(cells) in ("day", "moment"):
+        return None
+    if meaning.prefix and not contents.has_times(cells):
+        return None
+    return meaning
 
 
-def _holds(column: pd.Series) -> str:
-    """Return "clock" for times of the day, "day" for dates without one, "moment" for both, "" for anything else."""
-    if values.are_numbers(column):
-        return ""
-    filled = values.texts(column).notna()
-    for parse in values.moments(column).values():
-        seconds = parse()[filled]
-        if len(seconds) and seconds.notna().all():
-            return "clock" if (seconds < DAY).all() else "moment" if (seconds % DAY).any() else "day"
-    return ""
-
-
-def _guess_by_content(sample: pd.DataFrame, arrival: str, took: str) -> tuple[str, str]:
-    """Complete the columns by their values.
-
-    The arrival is the only column with dates, or the first one of two. A single column of times holds the durations.
-    """
-    filled = [str(name) for name in sample if values.texts(sample[name]).notna().any()]
-    unknown = [name for name in filled if name not in (arrival, took) and not is_attribute(name)]
-    dates = [name for name in unknown if _holds(sample[name]) in ("day", "moment")]
-    if not arrival and len(dates) == 1:
-        arrival = dates[0]
-        unknown.remove(arrival)
-    has_header = not all(re.fullmatch(r"column \d+|\d+", name) for name in filled)
-    candidates = [
-        name for name in unknown if _has_times(sample[name]) and not _is_count(name, sample[name], has_header)
+def _without_common_prefix(meanings: Mapping[str, Meaning]) -> dict[str, Meaning]:
+    """Drop a prefix that only names the kind of task, as in "export_started_at" and "export_finished_at"."""
+    roles: defaultdict[str, set[Role]] = defaultdict(set)
+    for meaning in meanings.values():
+        roles[meaning.prefix].add(meaning.role)
+    plain = roles.pop("", set())
+    work = {Role.START, Role.END, *LENGTHS}
+    common = [
+        prefix for prefix in roles if roles[prefix] & work and len(roles[prefix] & {*work, *ARRIVALS}) > 1
     ]
-    known = bool(arrival) + bool(took)
-    # Beside a key and a duration, unsorted numbers are more likely a size or a count of retries than arrivals.
-    if took and len(filled) > 2:
-        candidates = [name for name in candidates if _is_sorted(sample[name])]
-    if known + len(candidates) == 2 and (candidates == unknown or not has_header):
-        return arrival or candidates.pop(0), took or candidates.pop()
-    if took or known + len(candidates) != 1:
-        return arrival, took
-    if (
-        arrival
-        and _split(arrival)[0] == "time"
-        and _could_be_durations(sample[arrival], is_named_as_time=True)
-    ):
-        return "", arrival
-    if (
-        candidates
-        and not find(candidates, *END)
-        and _could_be_durations(sample[candidates[0]], is_named_as_time=False)
-    ):
-        return "", candidates[0]
-    return arrival, took
+    is_complete = plain & {*ARRIVALS} and plain & {Role.RUNTIME, Role.DURATION}
+    if len(common) != 1 or is_complete or plain & {Role.START, Role.END}:
+        return dict(meanings)
+    return {
+        name: replace(meaning, prefix="") if meaning.prefix == common[0] else meaning
+        for name, meaning in meanings.items()
+    }
 
 
-def _may_hold_arrivals(name: str, column: pd.Series) -> bool:
-    """Return True for dates, times of day, and sorted numbers that are large enough to be timestamps."""
-    if not values.are_numbers(column):
-        return bool(_holds(column))
-    if is_attribute(name) or _is_count(name, column, has_header=False):
-        return False
-    return _is_sorted(column) and not _could_be_durations(column, is_named_as_time=False)
+def _add_named(columns: Columns, meanings: Mapping[str, Meaning]) -> None:
+    """Add the chosen columns, and those whose names are known."""
+    ranked = sorted(meanings, key=lambda name: (bool(meanings[name].prefix), meanings[name].rank))
+    columns.guessed = {name for name in ranked if meanings[name].prefix}
+
+    def named(*roles: Role, prefixed: bool = True) -> list[str]:
+        """Return the columns with these roles; those with a prefix only if there are no others."""
+        names = [name for name in ranked if meanings[name].role in roles]
+        plain = [name for name in names if not meanings[name].prefix]
+        return names if prefixed and not plain else plain
+
+    chosen = columns.chosen
+    columns.arrivals = [chosen.arrival] if chosen.arrival else named(*ARRIVALS)
+    columns.due = [] if chosen.arrival else named(Role.DUE, prefixed=False)
+    columns.durations = (
+        [chosen.took] if chosen.took else named(Role.RUNTIME, Role.DURATION) + named(Role.LATENCY)
+    )
+    # Beside a plain arrival and duration, "period_start" and "period_end" are the task's data.
+    is_complete = all(
+        names and names[0] not in columns.guessed for names in (columns.arrivals, columns.durations)
+    )
+    is_complete = is_complete and role_of(columns.durations[0]) is not Role.LATENCY
+    columns.starts = [chosen.start] if chosen.start else named(Role.START, prefixed=not is_complete)
+    columns.ends = [chosen.end] if chosen.end else named(Role.END, prefixed=not is_complete)
+    if columns.ends and not chosen.end:
+        columns.ends += named(Role.FAILED, prefixed=False)
+    columns.guessed.update(named(Role.LATENCY), named(Role.TIMESTAMP))
+    _add_ambiguous(columns, {role: named(role, prefixed=False) for role in Role})
 
 
-def _is_sorted(column: pd.Series) -> bool:
-    numbers = pd.to_numeric(values.texts(column).dropna().str.replace(",", "."), errors="coerce")
-    return numbers.is_monotonic_increasing
+def _add_ambiguous(columns: Columns, named: Mapping[Role, list[str]]) -> None:
+    """Add the columns whose meaning depends on which others there are."""
+    has_duration = any(role_of(name) is not Role.LATENCY for name in columns.durations)
+    processed = named[Role.PROCESSED][:1]
+    if columns.ends and not columns.starts:
+        # BullMQ has "processedOn" and "finishedOn".
+        columns.starts = processed
+        if not processed and not has_duration and len(columns.arrivals) > 1 and named[Role.RECEIVED]:
+            columns.starts = named[Role.RECEIVED][:1]
+            columns.arrivals.remove(columns.starts[0])
+            columns.guessed.update(columns.starts)
+    elif not columns.ends:
+        if columns.starts and not has_duration:
+            columns.ends = [*processed, *named[Role.SENT], *named[Role.UPDATED], *named[Role.TIMESTAMP]][:1]
+        elif not columns.starts and not columns.arrivals and not named[Role.TIMESTAMP]:
+            columns.ends = [*processed, *named[Role.UPDATED]][:1]
+        columns.guessed.update(columns.ends)
+    if columns.chosen.arrival:
+        return
+    if named[Role.SENT] and not named[Role.RECEIVED]:
+        columns.arrivals.sort(key=lambda name: name in named[Role.SENT])
+        if not columns.starts:
+            columns.guessed.update(named[Role.SENT])
+    if named[Role.CREATED] and not columns.is_celery:
+        columns.guessed.update(named[Role.RECEIVED])
+    if len(columns.starts) > 1 and "answered" in bare_name(columns.starts[0]):
+        # A phone call starts when it joins the queue.
+        columns.arrivals.append(columns.starts.pop(1))
+        columns.guessed.add(columns.arrivals[-1])
+    columns.arrivals += named[Role.TIMESTAMP]
+    if processed and columns.starts == processed:
+        columns.guessed -= {"timestamp"}  # in BullMQ, when the job was added
 
 
-def _has_times(column: pd.Series) -> bool:
-    """Return True if most of the filled cells look like numbers, dates or durations, as opposed to names."""
-    filled = values.texts(column).dropna()
-    return bool(len(filled) and (filled.str.fullmatch(values.VALUE).mean() >= 0.5 or _holds(column)))
+def _add_unnamed(columns: Columns, sample: pd.DataFrame, unknown: list[str]) -> None:
+    """Fill the gaps with guesses from the values of the ``unknown`` columns."""
+    moment = next(iter(columns.moments), "")
+    took = next(iter(columns.durations), "")
+    if not moment or not (took or (columns.starts and columns.ends)):
+        guessed_moment, guessed_took = contents.guess_columns(sample, unknown, moment, took)
+        if guessed_moment != moment and moment not in columns.chosen.names:
+            columns.arrivals = [guessed_moment] if guessed_moment else []
+            columns.guessed.update(columns.arrivals)
+        if guessed_took != took and guessed_took not in columns.chosen.names:
+            columns.durations = [guessed_took]
+            # A bare list of numbers can only be meant as durations.
+            if columns.moments or not contents.UNNAMED.fullmatch(guessed_took):
+                columns.guessed.add(guessed_took)
+    others = [name for name in unknown if name not in columns.names and not is_attribute(name)]
+    if not columns.moments:
+        # Dates that were left unread would turn a day's traffic into one burst.
+        unread = [
+            name
+            for name in columns.header
+            if name in others or role_of(name) in (Role.FAILED, Role.TIMESTAMP)
+        ]
+        unread = [name for name in unread if name not in columns.durations]
+        if columns.durations and any(contents.may_hold_arrivals(name, sample[name]) for name in unread):
+            raise columns.missing("when a task arrived", "arrival", "arrived")
+    elif not columns.arrivals:
+        columns.arrivals = [name for name in others if contents.holds(sample[name]) == "moment"]
+        columns.guessed.update(columns.arrivals)
 
 
-def _is_count(name: str, column: pd.Series, has_header: bool) -> bool:
-    """Return True if the column holds IDs, sizes or row numbers, and so no times."""
-    word, unit = _split(name)
-    if word in COUNTS or ID_COLUMN.fullmatch(word):
-        return True
-    if not has_header or unit or not re.fullmatch(r"column1|unnamed0|task|job|row|n|", word):
-        return False
-    numbers = pd.to_numeric(column, errors="coerce").dropna()
-    return bool(len(numbers) > 1 and numbers.iloc[0] in (0, 1) and (numbers.diff().iloc[1:] == 1).all())
-
-
-def _could_be_durations(column: pd.Series, is_named_as_time: bool) -> bool:
-    """Return True unless the column holds dates or timestamps; "09:00:03" under "time" is a time of day."""
-    if values.are_numbers(column):
-        return not pd.to_numeric(column, errors="coerce").median() >= EARLIEST
-    content = _holds(column)
-    return not content or (content == "clock" and not is_named_as_time)
+def _pair_clocks_with_days(columns: Columns, sample: pd.DataFrame, names: list[str]) -> None:
+    """Find the date for each column that has only the time of day, and drop dates that are of no other use."""
+    content = {name: contents.holds(sample[name]) for name in columns.moments}
+    chosen = columns.chosen.arrival
+    if content.get(chosen) == "day":
+        clocks = [name for name in names if role_of(name) in (*ARRIVALS, Role.START, Role.TIMESTAMP)]
+        for clock in clocks:
+            if contents.holds(sample[clock]) == "clock":
+                columns.chosen = replace(columns.chosen, arrival=clock)
+                columns.arrivals = [clock]
+                content[clock] = "clock"
+                break
+    clocks = [name for name in content if content[name] == "clock"]
+    days = [name for name in names if contents.holds(sample[name]) == "day"] if clocks else []
+    for clock in clocks if days else ():
+        # "end_time" goes with "end_date".
+        columns.days[clock] = next((day for day in days if role_of(day) is role_of(clock)), days[0])
+    if columns.days or "moment" in content.values():
+        for candidates in (columns.arrivals, columns.due, columns.starts, columns.ends):
+            candidates[:] = [
+                name for name in candidates if content[name] != "day" or name in columns.chosen.names
+            ]

@@ -5,7 +5,8 @@ from __future__ import annotations
 import csv
 import re
 
-from labkit.tasks.reading.columns import EARLIEST, is_duration, unit_of
+from labkit.tasks.reading.column_names import is_duration, unit_of
+from labkit.tasks.reading.values import EARLIEST
 
 NUMBER_WITH_COMMA = re.compile(
     r"(?P<whole>[+-]?\d+|\d{1,3}(?:[. \u00a0\u202f]\d{3})+)(?:,(?P<fraction>\d+))?(?: ?[a-zµ]+)?"

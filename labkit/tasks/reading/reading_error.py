@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
+from typing import Literal
 
 from labkit.errors import UsageError
 from labkit.words import listed
+
+Interface = Literal["python", "command line", "upload"]
 
 
 class ReadingError(UsageError):
@@ -19,13 +23,31 @@ class ReadingError(UsageError):
         """``in_file`` is a sentence, and the ``options`` are alternatives such as "dates=day-first"."""
         self.in_file = in_file
         self.options = tuple(options)
-        super().__init__(what, do=self._advice("pass", '{}="{}"'))
+        super().__init__(what, do=advice(in_file, options, "python"))
 
     @property
     def on_command_line(self) -> str:
         """The advice with the options of ``labkit plan`` and ``labkit compare``."""
-        return self._advice("use", "--{} {}").replace("--task_class", "--class")
+        return advice(self.in_file, self.options, "command line")
 
-    def _advice(self, verb: str, template: str) -> str:
-        spelled = [template.format(*option.split("=")) for option in self.options]
-        return f"{self.in_file.removesuffix('.')}, or {verb} {listed(spelled, 'or')}."
+
+def advice(in_file: str, options: Sequence[str], interface: Interface) -> str:
+    """Return a sentence with the change ``in_file`` and the ``options``, written as the interface needs them.
+
+    Each option is an alternative: "unit=ms", or "start=began end=done" for two that go together.
+    """
+    if interface == "upload" or not options:
+        return in_file
+    alternatives = []
+    for option in options:
+        settings = [setting.split("=", 1) for setting in re.split(r" (?=end=)", option)]
+        if interface == "python":
+            alternatives.append(", ".join(f'{name}="{value}"' for name, value in settings))
+        else:
+            alternatives.append(" ".join(f"--{name} {_quoted(value)}" for name, value in settings))
+    verb = "pass" if interface == "python" else "use"
+    return f"{in_file.removesuffix('.')}, or {verb} {listed(alternatives, 'or')}."
+
+
+def _quoted(value: str) -> str:
+    return value if re.fullmatch(r"[\w.:-]+", value) else f'"{value}"'

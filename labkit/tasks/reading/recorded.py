@@ -12,6 +12,7 @@ import numpy.typing as npt
 
 from labkit import checks
 from labkit.errors import UsageError
+from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.task import MAX_COST, Task, timed
 
 SECONDS_PER_DOT = 0.1  # the default of ``Lab``
@@ -25,6 +26,10 @@ class RecordedWorkload(Sequence[Task]):
     ``arrivals`` are in seconds after the first one; ``seconds`` is how long the work on each took. ``began`` is when
     the first one arrived, if the file has dates; ``understood`` says what was read from which columns. ``keys``,
     ``classes`` and ``priorities`` have a value for each task, or are None.
+
+    ``caveats`` say what is uncertain about the columns. ``stand_in_share`` is the share of the tasks (0 to 1) whose
+    arrival is really the time at which a worker got to them. ``waits`` is how long each task waited in the recording
+    (NaN if unknown), or None.
     """
 
     arrivals: Seconds
@@ -35,12 +40,19 @@ class RecordedWorkload(Sequence[Task]):
     keys: npt.NDArray[np.object_] | None = None
     classes: npt.NDArray[np.object_] | None = None
     priorities: npt.NDArray[np.uint8] | None = None
+    caveats: tuple[Caveat, ...] = ()
+    stand_in_share: float = 0.0
+    waits: Seconds | None = None
 
     def faster(self, times: float) -> RecordedWorkload:
         """Return the workload ``times`` as fast, pauses and work alike: ``faster(20)`` turns a minute into 3 s."""
         checks.number("times", times, above=0)
         return replace(
-            self, arrivals=self.arrivals / times, seconds=self.seconds / times, speed_up=self.speed_up * times
+            self,
+            arrivals=self.arrivals / times,
+            seconds=self.seconds / times,
+            speed_up=self.speed_up * times,
+            waits=None if self.waits is None else self.waits / times,
         )
 
     def between(self, first: int, last: int) -> RecordedWorkload:
@@ -51,6 +63,7 @@ class RecordedWorkload(Sequence[Task]):
             arrivals=arrivals - arrivals[0],
             seconds=self.seconds[first:last],
             began=None,
+            waits=None if self.waits is None else self.waits[first:last],
             keys=None if self.keys is None else self.keys[first:last],
             classes=None if self.classes is None else self.classes[first:last],
             priorities=None if self.priorities is None else self.priorities[first:last],

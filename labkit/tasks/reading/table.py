@@ -25,7 +25,8 @@ from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
 from labkit import checks
 from labkit.errors import UsageError
-from labkit.tasks.reading.columns import is_duration, is_known, unit_of
+from labkit.tasks.reading import logs
+from labkit.tasks.reading.column_names import is_duration, is_known, unit_of
 from labkit.tasks.reading.decimal_commas import NUMBER_WITH_COMMA, is_one_column
 from labkit.tasks.reading.values import EMPTY, VALUE
 from labkit.tasks.task import MAX_COUNT
@@ -34,6 +35,9 @@ OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".
 SHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
 UNREADABLE = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.BadZipFile, RecursionError)
 SAMPLE_BYTES, SAMPLE_ROWS = 256 * 1024, 60  # from which encoding, separator, header and columns are inferred
+# As opposed to a line of a log, such as "[2026-11-02 09:00:03] …" or "[INFO] …".
+JSON_START = re.compile(r'\{|\[\s*(?:[\[\]{"]|(?:-?[\d.]+(?:[eE][+-]?\d+)?|null)\s*(?:,|\]\s*$)|$)')
+MAX_LATER_FIELDS = 20
 CHUNK_ROWS = 100_000  # parsed at a time, so that the other columns take no memory
 
 
@@ -71,9 +75,15 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
     text = beginning.lstrip()
     if not text:
         raise UsageError(f"{source.name} is empty.", do="Export the tasks again.")
-    if text[0] not in "[{":
-        return _from_csv(source, encoding, list(io.StringIO(beginning, newline=None)), decimal)
-    if re.match(r"\{.*\},?\s*[\r\n]\s*\{", text):  # an object in each line
+    lines = list(io.StringIO(beginning, newline=None))
+    is_json_lines = bool(re.match(r"\{.*\},?\s*[\r\n]\s*\{", text))
+    is_json = bool(JSON_START.match(text))
+    if (is_json_lines or not is_json) and logs.is_celery_log(lines):
+        return _from_celery_log(source, encoding)
+    if not is_json:
+        logs.refuse_other_log(source.name, lines)
+        return _from_csv(source, encoding, lines, decimal)
+    if is_json_lines:
         return _from_json_lines(source, encoding)
     with opened(source) as file:
         return _from_records(_records(json.loads(file.read().decode(encoding, errors="replace"))))
@@ -109,6 +119,13 @@ def _encoding(head: bytes) -> str:
     except UnicodeDecodeError:
         return "cp1252"
     return encoding
+
+
+def _from_celery_log(path: Path, encoding: str) -> Table:
+    with opened(path) as file, io.TextIOWrapper(file, encoding, errors="replace") as lines:
+        frame = logs.read_celery_log(path.name, lines)
+    assumed = "read as a Celery log, which has a runtime only for tasks that succeeded"
+    return Table(frame.head(SAMPLE_ROWS), frame.__getitem__, local=False, assumed=assumed)
 
 
 # --- text with separators --------------------------------------------------------------------
@@ -253,9 +270,22 @@ def _from_records(records: list[Any]) -> Table:
         return open_table(pd.DataFrame({"duration": records}), None)
     if not all(isinstance(one, dict) for one in records[:SAMPLE_ROWS]):
         raise UsageError("The list doesn't contain tasks.", do="Give a record or a duration for each task.")
-    return Table(
-        pd.json_normalize(records[:SAMPLE_ROWS]), lambda columns: _fields(records, columns), local=False
-    )
+    sample = _with_later_fields(pd.json_normalize(records[:SAMPLE_ROWS]), [records])
+    return Table(sample, lambda columns: _fields(records, columns), local=False)
+
+
+def _with_later_fields(sample: pd.DataFrame, batches: Iterable[list[Any]]) -> pd.DataFrame:
+    """Add an empty column for each time or duration that only records beyond the sample have."""
+    # Only the objects that have a time already are searched, because payloads may have any number of fields.
+    parents = {"", *(str(name).rpartition(".")[0] for name in sample if is_known(name))}
+    names: set[str] = set()
+    for records in batches:
+        for parent in parents:
+            objects = (_field(record, parent) for record in records) if parent else records
+            fields = set().union(*(fields for fields in objects if isinstance(fields, dict)))
+            names.update(f"{parent}.{field}" if parent else str(field) for field in fields)
+    later = sorted(name for name in names if name not in sample and is_known(name))
+    return sample.reindex(columns=[*sample, *later[:MAX_LATER_FIELDS]])
 
 
 def _fields(records: Iterable[Any], columns: list[str]) -> pd.DataFrame:
@@ -298,4 +328,5 @@ def _from_json_lines(path: Path, encoding: str) -> Table:
     def load(columns: list[str]) -> pd.DataFrame:
         return pd.concat([_fields(batch, columns) for batch in batches(CHUNK_ROWS)], ignore_index=True)
 
-    return Table(_from_records(next(batches(SAMPLE_ROWS))).sample, load, local=False)
+    sample = _from_records(next(batches(SAMPLE_ROWS))).sample
+    return Table(_with_later_fields(sample, batches(CHUNK_ROWS)), load, local=False)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 import numpy as np
 import numpy.typing as npt
@@ -16,6 +16,8 @@ from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import Seconds
 from labkit.words import called
 
+DAY = 86_400.0  # seconds
+EARLIEST = 946_684_800.0  # the year 2000, in seconds since 1970
 UNITS = {"h": 3600.0, "min": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "ns": 1e-9}  # seconds
 UNIT_WORDS = {
     "h": r"h(?:(?:ou)?rs?)?|stunden?",
@@ -55,41 +57,48 @@ QUESTIONS = {  # by the option that decides: the possible readings, and how to s
 Ways = dict[str, Callable[[], "pd.Series[float]"]]
 
 
-def parse_columns(columns: pd.DataFrame, took: str, local: bool, chosen: set[str]) -> dict[str, Seconds]:
-    """Return the seconds in each column, or its numbers if they have no unit; ``took`` is the one with durations.
+def parse_columns(
+    columns: pd.DataFrame, lengths: Collection[str], local: bool, chosen: set[str]
+) -> tuple[dict[str, Seconds], dict[str, ReadingError]]:
+    """Return the seconds in each column, or its numbers if they have no unit, and the problem that a column has.
 
-    A file has one decimal sign and one order of dates, so a column may decide for another. UsageError if a cell cannot
-    be read, or if there are several ways, and the option for none of them is ``chosen``.
+    The columns in ``lengths`` have durations. A file has one decimal sign and one order of dates, so a column may
+    decide for another. It is a problem if a cell can't be read, or if there are several ways and none is ``chosen``.
     """
-    read: dict[str, dict[str, Seconds]] = {}
-    for name, cells in ((str(name), cells) for name, cells in columns.items()):
-        parse = numbers if are_numbers(cells) else durations if name == took else moments
+    readings: dict[str, dict[str, Seconds]] = {}
+    problems: dict[str, ReadingError] = {}
+    for name in map(str, columns):
+        cells = columns[name]
+        parse = numbers if are_numbers(cells) else durations if name in lengths else moments
         # People's tables need slow comparisons of strings, so each string is parsed once.
         places, strings = pd.factorize(cells, use_na_sentinel=False) if local else (slice(None), cells)
         ways = parse(pd.Series(strings), local)
-        found = {way: np.array(ways[way](), np.float64)[places] for way in chosen & ways.keys() or ways}
-        unread = {way: _find_unread(cells, seconds) for way, seconds in found.items()}
-        if all(map(len, unread.values())):
-            row = max(rows[0] for rows in unread.values())
-            raise ReadingError(
+        parsed = {way: np.array(ways[way](), np.float64)[places] for way in chosen & ways.keys() or ways}
+        unread = {way: _find_unread(cells, seconds) for way, seconds in parsed.items()}
+        readings[name] = {way: seconds for way, seconds in parsed.items() if not len(unread[way])}
+        if not readings[name]:
+            best = max(unread, key=lambda way: unread[way][0])
+            row = unread[best][0]
+            readings[name] = {"": parsed[best]}
+            problems[name] = ReadingError(
                 f"Row {cells.index[row]:,} has {called(str(cells.iloc[row]), 40)!r} in the column {name!r}.",
                 in_file="Correct that row.",
-                options=["took=COLUMN" if name == took else "arrival=COLUMN"],
+                options=["took=COLUMN" if name in lengths else "arrival=COLUMN"],
             )
-        read[name] = {way: seconds for way, seconds in found.items() if not len(unread[way])}
-    for one, other in itertools.permutations(read.values(), 2):
-        for way in one.keys() - other.keys() if one.keys() & other.keys() - {""} else ():
-            del one[way]
-    for name, (first, *others) in ((name, found.values()) for name, found in read.items()):
+    for reading, other in itertools.permutations(readings.values(), 2):
+        for way in reading.keys() - other.keys() if reading.keys() & other.keys() - {""} else ():
+            del reading[way]
+    for name, reading in readings.items():
+        first, *others = reading.values()
         if len(rows := np.flatnonzero(sum(np.nan_to_num(np.abs(other - first)) for other in others))):
-            text, options = columns[name].iloc[rows[0]], sorted(read[name])
-            readings, in_file = QUESTIONS[options[0].partition("=")[0]]
-            raise ReadingError(
-                f"{text!r} in the column {name!r} can be read as {readings}.",
+            options = sorted(reading)
+            meanings, in_file = QUESTIONS[options[0].partition("=")[0]]
+            problems[name] = ReadingError(
+                f"{columns[name].iloc[rows[0]]!r} in the column {name!r} can be read as {meanings}.",
                 in_file=in_file,
                 options=options,
             )
-    return {name: next(iter(found.values())) for name, found in read.items()}
+    return {name: next(iter(reading.values())) for name, reading in readings.items()}, problems
 
 
 def _find_unread(cells: pd.Series, seconds: Seconds) -> npt.NDArray[np.int64]:
