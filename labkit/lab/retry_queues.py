@@ -13,7 +13,8 @@ from labkit.lab.lab_session import valid_queue_name
 from labkit.ledger import Kind, Ledger
 
 # Headers that a replayed message loses: a worker that counts attempts by them would give up immediately.
-REMOVED_HEADERS = (ATTEMPT, ATTEMPTS, ERROR, "x-death", "x-delivery-count", "x-acquired-count")
+# The production worker's counter is x-retries.
+REMOVED_HEADERS = (ATTEMPT, ATTEMPTS, ERROR, "x-retries", "x-death", "x-delivery-count", "x-acquired-count")
 _DEATH_HEADERS = ("x-first-death-", "x-last-death-")
 
 

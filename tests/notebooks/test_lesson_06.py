@@ -126,7 +126,9 @@ def test_replaying_removes_the_retry_history_and_keeps_the_applications_headers(
     own = {"x-request-id": "abc", "x-error-url": "/errors", "tenant": "shop"}
     with lab.channel() as channel:
         channel.confirm_delivery()
-        channel.basic_publish("", orders, b"order", pika.BasicProperties(headers=own | {"x-attempt": 3}))
+        channel.basic_publish(
+            "", orders, b"order", pika.BasicProperties(headers=own | {"x-attempt": 3, "x-retries": 4})
+        )
         channel.basic_reject(channel.basic_get(orders)[0].delivery_tag, requeue=False)
         lab.wait(lambda: lab.depth(parked)[0] == 1, "the order to be dead-lettered")
     replay = run_program(lab, write_program("06", "replay.py", tmp_path), parked, orders)
