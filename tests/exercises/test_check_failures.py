@@ -139,7 +139,7 @@ def test_deleting_the_queue_of_a_check_is_a_wrong_answer(broker):
 def test_an_unexpected_result_of_the_learners_function_is_explained(checked, answer, broker):
     def park_garbage(channel, queue, parked, do):
         channel.basic_publish("", parked, b"\xff")
-        variant(lesson_06.settle, {})(channel, queue, parked, do)
+        variant(lesson_06.settle, {"channel.confirm_delivery()": ""})(channel, queue, parked, do)
 
     result = checked.check(answer or park_garbage)
     assert result.mark is Mark.WRONG
