@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
-from labkit.alerts.queue_activity import FAMILIES, ActivityTracker, QueueActivity
+from labkit.alerts.queue_activity import FAMILIES, QUEUE, ActivityTracker, QueueActivity
 from labkit.brokers import Broker, connect
 from labkit.brokers.connection import explain
 from labkit.earlier_names import earlier_names
@@ -88,7 +88,7 @@ class Snapshot:
 class MetricsReader:
     """Take snapshots of these queues; for one thread. ``clock()`` returns the time in seconds.
 
-    If ``queues`` is None, a snapshot has every queue of the virtual host, with the depth that RabbitMQ last reported.
+    If ``queues`` is None, a snapshot has every queue of the virtual host that has reported its metrics.
     ManagementError if the broker has no metrics, BrokerError if it does not answer AMQP.
     """
 
@@ -105,10 +105,13 @@ class MetricsReader:
 
     def take(self) -> Snapshot:
         """Return the metrics now; a queue that does not exist has no messages and no consumers."""
-        queues = {name: self._depth(name) for name in self.queues}
-        reported = self._tracker.update(self._metrics.detailed(*FAMILIES, vhost=self._vhost))
+        samples = self._metrics.detailed(*FAMILIES, vhost=self._vhost)
+        reported = self._tracker.update(samples)
+        names = self.queues
         if self._watches_all:
-            queues = {name: (queue.ready, queue.consumers) for name, queue in reported.items()}
+            # A deleted queue's counters linger for a while, so go by a gauge.
+            names = [sample.labels["queue"] for sample in samples if sample.name == f"{QUEUE}messages_ready"]
+        queues = {name: self._depth(name) for name in names}
         activity = {name: reported.get(name, QueueActivity()) for name in queues}
         total = self._metrics.totals(GLOBAL, UNACKNOWLEDGED, ALARMS)
 

@@ -31,8 +31,6 @@ class QueueActivity:
     message has no timestamp.
     """
 
-    ready: int = 0
-    consumers: int = 0
     unacknowledged: int = 0
     acknowledged: int = 0
     redelivered: int = 0
@@ -60,8 +58,6 @@ class ActivityTracker:
         now = time.time()
         return {
             queue: QueueActivity(
-                ready=int(values.get("messages_ready", 0)),
-                consumers=int(values.get("consumers", 0)),
                 unacknowledged=int(values.get("messages_unacked", 0)),
                 acknowledged=acknowledged[queue],
                 redelivered=redelivered[queue],

@@ -3,18 +3,26 @@
 import json
 import shutil
 import subprocess
+from typing import NamedTuple
 
 import pytest
 from prometheus_client.samples import Sample
 
 from labkit.alerts import RULES, Snapshot, Watcher, rules_for, watcher
-from labkit.alerts.queue_activity import ActivityTracker
-from labkit.alerts.queue_activity import QueueActivity as Queue
+from labkit.alerts.queue_activity import ActivityTracker, QueueActivity
 from labkit.errors import UsageError
 from labkit.exercises.real_prometheus import rule_file
 
 SECONDS = range(120)
 START = 20  # the second at which something changes
+
+
+class Queue(NamedTuple):
+    ready: int = 0
+    consumers: int = 0
+    unacknowledged: int = 0
+    acknowledged: int = 0
+    redelivered: int = 0
 
 
 def healthy(second):
@@ -84,8 +92,12 @@ def raised(monkeypatch, rules=RULES, **histories):
             second = next(seconds)
             if second == SECONDS[-1]:
                 watching._stop_event.set()
-            activity = {name: history(second) for name, history in histories.items()}
-            depths = {name: (queue.ready, queue.consumers) for name, queue in activity.items()}
+            queues = {name: history(second) for name, history in histories.items()}
+            depths = {name: (queue.ready, queue.consumers) for name, queue in queues.items()}
+            activity = {
+                name: QueueActivity(queue.unacknowledged, queue.acknowledged, queue.redelivered)
+                for name, queue in queues.items()
+            }
             return Snapshot(
                 second,
                 depths,

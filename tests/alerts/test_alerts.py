@@ -70,6 +70,16 @@ def test_a_healthy_queue_does_not_hide_a_stuck_one(lab, home, channel, watched):
     assert named("NothingAcknowledged").queues(earlier, now) == [stuck]
 
 
+def test_a_deleted_queue_has_no_consumers_although_its_metrics_linger(lab, home):
+    queue = lab.queue("deleted")
+    lab.workers(1, queue, loads=False)
+    reader = MetricsReader(home, None)
+    until(lambda: reader.take().queues.get(queue) == (0, 1), "RabbitMQ to report the queue")
+    lab.begin()
+    assert reader.take().only(queue).consumers == 0
+    reader.close()
+
+
 def test_rabbitmq_3_9_counts_no_dead_letters(lab, broker, monkeypatch, capsys):
     """It has every other metric. The lesson leaves that failure out, and the command says that it is not counted."""
     monkeypatch.setattr(type(lab), "version", (3, 9, 29))
