@@ -14,7 +14,7 @@ import pytest
 from production.deployment import RETRY_DELAYS, SOURCE, Deployment, url_with
 from waiting import FOREVER, PATIENCE, until
 
-from labkit import management
+from labkit import brokers, management
 
 
 @pytest.fixture
@@ -114,7 +114,7 @@ def test_no_order_fails_when_the_email_server_is_down_for_20_seconds(shop):
 
 def test_a_task_that_keeps_failing_is_dead_lettered_with_its_id_and_headers(shop):
     shop.start("if body == b'bad': raise TimeoutError", {"RETRY_DELAYS": (1, 2)})
-    properties = pika.BasicProperties(message_id="7", headers={"x-tenant": "a"}, user_id=shop.broker.username)
+    properties = pika.BasicProperties(message_id="7", headers={"x-tenant": "a"})
     began = time.monotonic()
     with shop.channel() as channel:
         channel.basic_publish("", shop.queue, b"bad", properties)
@@ -122,6 +122,15 @@ def test_a_task_that_keeps_failing_is_dead_lettered_with_its_id_and_headers(shop
     assert time.monotonic() - began >= 3, "it waited for both delays"
     assert shop.tasks("started") == ["bad"] * 3
     assert (failed.message_id, failed.headers["x-tenant"]) == ("7", "a")
+
+
+def test_a_task_that_names_another_user_as_its_publisher_is_retried(broker, own_user, tmp_path):
+    with contextlib.closing(Deployment(broker.in_vhost(own_user.vhost), "emails", tmp_path)) as shop:
+        shop.start("raise TimeoutError", {"RETRY_DELAYS": (1,)})
+        with brokers.connect(own_user.parameters("somebody")) as connection:
+            properties = pika.BasicProperties(user_id=own_user.username)
+            connection.channel().basic_publish("", shop.queue, b"bad", properties)
+        assert shop.take(shop.failed, 1)["bad"].headers["x-retries"] == 1
 
 
 def test_a_task_survives_the_deletion_of_its_retry_queue(shop):
