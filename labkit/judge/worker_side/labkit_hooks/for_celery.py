@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import warnings
 from typing import Any
 
 from celery import current_app, signals
 from celery.app import trace
+from celery.exceptions import SecurityWarning
 
 from . import judge_link
 
@@ -48,6 +50,8 @@ def _prepare(sender: Any, **_: object) -> None:
             settings=_settings(sender, tasks),
             time_limit=_time_limit(sender, tasks),
         )
+        # With quorum queues, Celery declares 28 delay queues in each trial. As quorum queues, they take seconds.
+        app.conf.broker_native_delayed_delivery_queue_type = "classic"
         if name:
             _slow_down(app.tasks[name])
             _accept_json(sender)
@@ -160,6 +164,8 @@ def _publish_calls(sender: Any, **_: object) -> None:
             judge_link.report(published=result.id, call=call["name"])
 
 
+# The warning about running as root would be quoted as if it were the worker's last error.
+warnings.filterwarnings("ignore", category=SecurityWarning)
 signals.worker_init.connect(_prepare)
 signals.worker_process_init.connect(_prepare_child)
 signals.worker_ready.connect(_publish_calls)
