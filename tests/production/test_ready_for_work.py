@@ -9,7 +9,7 @@ from labkit.errors import UsageError
 from labkit.exercises import ready_for_work
 
 CHECKS = {  # code to run after the cell with this id
-    "deploy": "assert ada.exit_code == 0 and 'Starting task' not in lab.programs['Ben'].output",
+    "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",
     "hang": "assert lab.depth('tasks.failed')[0] == 1",
     "outage": "assert ada.output.count('tasks.retry.5s') == 2 and lab.depth('tasks.failed')[0] == 1",
 }
