@@ -347,7 +347,12 @@ class TimelineRows:
             if history.downtimes and history.is_blind(one.name, one.time):
                 continue  # the outage is the reason, and is named above the bars
             code = f"{one.code} {one.reason.partition(' - ')[0]}"
-            texts = [one.code_and_reason, code, str(one.code)] if one.code else ["cancelled"]
+            if one.code:
+                texts = [one.code_and_reason, code, str(one.code)]
+            elif one.what == "consumer":
+                texts = ["cancelled"]
+            else:
+                texts = [one.reason, one.reason.partition(" (")[0], "closed"]
             yield one.name, one.time, 0.08, texts, {**alarm, "zorder": 5}
 
     def _write_beside(

@@ -4,18 +4,33 @@ from __future__ import annotations
 
 import shutil
 import sys
+import textwrap
 from collections import Counter
+from dataclasses import replace
 
+from labkit.commands.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.table_text import text_table
 from labkit.setup.progress import say
 from labkit.tap import Tap, TappedConnection
+from labkit.tap.heartbeats import MISSED_HEARTBEATS
 from labkit.words import listed, plain, plural
 
 HEADS = ["connection", "consumes", "prefetch", "sent", "held", "acked", "redelivered"]
 ALIGN = ["left", "left", *["right"] * 5]
 ALL_QUEUES_HINT = "To watch every queue: --queue '*'"
+HEARTBEAT_HINT = (
+    "This usually means that a long task blocks the thread that sends the heartbeats. Do the work in another thread, or"
+    " raise the heartbeat timeout."
+)
+NETWORK_FAULTS = (
+    "silence",
+    "delay",
+    "limit",
+)  # these hold up heartbeats too, which isn't the program's fault
+MAX_HOLDERS = 3  # connections whose held tasks are described below the table
+_ADDED_FIELDS = ("subscriptions", "consumers", "published", "held", "delayed", "acknowledged", "redelivered")
 # Escape sequences: move up some lines; clear everything below; save and restore the cursor; clear the rest of the line.
 UP, CLEAR, SAVE_CURSOR, RESTORE_CURSOR, LINE_END = "\x1b[{}F", "\x1b[J", "\x1b7", "\x1b8", "\x1b[K\n"
 
@@ -27,7 +42,11 @@ class TapTable:
         self._tap = tap
         self._redraws = sys.stdout.isatty()
         self._drawn: list[str] = []
-        self._printed: dict[str, str] = {}  # by connection: its last line
+        self._printed: dict[str, TappedConnection] = {}  # by name: as in its last line
+        self._timed_out: set[str] = set()  # names of those among them that missed their heartbeats
+        self._heartbeats_explained = False
+        self._reminders = HeldReminders()
+        self._tasks_printed = plural(0, "task")
         self._event_count = 0  # of the ledger, when closures were printed last
         self._reasons_printed: set[str] = set()  # why queues are left out
         self._circular_queues: set[str] = set()  # that were printed
@@ -35,24 +54,33 @@ class TapTable:
 
     def show(self) -> None:
         """Show what has changed; and once what the broker closed, and which queues are left out."""
+        # Before the notices, so that the reason is known for every connection that is missing here.
+        connections = [connection for connection in self._tap.connections if not connection.ended]
         for line in self._notices():
             self.interrupt()
             say(f" [!] {plain(line)}")
         if self._redraws:
-            self._redraw()
+            self._redraw(_by_worker(connections))
         else:
-            self._print_changes()
+            self._print_changes(connections)
 
     def interrupt(self) -> None:
         """Draw the table anew next time, because something else was printed below it."""
         self._drawn = []
 
     def _notices(self) -> list[str]:
-        ledger, since = self._tap.ledger, self._event_count
-        self._event_count = len(ledger)
+        ledger = self._tap.ledger
+        since = self._event_count
+        with ledger.locked():  # an event that arrives in between would be printed twice
+            self._event_count = len(ledger)
+            closures = ledger.closures(since=since)
         lines = [problem for problem in self._tap.problems if problem not in self._problems_printed]
         self._problems_printed.update(lines)
-        lines += [one.sentence for one in ledger.closures(since=since)]
+        for closure in closures:
+            lines.append(closure.sentence)
+            if closure.reason.startswith(MISSED_HEARTBEATS):
+                self._timed_out |= {closure.name} & self._printed.keys()
+                lines += self._explain_heartbeats()
         lost = Counter(event.note for event in ledger.events({Kind.LOST}, since=since) if event.note)
         lines += [f"{plural(count, 'task')} lost: {note}" for note, count in lost.items()]
         for queue in set(ledger.circular_queues(since=since)) - self._circular_queues:
@@ -68,11 +96,21 @@ class TapTable:
                 self._reasons_printed.add(reason)
         return lines
 
-    def _redraw(self) -> None:
-        rows = [_row(one) for one in self._tap.connections]
-        table = text_table(rows, HEADS, style="plain", align=ALIGN)
-        width = shutil.get_terminal_size().columns - 1
+    def _explain_heartbeats(self) -> list[str]:
+        """Return the usual cause of missed heartbeats the first time, unless the user has slowed down the network."""
+        if self._heartbeats_explained or any(struck.fault in NETWORK_FAULTS for struck in self._tap.struck):
+            return []
+        self._heartbeats_explained = True
+        return [HEARTBEAT_HINT]
+
+    def _redraw(self, connections: list[TappedConnection]) -> None:
+        table = text_table(
+            [_row(connection) for connection in connections], HEADS, style="plain", align=ALIGN
+        )
+        width = max(1, shutil.get_terminal_size().columns - 1)
         lines = [plain(line)[:width] for line in (*table.splitlines(), self._tasks())]
+        for sentence in _holding_sentences(connections):
+            lines += textwrap.wrap(plain(sentence), width)
         if lines == self._drawn:
             return
         text = "".join(line + LINE_END for line in lines)
@@ -84,16 +122,32 @@ class TapTable:
         sys.stdout.flush()
         self._drawn = lines
 
-    def _print_changes(self) -> None:
-        now = {one.name: _line(one) for one in self._tap.connections if one.name or one.opaque}
-        for name in self._printed.keys() - now.keys():
-            say(f" [-] {name} is gone")
-        for name, line in now.items():
-            if self._printed.get(name) != line:
-                say(f" [{'=' if name in self._printed else '+'}] {line}")
-        if now != self._printed:
-            say(f"     {self._tasks()}")
-        self._printed = now
+    def _print_changes(self, connections: list[TappedConnection]) -> None:
+        current = {worker.name: worker for worker in _by_worker(connections) if worker.name or worker.opaque}
+        open_numbers = {connection.number for connection in connections}
+        lines = []
+        for name, before in list(self._printed.items()):
+            if before.number in open_numbers:
+                continue  # it's still there, if perhaps under its worker's name
+            if name in self._timed_out:
+                lines.append(f" [-] {name} was disconnected for {MISSED_HEARTBEATS}")
+                self._timed_out.discard(name)
+                del self._printed[name]
+            elif name not in current:
+                lines.append(f" [-] {name} is gone")
+        for name, worker in current.items():
+            if name not in self._printed:
+                lines.append(f" [+] {_line(worker)}")
+            elif _line(self._printed[name]) != _line(worker):
+                lines.append(f" [=] {_line(worker)}")
+        tasks = self._tasks()
+        if lines or tasks != self._tasks_printed:
+            lines.append(f"     {tasks}")
+        lines += [f" [!] {plain(line)}" for line in self._reminders.new_lines(current.values())]
+        for line in lines:
+            say(line)
+        self._printed = current
+        self._tasks_printed = tasks
 
     def _tasks(self) -> str:
         """Return how many tasks have each outcome."""
@@ -106,6 +160,31 @@ class TapTable:
         ]
         caveat = " (incomplete: some traffic could not be recorded)" if ledger.gaps else ""
         return f"{plural(counts.published, 'task')}{': ' if parts else ''}{listed(parts)}{caveat}"
+
+
+def _by_worker(connections: list[TappedConnection]) -> list[TappedConnection]:
+    """Add up the connections that belong to one worker, and therefore have the same name."""
+    workers: dict[str | int, TappedConnection] = {}
+    for connection in connections:
+        key = connection.name or connection.number
+        if (first := workers.get(key)) is not None:
+            sums = {field: getattr(first, field) + getattr(connection, field) for field in _ADDED_FIELDS}
+            workers[key] = replace(
+                first, **sums, longest_held=max(first.longest_held, connection.longest_held)
+            )
+        else:
+            workers[key] = connection
+    return list(workers.values())
+
+
+def _holding_sentences(connections: list[TappedConnection]) -> list[str]:
+    """Return what to say below the table about tasks that are held for long, the longest first."""
+    longest_first = sorted(connections, key=lambda connection: -connection.longest_held)
+    held = [sentence for sentence in map(held_sentence, longest_first) if sentence]
+    delayed = [sentence for sentence in map(delayed_sentence, connections) if sentence]
+    if held:
+        return [*delayed[:MAX_HOLDERS], *held[:MAX_HOLDERS], HINT]
+    return delayed[:MAX_HOLDERS]
 
 
 def _row(one: TappedConnection) -> list[str]:
@@ -128,7 +207,8 @@ def _line(one: TappedConnection) -> str:
     if one.opaque:
         return f"{one.name or 'a connection'} passes unseen: {one.opaque}"
     consumes = f"consumes {', '.join(dict.fromkeys(one.consumers))} (prefetch {_prefetch(one)})"
+    delayed = f" ({one.delayed:,} not due yet)" if one.delayed else ""
     return (
-        f"{one.name} {consumes if one.consumers else 'is connected'}: sent {one.published:,}, held {one.held:,},"
-        f" acked {one.acknowledged:,}, redelivered {one.redelivered:,}"
+        f"{one.name} {consumes if one.consumers else 'is connected'}: sent {one.published:,}, "
+        f"held {one.held:,}{delayed}, acked {one.acknowledged:,}, redelivered {one.redelivered:,}"
     )

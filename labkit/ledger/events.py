@@ -46,6 +46,8 @@ class Kind(IntEnum):
     CONSUMING = 30  # a connected worker has subscribed again, in another mode: see CONNECTED
     VANISHED = 31  # gone from its queue without a delivery: expired, dropped, or taken by an unknown client
     UNPUBLISHED = 32  # its producer stopped before publishing it; the note says why
+    DUE = 33  # the worker held a delayed task until it was due, and then published it to its task queue
+    RETRIED = 34  # the worker published the task again after acknowledging it, so it isn't done after all
 
 
 INTO_ITSELF = (

@@ -123,7 +123,7 @@ class Ledger(EventLog):
             if Kind.BROKER_DOWN in kinds or any(end.kind is not Kind.STOPPED for end in times.disconnects)
         ]
         if interrupted:
-            copies += kinds.count(Kind.DELAYED) + kinds.count(Kind.DEAD_LETTERED)
+            copies += sum(map(kinds.count, (Kind.DELAYED, Kind.DUE, Kind.RETRIED, Kind.DEAD_LETTERED)))
         return copies + sum(max(worker.done, worker.acknowledged) for worker in interrupted)
 
     def session(self, worker: str, record: Callable[..., object] | None = None) -> Session:

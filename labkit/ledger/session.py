@@ -77,6 +77,14 @@ class Session:
         """Record that the worker published a message to another queue and acked it: to retry it, or to give it up."""
         self._record(Kind.DEAD_LETTERED if dead_lettered else Kind.DELAYED, task_id, self.worker, note, tag)
 
+    def came_due(self, task_id: str, tag: int, note: str | None = None) -> None:
+        """Record that the worker moved a delayed task, which it was holding, to its task queue."""
+        self._record(Kind.DUE, task_id, self.worker, note, tag)
+
+    def retried(self, task_id: str, note: str | None = None) -> None:
+        """Record that the worker published a task again after acknowledging it, so the task isn't done after all."""
+        self._record(Kind.RETRIED, task_id, self.worker, note)
+
     # Other deliveries of this worker may need an acknowledgement, this one does not.
     handed_over = partialmethod(answered, Kind.HANDED_OVER)
     # The broker never read the acknowledgement: it had closed the channel.

@@ -33,6 +33,7 @@ from labkit.ledger.worker_record import Delivery, WorkerRecord
 ) = range(len(Outcome))
 _PUBLISHED, _CONFIRMED, _STARTED = int(Kind.PUBLISHED), int(Kind.CONFIRMED), int(Kind.STARTED)
 _IGNORED = int(Kind.IGNORED)
+_RETRIED = int(Kind.RETRIED)
 _DELIVERED, _REDELIVERED = int(Kind.DELIVERED), int(Kind.REDELIVERED)
 _FINISHED, _FAILED, _ACKNOWLEDGED = int(Kind.FINISHED), int(Kind.FAILED), int(Kind.ACKNOWLEDGED)
 
@@ -53,6 +54,7 @@ _STATE_OF_MESSAGE = {
 _STATE_AFTER_NACK = {
     int(Kind.REQUEUED): WAITING,
     int(Kind.DELAYED): WAITING,
+    int(Kind.DUE): WAITING,
     int(Kind.DEAD_LETTERED): DEAD_LETTERED,
     int(Kind.REJECTED): LOST,
 }
@@ -129,6 +131,8 @@ class TaskStates:
                 if number or (found := _oldest_delivery(worker, t, kind)) is None:
                     if kind == _IGNORED:
                         self._undo_ack(worker, key, t, at)
+                    elif kind == _RETRIED:
+                        self._retry_after_ack(worker, t)
                     continue  # the worker holds it no longer: a late answer changes nothing
                 key, one = found
             elif one.task != t:
@@ -189,7 +193,7 @@ class TaskStates:
             worker.recent_acks.append((key, one))
         elif kind in _STATE_AFTER_NACK:
             state = _STATE_AFTER_NACK[kind]
-            worker.acknowledged += kind == Kind.DELAYED  # published once more, and acknowledged
+            worker.acknowledged += kind in (Kind.DELAYED, Kind.DUE)  # published once more, and acknowledged
         elif kind == Kind.HANDED_OVER:  # one of its consumers has automatic acknowledgements
             state = HANDED_OVER
             worker.automatic += 1
@@ -217,6 +221,18 @@ class TaskStates:
         if self.state[t] == DONE and not self.times_done[t]:
             self.state[t] = WAITING
         self.delivered_before[t] = 1
+
+    def _retry_after_ack(self, worker: WorkerRecord, t: int) -> None:
+        """Make a task wait again that a foreign worker acknowledged first and then published for another attempt."""
+        if worker.foreign and self.times_done[t]:
+            self.times_done[t] -= 1
+            worker.done = max(0, worker.done - 1)
+        for _, delivery in reversed(worker.recent_acks):
+            if delivery.task == t:
+                delivery.end = int(Kind.DELAYED)
+                break
+        if self.state[t] in (DONE, HANDED_OVER) and not self.times_done[t]:
+            self.state[t] = WAITING
 
     def _free_key(self, worker: WorkerRecord, number: int, at: float) -> int:
         """Return a key for a delivery whose own key another one has."""

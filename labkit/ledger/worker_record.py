@@ -21,6 +21,7 @@ _FOREIGN_ENDS = {
     int(Kind.REJECTED): "rejected",
     int(Kind.DEAD_LETTERED): "rejected",
     int(Kind.DELAYED): "delayed",
+    int(Kind.DUE): "held",
     int(Kind.REQUEUED): "back",
 }
 _DEFAULT_MODE = Mode()

@@ -29,6 +29,8 @@ _EVENT_TEXT = {
     Kind.REJECTED: "{worker} rejects it: gone",
     Kind.DEAD_LETTERED: "dead-lettered",
     Kind.DELAYED: "{worker} puts it into a queue to wait for its next attempt",
+    Kind.DUE: "its delay is over, so {worker} moves it to its task queue",
+    Kind.RETRIED: "{worker} publishes it again, so it isn't done after all",
     Kind.REPLAYED: "published again from the queue of parked tasks",
     Kind.LOST: "lost: neither the broker nor a worker has it",
     Kind.HANDED_OVER: "handed over to a client whose work the lab cannot see",

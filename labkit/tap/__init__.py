@@ -2,7 +2,7 @@
 
 A byte's way: ``tcp_proxy`` accepts a connection, ``proxied_connection`` forwards it (with its faults, through
 ``byte_forwarder``), ``connection_observer`` understands it: ``amqp_frames`` → ``protocol_state`` →
-``connection_recorder`` → the ledger.
+``connection_recorder`` → the ledger. ``retries`` recognizes a new message as another attempt at a known task.
 """
 
 from labkit.tap.tap import Tap

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 from typing import Any
 
 from labkit.ledger import Kind
-from labkit.tap.amqp_events import ConnectionClosed, Disconnected, LoggedIn, Undecoded
+from labkit.tap.amqp_events import (
+    ConnectionBlocked,
+    ConnectionClosed,
+    Disconnected,
+    HeartbeatAgreed,
+    LoggedIn,
+    Undecoded,
+)
 from labkit.tap.amqp_frames import FRAME_OVERHEAD, METHOD, Frame, FrameSplitter, NotAmqpError
 from labkit.tap.connection_recorder import HANDLERS, ConnectionRecorder
+from labkit.tap.heartbeats import HeartbeatWatch
 from labkit.tap.protocol_state import ProtocolState
 from labkit.tap.traffic_recorder import TrafficRecorder
 
@@ -35,14 +44,15 @@ class ConnectionObserver:
         self.undecoded: list[str] = []  # why frames could not be decoded
         self.ended = False
         self.protocol = ProtocolState()
+        self.heartbeats = HeartbeatWatch()
         self._splitters = {client: FrameSplitter(client=client) for client in (True, False)}
         self._closed: ConnectionClosed | None = None
 
-    def named(self, name: str, event: LoggedIn, at_once: int | None = None) -> None:
+    def named(self, name: str, event: LoggedIn, at_once: int | None = None, pid: int | None = None) -> None:
         """Record the connection under this name from now on; ``at_once`` is how many tasks it does in parallel."""
         if self._recorder is not None:
             try:
-                self.client = ConnectionRecorder(self._recorder, name, event.parallel, at_once)
+                self.client = ConnectionRecorder(self._recorder, name, event.parallel, at_once, pid)
             except Exception as error:
                 self._report_failure(error)
 
@@ -78,8 +88,18 @@ class ConnectionObserver:
             self.end(by, kind, self._closed.text or None)
         elif by == "client":
             self.end(by, Kind.CRASHED, "its connection ended without a word")
+        elif not self.ended and (reason := self.heartbeats.explain_close(time.monotonic())):
+            self._record_missed_heartbeats(reason)
+            self.end(by, Kind.DISCONNECTED, "RabbitMQ missed its heartbeats")
         else:
             self.end(by, Kind.DISCONNECTED, "the broker ended the connection")
+
+    def _record_missed_heartbeats(self, reason: str) -> None:
+        """Record the closure, except for a connection that has been idle since an earlier experiment."""
+        if (client := self.client) is None:
+            return
+        if client.held or self.heartbeats.silence(time.monotonic()) <= client.recorder.ledger.now():
+            client.recorder.record_closure(client, "connection", 0, reason)
 
     def end(self, by: str, kind: Kind, reason: str | None) -> None:
         """Record the end of the connection, once; the ledger gets it as this kind of event."""
@@ -123,6 +143,8 @@ class ConnectionObserver:
                 self._notify(event)
                 if self.ended:
                     return
+                if type(event) is ConnectionBlocked:
+                    self.heartbeats.set_blocked(event.blocked, time.monotonic())
                 if (handler := HANDLERS.get(type(event))) is None:
                     self._record_here(event)
                 elif self.client is None:
@@ -136,6 +158,8 @@ class ConnectionObserver:
         """Take an event that is not about a queue or a message."""
         if isinstance(event, LoggedIn):
             self._on_login(event)
+        elif isinstance(event, HeartbeatAgreed):
+            self.heartbeats.timeout = event.heartbeat
         elif isinstance(event, ConnectionClosed):
             if event.by == "broker" and self._closed is None and self.client is not None:
                 self.client.recorder.record_closure(self.client, "connection", event.code, event.text)

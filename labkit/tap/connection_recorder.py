@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import itertools
+import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from labkit.ledger import Kind, Ledger
@@ -11,32 +13,48 @@ from labkit.ledger.events import INTO_ITSELF
 from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, foreign_mode, mode_of
 from labkit.ledger.routing import Subscription
 from labkit.tap import amqp_events
-from labkit.tap.traffic_recorder import HeldDelivery, Tag, TrafficRecorder, routing_keys
+from labkit.tap.attempts import attempt_in
+from labkit.tap.retries import Copy, Original, Publish, Tag
+from labkit.tap.task_queues import is_dramatiq_delay_queue
+from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, routing_keys
 
 MOST_REVOCABLE = 200  # answers, and publishes, that the broker may turn out not to have read
+NOT_DUE = "the broker requeued it before it was due"
+SIBLING_ENDED = "the broker requeued it when one of the worker's connections ended"
 
 
 class ConnectionRecorder:
-    """One connection in the ledger; it is a worker there once it consumes."""
+    """One connection in the ledger; it is a worker there, or part of one, once it consumes."""
 
     def __init__(
-        self, recorder: TrafficRecorder, name: str, parallel: int | None = None, at_once: int | None = None
+        self,
+        recorder: TrafficRecorder,
+        name: str,
+        parallel: int | None = None,
+        at_once: int | None = None,
+        pid: int | None = None,
     ) -> None:
         """``name`` may get a number; ``parallel`` is how many tasks the client says that it does in parallel.
 
-        ``at_once`` is the same, if only the lab says so.
+        ``at_once`` is the same, if only the lab says so. ``pid`` is the client's process, if that is known.
         """
         self.recorder, self.name = recorder, recorder.add_connection(name, self)
+        self.program = name
+        self.pid = pid
+        # The connections of one worker, including this one, share its name, its session and its delivery numbers.
+        self.siblings = [self]
         self.session = recorder.ledger.session(self.name, recorder.record)
+        self._delivery_numbers = itertools.count(1)
         self._parallel, self._declared = recorder.parallel or parallel or at_once, parallel is not None
         self.delivered = self.acknowledged = self.redelivered = self.published = 0
         self.blocked = False  # by a resource alarm: the broker has not read what it published last
         self.consumers: dict[tuple[int, str], amqp_events.Subscribed] = {}  # by channel and consumer tag
         self.held: dict[Tag, HeldDelivery] = {}
-        self._delivery_number = 0
+        self.due_times: dict[
+            Tag, float
+        ] = {}  # of the delayed tasks that it holds, in seconds since the epoch
+        self.last_acknowledged: Original | None = None
         self._held_tags: dict[bytes, Tag] = {}  # by the fingerprints of the messages that it holds
-        # Held, and published again: the queue; True to give it up
-        self._republished: dict[Tag, tuple[str, bool]] = {}
         self._copied: set[Tag] = set()  # not answered yet, but a copy of the message was delivered
         self._unconfirmed: dict[tuple[int, int], list[str]] = {}  # by channel and publish number
         self._returned_tasks: set[str] = set()
@@ -49,38 +67,55 @@ class ConnectionRecorder:
         return bool(self.session.mode)
 
     @property
+    def worker_consumers(self) -> list[amqp_events.Subscribed]:
+        """The consumers on all connections of its worker."""
+        return [consumer for sibling in self.siblings for consumer in sibling.consumers.values()]
+
+    @property
     def prefetch(self) -> int | None:
         """The largest prefetch count of its consumers; None for no limit, or no consumer."""
-        counts = [one.prefetch for one in self.consumers.values() if not one.automatic]
-        return max(counts, default=0) or None if all(counts) else None
+        return _largest_prefetch(self.consumers.values())
 
     def disconnected(self, kind: Kind, reason: str | None = None) -> None:
         """Record the end: STOPPED in due form, CRASHED without a close, DISCONNECTED by the broker or the tap."""
-        for held in self.held.values():
+        self.siblings.remove(self)
+        for tag, held in list(self.held.items()):
+            not_due = self.due_times.get(tag, 0.0) > time.time()
+            self._take_held(tag)
             self._requeue(held)
+            if not_due:  # it wasn't stuck, and no work was interrupted
+                self.session.nack(held.task_id, held.number, NOT_DUE)
+            elif self.siblings:
+                self.session.nack(held.task_id, held.number, SIBLING_ENDED)
         self.consumers.clear()
-        self.held.clear()
-        self._held_tags.clear()
-        if self.is_worker:
+        if self.is_worker and not self.siblings:
             self.session.closed(kind, reason)
-        self.recorder.remove_connection(self.name)
+        self.recorder.remove_connection(self)
 
     def continue_in(self, ledger: Ledger) -> None:
-        """Record in another ledger from now on, which gets what the worker holds."""
-        mode, self.session = self.session.mode, ledger.session(self.name, self.recorder.record)
-        if mode:
-            self.session.change_mode(mode)
-        if self.consumers:
+        """Record all of the worker's connections in another ledger from now on, which gets what they hold."""
+        session = ledger.session(self.name, self.recorder.record)
+        if self.session.mode:
+            session.change_mode(self.session.mode)
+        if self.worker_consumers:
             self._record_subscription()
-        held, self.held, self._delivery_number = self.held, {}, 0
-        for tag, one in held.items():
-            self.recorder.add_task(one.task_id, one.event.message)
-            self._record_delivery(tag, one.task_id, one.event)
+        numbers = itertools.count(1)
+        for sibling in self.siblings:
+            sibling.session = session
+            sibling._delivery_numbers = numbers
+            for tag, held in sibling.held.items():
+                number = next(numbers)
+                sibling.held[tag] = held._replace(number=number)
+                self.recorder.add_task(held.task_id, held.event.message)
+                note = held.event.message.death_history
+                session.delivered(held.task_id, number, redelivered=held.event.redelivered, note=note)
 
     # --- consuming ---------------------------------------------------------------------------
 
     def _subscribed(self, event: amqp_events.Subscribed) -> None:
         if self.recorder.queues.holds_tasks(event.queue):
+            if not self.is_worker and (worker := self.recorder.worker_to_join(self, event.queue)):
+                self._join(worker)
             self.consumers[event.channel, event.tag] = event
             self.recorder.remember_consumer(event.tag, self)
             self._record_subscription()
@@ -88,9 +123,21 @@ class ConnectionRecorder:
                 self.recorder.request_topology()
             self._update_mode()
 
+    def _join(self, worker: ConnectionRecorder) -> None:
+        """Become another connection of this worker."""
+        self.name = worker.name
+        self.session = worker.session
+        self._delivery_numbers = worker._delivery_numbers
+        self.siblings = worker.siblings
+        self.siblings.append(self)
+
     def _record_subscription(self) -> None:
-        queues = tuple(dict.fromkeys(consumer.queue for consumer in self.consumers.values()))
-        subscription = Subscription(queues[0], self.prefetch or 0, queues)
+        consumers = self.worker_consumers
+        consumers = [
+            consumer for consumer in consumers if not is_dramatiq_delay_queue(consumer.queue)
+        ] or consumers
+        queues = tuple(dict.fromkeys(consumer.queue for consumer in consumers))
+        subscription = Subscription(queues[0], _largest_prefetch(consumers) or 0, queues)
         self.recorder.ledger.routing.subscriptions[self.name] = subscription
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
@@ -101,13 +148,14 @@ class ConnectionRecorder:
 
         Several consumers may take turns or work in parallel, which is not seen.
         """
-        manual = [one for one in self.consumers.values() if not one.automatic]
+        consumers = self.worker_consumers
+        manual = [consumer for consumer in consumers if not consumer.automatic]
         if not manual:
             if not self.is_worker:
                 self.session.change_mode(self.recorder.auto_ack_mode)
             return
         one_by_one = len(manual) == 1 and manual[0].prefetch == 1
-        if self.session.mode != FOREIGN or not (self.held or len(self.consumers) > 1):
+        if self.session.mode != FOREIGN or not (self.held or len(consumers) > 1):
             self.session.change_mode(self._foreign_mode(one_by_one))
 
     def _foreign_mode(self, one_by_one: bool) -> str:
@@ -134,8 +182,7 @@ class ConnectionRecorder:
             event.queue, message.fingerprint, event.redelivered, message.id, message.dead_lettered_from
         )
         if recorder.republished and (original := recorder.republished.pop(task_id, None)) is not None:
-            client, tag = original
-            client.copy_delivered(tag)
+            original.client.copy_delivered(original.tag)
         if task_id not in recorder.added:
             recorder.add_task(task_id, message)
         self.delivered += 1
@@ -144,14 +191,24 @@ class ConnectionRecorder:
 
     def _record_delivery(self, tag: Tag, task_id: str, event: amqp_events.Delivered) -> None:
         """Record a delivery; one with automatic acknowledgement is handed over, and not held."""
-        self._delivery_number = number = self._delivery_number + 1
-        note = event.message.death_history
-        self.session.delivered(task_id, number, redelivered=event.redelivered, note=note)
+        number = next(self._delivery_numbers)
+        message = event.message
+        self.session.delivered(task_id, number, redelivered=event.redelivered, note=message.death_history)
+        attempt = attempt_in(message)
+        original = Original(
+            self, tag, task_id, event.queue, message.fingerprint, message.has_retry_header, attempt
+        )
         if not event.automatic:
-            self.held[tag] = HeldDelivery(task_id, number, event)
-            self._held_tags[event.message.fingerprint] = tag
-        elif not mode_of(self.session.mode).auto_ack:
+            self.held[tag] = HeldDelivery(task_id, number, event, original)
+            self._held_tags[message.fingerprint] = tag
+            self.recorder.retries.delivered(original)
+            if attempt.due:
+                self.due_times[tag] = attempt.due
+            return
+        if not mode_of(self.session.mode).auto_ack:
             self.session.handed_over(task_id, number)
+        self.last_acknowledged = original
+        self.recorder.retries.acknowledged(original)
 
     # --- answers -----------------------------------------------------------------------------
 
@@ -161,7 +218,19 @@ class ConnectionRecorder:
             fingerprint = held.event.message.fingerprint
             if self._held_tags.get(fingerprint) == tag:
                 del self._held_tags[fingerprint]
+            self.due_times.pop(tag, None)
+            self.recorder.retries.released(held.original)
+            if (
+                held.original.copy is not None
+                and self.recorder.republished.get(held.task_id) is held.original
+            ):
+                del self.recorder.republished[held.task_id]
         return held
+
+    def original_of(self, fingerprint: bytes) -> Original | None:
+        """Return the latest delivery with this fingerprint that the client holds; None if it holds none."""
+        tag = self._held_tags.get(fingerprint)
+        return None if tag is None else self.held[tag].original
 
     def held_tag(self, queue: str, fingerprint: bytes) -> Tag | None:
         """Return the tag of a message from this queue that the client holds; None if it holds none like that."""
@@ -176,14 +245,17 @@ class ConnectionRecorder:
         if held is None:
             self._copied.discard(tag)
             return
-        task_id, number, delivery = held
-        republished = self._take_republished(tag, task_id) if self._republished else None
-        if event.verdict == "ack":
-            if republished is None:
-                self.session.ack(task_id, number)
-                self._recent_acks.append((tag, held))
-            else:
-                self._record_republished(held, *republished)
+        task_id, number, delivery, original = held
+        if original.copy is not None and (
+            event.verdict == "ack"
+            or (event.verdict == "reject" and not self.recorder.queues.dead_letters(delivery.queue))
+        ):
+            self._record_republished(held, original.copy)
+        elif event.verdict == "ack":
+            self.session.ack(task_id, number)
+            self._recent_acks.append((tag, held))
+            self.last_acknowledged = original
+            self.recorder.retries.acknowledged(original)
         elif event.verdict == "requeue":
             self._requeue(held)
             self.session.nack(task_id, number)
@@ -198,26 +270,25 @@ class ConnectionRecorder:
                 self.recorder.request_topology()  # a policy may be new
             self.session.reject(task_id, number, dead_lettered=dead_lettered)
 
-    def _take_republished(self, tag: Tag, task_id: str) -> tuple[str, bool] | None:
-        self.recorder.republished.pop(task_id, None)
-        return self._republished.pop(tag, None)
-
-    def _record_republished(self, held: HeldDelivery, queue: str, given_up: bool) -> None:
-        note = f"published to {queue}"
-        self.session.republished(held.task_id, held.number, dead_lettered=given_up, note=note)
+    def _record_republished(self, held: HeldDelivery, copy: Copy) -> None:
+        note = f"published to {copy.queue}"
+        if copy.kind is Kind.DUE:
+            self.session.came_due(held.task_id, held.number, note)
+        else:
+            dead_lettered = copy.kind is Kind.DEAD_LETTERED
+            self.session.republished(held.task_id, held.number, dead_lettered=dead_lettered, note=note)
 
     def copy_delivered(self, tag: Tag) -> None:
         """Record that a message was delivered that is a copy of this one: from now on the copy is the task."""
-        if (republished := self._republished.pop(tag, None)) and (held := self._take_held(tag)) is not None:
+        if (held := self._take_held(tag)) is not None and held.original.copy is not None:
             self._copied.add(tag)
-            self._record_republished(held, *republished)
+            self._record_republished(held, held.original.copy)
 
     def requeued_by_broker(self, tag: Tag, reason: str) -> None:
         """Record that the broker requeued a delivery that the client still holds; it will ignore its answer."""
         if (held := self._take_held(tag)) is not None:
             if self.recorder.of_cancelled_consumers.pop(held.task_id, None):
                 reason = "the broker cancelled its consumer"
-            self._take_republished(tag, held.task_id)
             self._requeue(held)
             self.session.nack(held.task_id, held.number, reason or None)
 
@@ -250,37 +321,40 @@ class ConnectionRecorder:
         task_ids: list[str] = []
         queues = recorder.task_queues_of(event)
         for queue in queues:
-            if self._held_tags and (task_id := self._republished_task(queue, event)):
-                recorder.ids.moved(message.fingerprint, task_id, to=queue)
-            else:
+            if (task_id := self._republished_task(queue, event)) is None:
                 task_id = recorder.ids.published(queue, message.fingerprint, message.id, message.body)
                 if task_id not in recorder.added:  # a task of the lab's may be published twice
                     recorder.add_task(task_id, message)
                 recorder.ledger.routing.add_task(task_id, queue, message.persistent)
                 recorder.record(Kind.PUBLISHED, task_id)
             task_ids.append(task_id)
+        # A retry stays the same task even if its delay queue isn't among the queues that count.
+        for queue in [] if queues else recorder.unnamed_queues_of(event):
+            if (task_id := self._republished_task(queue, event)) is not None:
+                queues.append(queue)
+                task_ids.append(task_id)
         self.published += bool(task_ids)
         self._recent_publishes.append((event.channel, queues, task_ids, message.fingerprint))
         if event.number and task_ids:
             self._unconfirmed[event.channel, event.number] = task_ids
 
     def _republished_task(self, queue: str, event: amqp_events.Published) -> str | None:
-        """Return the task that the client holds and publishes again, to retry it or to give it up; None for a new one.
-
-        It is the same message, on a way back to its queue, or with a header that counts attempts or has an error. A
-        task of the lab's own stays one task wherever it is published.
-        """
-        message = event.message
-        if (tag := self._held_tags.get(message.fingerprint)) is None:
+        """Record a message that is a copy of a delivered task, and return that task; None for a new task."""
+        recorder = self.recorder
+        match = recorder.retries.match(Publish(self, event.message, queue, routing_keys(event)))
+        if match is None:
             return None
-        held, queues = self.held[tag], self.recorder.queues
-        returns = queues.topology.returns_to(held.event.queue, queue, routing_keys(event))
-        if not (returns or message.has_retry_header or self.recorder.ids.is_lab_task(held.task_id)):
-            return None
-        given_up = not returns and not self.recorder.has_consumer(queue) and not queues.dead_letters(queue)
-        self._republished[tag] = queue, given_up
-        self.recorder.republished[held.task_id] = self, tag
-        return held.task_id
+        original, copy = match
+        original.copy = copy
+        task_id = original.task_id
+        recorder.ids.moved(event.message.fingerprint, task_id, to=queue)
+        if original.held:
+            recorder.republished[task_id] = original
+        else:
+            original.client.session.retried(task_id, f"published to {queue}")
+            if copy.kind is Kind.DEAD_LETTERED:
+                recorder.record(Kind.DEAD_LETTERED, task_id)
+        return task_id
 
     def _confirmed(self, event: amqp_events.Confirmed) -> None:
         for task_id in self._unconfirmed.pop((event.channel, event.number), ()):
@@ -312,6 +386,11 @@ class ConnectionRecorder:
         }
         self.recorder.of_cancelled_consumers |= {task_id: (self, tag) for task_id, tag in held.items()}
         self.recorder.cancelled(self, event, holds=bool(held))
+
+
+def _largest_prefetch(consumers: Iterable[amqp_events.Subscribed]) -> int | None:
+    counts = [consumer.prefetch for consumer in consumers if not consumer.automatic]
+    return max(counts, default=0) or None if all(counts) else None
 
 
 # How a connection's events are recorded; the ledger does not need the others.

@@ -126,6 +126,7 @@ class DepthCheck:
                     continue
                 arrived = max(0, depth.ready - self._expected(target))
                 moved, left = left[:arrived], left[arrived:]
+                recorder.queues.follow_dead_letters(queue, target)
                 consumers = depth.consumers or recorder.has_consumer(target)
                 goes_on = consumers or recorder.queues.dead_letter_queues(target)
                 recorder.ids.remove(queue, moved, to=target)

@@ -6,6 +6,7 @@ import asyncio
 import itertools
 import socket
 import struct
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, cast
@@ -93,7 +94,6 @@ class ProxiedConnection:
         gets the one that this is mapped to.
         """
         self.number = next(_connection_numbers)
-        self.name = ""
         self.pid: int | None = None  # of its program, if that had to be looked up
         self._loop, self._connect_to, self._recorder = loop, connect, recorder
         self._find_program, self._on_end, self._delay, self._on_bytes = find_program, on_end, delay, on_bytes
@@ -109,6 +109,11 @@ class ProxiedConnection:
         self._early: list[bytes] = []  # from the client, while the broker is being connected
         self._closing_channels = False  # as soon as the client has sent its frame completely
         self._one_side_closed = self._ended = False
+
+    @property
+    def name(self) -> str:
+        """Its name in the ledger, which the connections of one worker share; "" until the client has logged in."""
+        return "" if self.observer.client is None else self.observer.client.name
 
     # --- the sockets -------------------------------------------------------------------------
 
@@ -189,6 +194,8 @@ class ProxiedConnection:
             data = rewriter.feed(data)
             if rewriter.done:
                 del self._rewriters[client]
+        if client:
+            self.observer.heartbeats.client_sent(time.monotonic())
         if self._recorder is None or self.observer.opaque:
             write(data)
         elif self._swallowing is client:
@@ -206,7 +213,7 @@ class ProxiedConnection:
     def _logged_in(self, event: LoggedIn) -> None:
         """Record the client under its connection's name, or its program's, which takes a moment to find."""
         if event.name or self._find_program is None:
-            self._set_name(event.name, event)
+            self.observer.named(event.name, event)
             return
         transport = self.sides[True].transport
         finding = self._find_program(transport.get_extra_info("peername")[1] if transport else 0)
@@ -216,14 +223,11 @@ class ProxiedConnection:
             program = await finding
             if not self._one_side_closed:
                 self.pid = program.pid
-                self._set_name(program.name or event.product or "client", event, program.at_once)
+                name = program.name or event.product or "client"
+                self.observer.named(name, event, program.at_once, program.pid)
             self.forwarders[False].set_silent(False)  # also if the broker has closed: these bytes say why
 
         self._loop.create_task(find_name())
-
-    def _set_name(self, name: str, event: LoggedIn, at_once: int | None = None) -> None:
-        self.observer.named(name, event, at_once)
-        self.name = self.observer.client.name if self.observer.client is not None else ""
 
     # --- faults ------------------------------------------------------------------------------
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
@@ -9,6 +10,7 @@ from urllib.parse import quote
 import pika
 
 from labkit.tap.amqp_events import Subscribed
+from labkit.tap.connection_recorder import ConnectionRecorder
 from labkit.tap.proxied_connection import ProxiedConnection
 
 
@@ -47,6 +49,10 @@ class TappedConnection:
     consumers: tuple[
         str, ...
     ] = ()  # the queues that it consumes from; by default, those of its subscriptions
+    number: int = 0  # unlike the name, no other connection has it
+    ended: bool = False  # RabbitMQ has closed it, but a fault keeps the client from noticing
+    delayed: int = 0  # held tasks that aren't due yet, such as Celery's with a countdown
+    longest_held: float = 0.0  # seconds that the oldest of the others has gone unacknowledged
 
     def __post_init__(self) -> None:
         if not self.consumers:
@@ -59,7 +65,33 @@ class TappedConnection:
         observer, client = connection.observer, connection.observer.client
         about = connection.name, pid or connection.pid, observer.opaque, len(observer.undecoded)
         if client is None:
-            return cls(*about, connection.swallowed)
+            return cls(*about, connection.swallowed, number=connection.number)
         counts = len(client.held), client.published, client.delivered, client.acknowledged, client.redelivered
         subscriptions = tuple(client.consumers.values())
-        return cls(*about, connection.swallowed, subscriptions, client.prefetch, *counts)
+        delayed, longest_held = _holding_times(client)
+        return cls(
+            *about,
+            connection.swallowed,
+            subscriptions,
+            client.prefetch,
+            *counts,
+            number=connection.number,
+            ended=observer.ended,
+            delayed=delayed,
+            longest_held=longest_held,
+        )
+
+
+def _holding_times(client: ConnectionRecorder) -> tuple[int, float]:
+    """Return how many held tasks aren't due yet, and for how many seconds the oldest of the others has been held."""
+    now = time.monotonic()
+    wall_clock = time.time()
+    longest = 0.0
+    for tag, held in client.held.items():
+        seconds = now - held.original.delivered_at
+        if tag not in client.due_times:
+            longest = max(longest, seconds)
+            break  # the rest were delivered later
+        # A delayed task is held on purpose, so its time only counts once it's due.
+        longest = max(longest, min(seconds, wall_clock - client.due_times[tag]))
+    return sum(due > wall_clock for due in client.due_times.values()), longest

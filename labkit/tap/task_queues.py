@@ -11,6 +11,12 @@ from labkit.management.topology import Topology
 CELERY_CONTROL = ("*.pidbox", "celeryev.*")  # what Celery and Kombu declare for remote control and monitoring
 MOST_LEFT_OUT = 100  # queues that are remembered by name
 MOST_ROUTING_KEYS = 100  # that are remembered of a queue's messages
+# dramatiq's workers hold the delayed tasks of "default" from "default.DQ", and publish them again when they are due.
+DRAMATIQ_DELAY_SUFFIX = ".DQ"
+
+
+def is_dramatiq_delay_queue(queue: str) -> bool:
+    return queue.endswith(DRAMATIQ_DELAY_SUFFIX)
 
 
 class TaskQueues:
@@ -59,7 +65,8 @@ class TaskQueues:
         if not queue:
             return "no name"
         if self.only:
-            named = queue in self.only or any(fnmatchcase(queue, name) for name in self.only)
+            names = {queue, queue.removesuffix(DRAMATIQ_DELAY_SUFFIX)}
+            named = any(name == wanted or fnmatchcase(name, wanted) for name in names for wanted in self.only)
             return "" if named else "not among those that were named"
         known = self.topology.queues.get(queue, Queue(queue))
         if known.exclusive:
@@ -71,6 +78,10 @@ class TaskQueues:
         if any(fnmatchcase(queue, pattern) for pattern in CELERY_CONTROL):
             return "for Celery's control messages"
         return ""
+
+    def belongs_to_dramatiq(self, queue: str) -> bool:
+        """Return True for a dramatiq task queue or its delay queue."""
+        return is_dramatiq_delay_queue(queue) or queue + DRAMATIQ_DELAY_SUFFIX in self.topology.queues
 
     def dead_letters(self, queue: str) -> bool:
         """Return True if a message that is rejected in this queue is dead-lettered."""
@@ -91,6 +102,10 @@ class TaskQueues:
         known = self._routing_keys.setdefault(queue, set())
         if len(known) < MOST_ROUTING_KEYS:
             known.update(keys)
+
+    def follow_dead_letters(self, queue: str, target: str) -> None:
+        """Note that messages were dead-lettered to the target, which may pass them on by the same routing keys."""
+        self.add_routing_keys(target, tuple(self._routing_keys.get(queue, ())))
 
     def dead_letter_queues(self, queue: str) -> set[str]:
         """Return the queues to which this one dead-letters the messages that came to it."""

@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
-from typing import Any, NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from labkit import checks
 from labkit.errors import TaskError
@@ -22,11 +22,11 @@ from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
 from labkit.tap import amqp_events
+from labkit.tap.retries import Client, Original, RetryMatcher, Tag
 from labkit.tap.task_queues import TaskQueues
 from labkit.tasks.handlers import parse
 from labkit.words import as_text
 
-Tag = tuple[int, int]  # a channel, and a delivery tag on it
 MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with large messages
 MAX_RECENT_CONSUMERS = 100
 UNIQUE_CONSUMER_TAG = re.compile(r"ctag\d+\..+|amq\.ctag-.+")  # random, so no other client will reuse it
@@ -41,9 +41,7 @@ class HeldDelivery(NamedTuple):
     task_id: str
     number: int  # in the client's session
     event: amqp_events.Delivered
-
-
-Client: TypeAlias = Any  # a ``ConnectionRecorder``, whose module imports this one
+    original: Original  # what a retry is matched with
 
 
 class TrafficRecorder:
@@ -70,6 +68,7 @@ class TrafficRecorder:
         self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
         self._record_in(ledger)
         self.queues: TaskQueues = TaskQueues(queues)
+        self.retries = RetryMatcher(self.queues)
         self.request_topology = request_topology
         self._unexplained: list[tuple[Client, amqp_events.ConsumerCancelled]] = []
         self.added: set[str] = set()  # tasks that the ledger knows
@@ -80,8 +79,8 @@ class TrafficRecorder:
         # Tasks whose consumer the broker has cancelled, with the connection that held them.
         self.of_cancelled_consumers: dict[str, tuple[Client, Tag]] = {}
         # Tasks that a client has published again, and not answered yet.
-        self.republished: dict[str, tuple[Client, Tag]] = {}
-        self._connections: dict[str, Client] = {}  # by name
+        self.republished: dict[str, Original] = {}
+        self._connections: list[Client] = []
         self._recent_consumers: deque[tuple[str, Client]] = deque(maxlen=MAX_RECENT_CONSUMERS)
 
     def remember_consumer(self, tag: str, client: Client) -> None:
@@ -142,29 +141,46 @@ class TrafficRecorder:
     def add_connection(self, name: str, client: Client) -> str:
         """Add a connection; return its name, with a number if another connection has the same one."""
         name = checks.encodable(name)  # it may come from a file name that is not UTF-8
+        taken = {connection.name for connection in self._connections}
         unique, number = name, 1
-        while unique in self._connections:
+        while unique in taken:
             number += 1
             unique = f"{name} {number}"
-        self._connections[unique] = client
+        self._connections.append(client)
         return unique
 
-    def remove_connection(self, name: str) -> None:
+    def remove_connection(self, client: Client) -> None:
         """Remove a connection that has ended; its name is free again."""
-        self._connections.pop(name, None)
+        self._connections = [connection for connection in self._connections if connection is not client]
+
+    def worker_to_join(self, client: Client, queue: str) -> Client | None:
+        """Return another connection of the worker that subscribes to this queue; None if the client is a new worker.
+
+        A dramatiq worker opens one connection for each of its queues, and one for each delay queue.
+        """
+        if not self.queues.belongs_to_dramatiq(queue):
+            return None
+        for other in self._connections:
+            if (other.program, other.pid) == (client.program, client.pid):
+                consumed = [consumer.queue for consumer in other.worker_consumers]
+                if consumed and queue not in consumed and all(map(self.queues.belongs_to_dramatiq, consumed)):
+                    return other
+        return None
 
     def is_blocked(self) -> bool:
         """Return True if the broker does not read from a client now, because of a resource alarm."""
-        return any(client.blocked for client in list(self._connections.values()))
+        return any(client.blocked for client in list(self._connections))
 
     def continue_in(self, ledger: Ledger) -> None:
         """Record in another ledger from now on. The workers leave the old one, and go on in the new one."""
-        for client in self._connections.values():
+        clients = [client for client in self._connections if client is client.siblings[0]]
+        for client in clients:
             if client.is_worker:
                 self.record(Kind.STOPPED, None, client.name, "the run is over")
         self._record_in(ledger)
         self.added.clear()
-        for client in self._connections.values():
+        self.retries.forget_acknowledged()
+        for client in clients:
             client.continue_in(ledger)
 
     def requeue_held(self, queue: str, fingerprint: bytes) -> None:
@@ -175,7 +191,7 @@ class TrafficRecorder:
         """
         if self.ids.is_in_queue(queue, fingerprint):
             return
-        for client in self._connections.values():
+        for client in self._connections:
             if (tag := client.held_tag(queue, fingerprint)) is not None:
                 client.requeued_by_broker(tag, "the broker requeued it")
                 return
@@ -249,6 +265,13 @@ class TrafficRecorder:
             self.request_topology()
         return queues
 
+    def unnamed_queues_of(self, event: amqp_events.Published) -> list[str]:
+        """Return the queues to which a message goes that are left out because the user named others."""
+        if not self.queues.only:
+            return []
+        queues = self.topology.routes(event.exchange, *routing_keys(event), headers=event.message.headers)
+        return sorted(queue for queue in queues if queue and not self.queues.holds_tasks(queue))
+
     def waiting_in(self, queue: str) -> list[str]:
         """Return the tasks that should be in this queue, and forget those that a worker got past the tap."""
         task_ids = self.ids.in_queue(queue)
@@ -258,7 +281,7 @@ class TrafficRecorder:
 
     def has_consumer(self, queue: str) -> bool:
         """Return True if a client behind the tap consumes from the queue."""
-        clients = self._connections.values()
+        clients = self._connections
         return any(consumer.queue == queue for client in clients for consumer in client.consumers.values())
 
     # --- tasks -------------------------------------------------------------------------------

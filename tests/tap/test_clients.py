@@ -177,8 +177,7 @@ def test_a_python_client_is_counted_as_by_the_broker(broker, queue, tap, ledger,
         all_done(ledger)
         assert total(ledger) == (COUNT, COUNT, 0, 0)
         agree(broker, queue, tap, ledger)
-    # dramatiq consumes from its delay queue as well, by a connection of its own
-    assert [bool(row.delivered) for row in ledger.worker_records().values()].count(True) == 1
+    assert len(ledger.workers) == 1
 
 
 @pytest.mark.parametrize("mode", [{}, {"ACKS_LATE": "1"}], ids=["default", "acks_late"])
