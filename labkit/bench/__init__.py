@@ -12,6 +12,7 @@
 ``picture``        how smoothly a browser draws the live view
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line
+``verdict``        how long the judge takes for all of its trials
 ``startup``        how long the lab takes to start
 ``costs``          the speed of each setting, for lesson 12
 """

@@ -16,7 +16,18 @@ import psutil
 from tabulate import tabulate
 
 from labkit import __version__
-from labkit.bench import clients, cluster, consumers, dispatch, live_view, overhead, picture, race, startup
+from labkit.bench import (
+    clients,
+    cluster,
+    consumers,
+    dispatch,
+    live_view,
+    overhead,
+    picture,
+    race,
+    startup,
+    verdict,
+)
 from labkit.bench.costs import Setting, in_turns, publishing
 from labkit.bench.results import Section
 from labkit.brokers import Broker
@@ -213,6 +224,10 @@ WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "overhead": (
         "Charts, task parsing and the command line, each compared with a baseline",
         overhead.measure,
+    ),
+    "judge": (
+        "The judge's full verdict on the production worker, with a restart of RabbitMQ",
+        verdict.measure,
     ),
 }
 SECTIONS: dict[str, tuple[str, Callable[[Lab, float, int], Table | Section]]] = {**TABLES, **WITH_GOALS}

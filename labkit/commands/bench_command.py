@@ -24,7 +24,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_option(parser, "--rounds N", "rounds for each comparison", arguments.positive, ROUNDS)
     only = (
         "run only this section; repeat the option for more. workers, producer, tap, scale and startup run by default;"
-        " clients, dispatch, race, live, picture, cluster and overhead run only when named"
+        " clients, dispatch, race, live, picture, cluster, overhead and judge run only when named"
     )
     parser.add_argument("--only", action="append", default=[], metavar="SECTION", help=only)
 

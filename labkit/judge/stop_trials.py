@@ -17,6 +17,7 @@ from labkit.words import seconds as duration
 SIGTERM_TIMEOUT = 10.0  # seconds in which a program must exit after SIGTERM, on top of the time for its task
 LONG_SECONDS = 15.0  # longer than the 10 s after which many libraries stop waiting for a task
 MIN_LONG_SECONDS, MAX_LONG_SECONDS = 12.0, 120.0  # of a user's task that can stand in for it
+STARTING_SECONDS = 0.15  # in which a worker starts on a short task
 UNDER_WAY = 1.0  # seconds after its delivery when a task has surely been started
 FINISHED_SHARE = 0.95  # of a long task's time: a worker that answers or exits sooner hasn't finished it
 WATCHED_SECONDS = 2.0  # for which the other worker must keep a redelivered task, instead of dropping it
@@ -31,7 +32,8 @@ def program_stopped(runner: TrialRunner) -> TrialResult:
     """Send SIGTERM to one of two programs, as every deployment does; pass if it exits and no task is lost."""
     runner.start("Ada", "Ben")
     runner.publish_new(8, TASK_SECONDS)
-    program, delivery = expect_held_task(runner)
+    program, _ = expect_held_task(runner)
+    delivery = _delivery_in_progress(runner, program)
     stopped = time.perf_counter()
     timeout = SIGTERM_TIMEOUT + max(history.task.seconds or 0 for history in runner.log.tasks)
     if not _stop(runner, program, timeout):
@@ -76,6 +78,17 @@ def stopped_during_long_task(runner: TrialRunner) -> TrialResult:
         what = f"nothing is lost, but it is still running {seconds + SIGTERM_TIMEOUT:g} s after SIGTERM"
         return warning(what, runner.advise("stop", program))
     return _handed_over(runner, program, history, delivery, stopped)
+
+
+def _delivery_in_progress(runner: TrialRunner, program: TappedProgram) -> TaskDelivery:
+    """Return the oldest delivery that the program holds, once it has had time to start on it.
+
+    Giving back a task that it hasn't started is the right thing to do, and says nothing about its work.
+    """
+    while held := [delivery for delivery in runner.log.deliveries(program.wire) if delivery.held]:
+        if not runner.wait_until(lambda: held[0].answer, STARTING_SECONDS):
+            return held[0]
+    raise NothingTriedError("it finished its tasks before the judge could send SIGTERM")
 
 
 def _stop(runner: TrialRunner, program: TappedProgram, timeout: float) -> bool:

@@ -106,6 +106,12 @@ def test_the_overhead_section_compares_each_part_with_its_baseline(bench, monkey
     assert all(result["value"] > 0 for result in found)
 
 
+@pytest.mark.night
+def test_the_judge_section_times_a_verdict_and_sets_its_goal_only_for_all_trials(bench):
+    (result,) = bench("judge")["found"]
+    assert result["name"].startswith("1 of ") and result["value"] > 0 and result["limit"] is None
+
+
 def test_a_ratio_is_the_median_of_the_rounds_and_above_1_if_the_lab_is_faster():
     ours = iter([Timing(100, 1), Timing(50, 1), Timing(100, 1)])
     theirs = iter([Timing(50, 2), Timing(50, 2), Timing(5, 2)])

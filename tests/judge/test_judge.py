@@ -215,6 +215,7 @@ def test_a_program_that_needs_other_tasks_is_not_failed_and_can_get_a_task_file(
 """
     finding = finding_of(program(orders), "works", broker=broker)
     assert finding.verdict is Verdict.NOT_SHOWN and "--tasks" in finding.do, finding
+    assert finding.what.count("It printed last: cannot do it: 'order'") == 1
     tasks = tmp_path / "tasks.txt"
     tasks.write_bytes(b'\xef\xbb\xbf{"body": {"order": 0.4}, "seconds": 0.4}\r\n\r\n{"order": 0.6}\r\n')
     finding = finding_of(program(orders), "works", broker=broker, tasks=tasks)
@@ -307,6 +308,18 @@ def test_an_interrupted_judge_leaves_no_program(at, broker, monkeypatch):
 def test_an_unknown_trial_program_or_argument_is_refused(program, trials, more, said, broker):
     with pytest.raises(UsageError, match=said):
         judge(program, trials, broker=broker, say=str, **more)
+
+
+@pytest.mark.night
+def test_a_trial_that_shows_nothing_quotes_the_worker_and_does_not_ask_for_known_seconds(broker, program):
+    lines = """
+    def work(self, body):
+        print("\\x1b[31mno handler for this task\\x1b[0m")
+"""
+    tasks = WORKERS / "StopsAfterBadTask_tasks.txt"
+    finding = finding_of(program(lines), "early", broker=broker, tasks=tasks)
+    assert finding.verdict is Verdict.NOT_SHOWN, finding
+    assert finding.what.endswith("It printed last: no handler for this task") and "seconds" not in finding.do
 
 
 def test_the_help_names_all_trials():

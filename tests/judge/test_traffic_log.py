@@ -9,6 +9,7 @@ import pytest
 from waiting import PATIENCE
 
 from labkit.errors import UsageError
+from labkit.judge.evidence import sentence_on_duplicates
 from labkit.judge.program_arguments import fill_placeholders, split_command
 from labkit.judge.sample_tasks import SampleTask
 from labkit.judge.task_log import REQUEUED, TaskLog
@@ -112,6 +113,42 @@ def test_a_task_that_is_published_to_another_queue_has_moved(log, listen):
     listen(published(b"one", "parked"))
     listen(ACK)
     assert task.acknowledged and task.moved_to == "parked"
+
+
+def test_a_failed_dramatiq_task_is_followed_to_its_retry_queue(log, listen):
+    _, task = log.add([SampleTask(b'{"message_id": "m1"}'), SampleTask(b'{"message_id": "m2"}')])
+    listen(delivered(b'{"message_id": "m1"}', 2))
+    for event in (
+        delivered(task.task.body),
+        published(b'{"message_id": "m2", "retries": 1}', "jobs.DQ"),
+        ACK,
+    ):
+        listen(event)
+    assert (task.moved_to, task.will_be_retried) == ("jobs.DQ", True)
+
+
+@pytest.mark.parametrize(
+    ("killed", "second_attempt", "sentence"),
+    [
+        (False, 1.0, "One task was redelivered and may have been done twice"),
+        (True, 1.0, "One task was redelivered, so part of the work may have been done twice"),
+        (False, 0.01, ""),
+    ],
+)
+def test_a_redelivered_task_is_a_possible_duplicate_unless_the_worker_recognizes_it(
+    log, monkeypatch, killed, second_attempt, sentence
+):
+    now = [100.0]
+    monkeypatch.setattr("labkit.judge.task_log.time.perf_counter", lambda: now[0])
+    log.add([SampleTask(b"one", seconds=1.0)])
+    listen = log.listener(wire := WireLog())
+    listen(1, delivered(b"one"))
+    listen(1, amqp_events.Disconnected("tap"))
+    wire.ended = now[0] if killed else 0.0
+    listen(2, delivered(b"one", redelivered=True))
+    now[0] += second_attempt
+    listen(2, ACK)
+    assert sentence_on_duplicates(log.tasks) == sentence
 
 
 @pytest.mark.parametrize("killed", [True, False])

@@ -1,4 +1,4 @@
-"""The judge's verdicts on real workers, which are those that workers/README.md has in its table.
+"""The judge's verdicts on real workers, which are those that workers/README.md has in its tables.
 
 By default one right worker is tried, and a wrong one for each trial; ``--night`` tries all of them in all trials.
 """
@@ -11,8 +11,20 @@ import sys
 from pathlib import Path
 
 import pytest
+from released.history import code_cells
 
-from labkit.judge import TRIALS, Verdict, judge, task_trials, trial_runner, worker_activity
+from labkit.judge import (
+    TRIALS,
+    Verdict,
+    deadly_task,
+    hanging_task,
+    judge,
+    task_trials,
+    trial_runner,
+    trial_schedule,
+    worker_activity,
+)
+from labkit.setup.paths import FILES
 
 WORKERS = Path(__file__).parent / "workers"
 SLOW = [name for name, trial in TRIALS.items() if trial.slow]
@@ -32,15 +44,11 @@ CLIENTS = {
 FOUND_BY = {"CLASSPATH": f"{JAVA}/amqp-client.jar:{JAVA}/slf4j-api.jar", "GOPATH": GO, "GO111MODULE": "off"}
 
 
-def read_table():
-    """Return what the judge must say of each worker: trials that fail, trials that are not shown, and a sentence."""
-    rows = (
-        line.strip("| \n").split(" | ") for line in (WORKERS / "README.md").open() if line.startswith("| `")
-    )
-    return {
-        name.strip("`"): (expand(fails), expand(not_shown), says)
-        for name, _, _, fails, not_shown, says in rows
-    }
+def read_rows(columns):
+    """Return the rows of the table in README.md that has this many columns."""
+    lines = (WORKERS / "README.md").read_text(encoding="utf-8").splitlines()
+    rows = [line.replace("`", "").strip("| ").split(" | ") for line in lines if line.startswith("| `")]
+    return [row for row in rows if len(row) == columns]
 
 
 def expand(trials):
@@ -48,7 +56,22 @@ def expand(trials):
     return frozenset(TOGETHER if names == {"all"} else names)
 
 
-TABLE = read_table()
+TABLE = {
+    name: (expand(fails), expand(warnings), expand(not_shown), says)
+    for name, _, _, fails, warnings, not_shown, says in read_rows(7)
+}
+QUICK_SINGLE_TRIALS = {"IgnoresExitStatus", "StopsAfterBadTask"}
+SINGLE_TRIALS = [
+    pytest.param(
+        name,
+        trial,
+        verdict,
+        says,
+        id=f"{name}-{trial}",
+        marks=() if name in QUICK_SINGLE_TRIALS else pytest.mark.night,
+    )
+    for name, _, trial, verdict, says in read_rows(5)
+]
 # By default: a program and one trial of it.
 QUICK = (
     ("EarlyAck", "kill"),
@@ -56,7 +79,6 @@ QUICK = (
     ("OwnDeadLetters", "works"),
     ("RequeuesForever", "impossible"),
     ("RemembersTexts", "kill"),
-    ("Declares", "deadly"),
     ("Unlimited", "deadly"),
     ("LimitedMany", "deadly"),
     ("IgnoresSeconds", "works"),
@@ -98,7 +120,10 @@ def command(request, monkeypatch, tmp_path):
     def find(worker):
         file, kind = WORKERS / worker, Path(worker).suffix
         if not kind:
-            return [sys.executable, WORKERS / "variants.py", worker]
+            (module,) = (
+                path for path in WORKERS.glob("*.py") if f"class {worker}(" in path.read_text("utf-8")
+            )
+            return [sys.executable, module, worker]
         if kind == ".js":
             monkeypatch.setenv("NODE_PATH", str(request.getfixturevalue("amqplib")))
         for name, value in FOUND_BY.items() if kind in CLIENTS else ():
@@ -142,17 +167,95 @@ def test_a_right_worker_passes_every_trial(broker, command):
     assert trials_with(Verdict.PASSED, findings) >= set(TOGETHER) - {"stop"}, findings
     assert findings["kill"].evidence["acknowledged"] == findings["kill"].evidence["tasks"] == 8
     assert findings["kill"].evidence["redelivered"] >= 1
+    assert "may have been done twice" in findings["cut"].what
+    assert findings["cut"].evidence["possibly done twice"] >= 1
+    assert "twice" not in findings["works"].what
     assert "finished its task" in findings["stop"].what
 
 
 @pytest.mark.parametrize(("worker", "trial"), QUICK)
 def test_a_worker_gets_the_expected_verdict_in_one_trial(worker, trial, command, broker, short_timeout):
-    fails, not_shown, _ = TABLE[worker]
+    fails, _, not_shown, _ = TABLE[worker]
     verdict = (
         Verdict.FAILED if trial in fails else Verdict.NOT_SHOWN if trial in not_shown else Verdict.PASSED
     )
     (finding,) = findings_of(worker, command(worker), [trial], broker).values()
     assert finding.verdict is verdict, finding
+
+
+@pytest.mark.parametrize(("worker", "trial", "verdict", "says"), SINGLE_TRIALS)
+def test_a_worker_gets_the_verdict_in_the_table_of_single_trials(
+    worker, trial, verdict, says, command, broker, request
+):
+    if worker == "StopsAfterBadTask":
+        request.getfixturevalue("short_timeout")
+    if worker.endswith(".js") and os.name == "nt":
+        pytest.skip("Its command needs a POSIX shell.")
+    (finding,) = findings_of(worker, command(worker), [trial], broker).values()
+    assert finding.verdict is Verdict[verdict.upper().replace(" ", "_")], finding
+    assert says in finding.what
+
+
+def test_the_released_lesson_worker_is_warned_about_a_long_stop_and_a_hanging_task(
+    broker, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(hanging_task, "DEFAULT_WAIT", 12.0)  # over by the time that the other trial is
+    cells = code_cells("012149a", "06_failures_and_retries").values()
+    (cell,) = (source for source in cells if source.startswith("%%keep 06 worker.py"))
+    worker = tmp_path / "worker.py"
+    worker.write_text(cell.partition("\n")[2], encoding="utf-8")
+    judgement = judge(worker, ["deploy", "hang"], broker=broker, say=str)
+    deploy, hang = judgement.findings
+    assert (deploy.verdict, hang.verdict) == (Verdict.WARNING, Verdict.WARNING), judgement
+    assert "done twice" in deploy.what and "still holding the task" in hang.what
+    assert judgement.passed
+
+
+@pytest.mark.night
+def test_the_production_worker_passes_the_long_trials_without_a_warning(broker):
+    findings = findings_of("worker.py", FILES / "notebooks" / "production" / "worker.py", SLOW, broker)
+    assert trials_with(Verdict.PASSED, findings) == set(SLOW), findings
+
+
+@pytest.mark.night
+def test_the_judge_waits_for_a_time_limit_that_the_user_names(broker, command, monkeypatch):
+    monkeypatch.setattr(hanging_task, "DEFAULT_WAIT", 1.0)
+    (finding,) = judge(command("ShortLimit"), ["hang"], time_limit=10, broker=broker, say=str).findings
+    assert finding.verdict is Verdict.PASSED, finding
+
+
+@pytest.mark.night
+def test_a_file_without_long_tasks_leaves_the_long_trials_out_and_still_passes(broker, command):
+    tasks = WORKERS / "StopsAfterBadTask_tasks.txt"
+    judgement = judge(command("StopsAfterBadTask"), ["early", *SLOW], tasks=tasks, broker=broker, say=str)
+    assert [finding.verdict for finding in judgement.findings[1:]] == [Verdict.LEFT_OUT] * len(SLOW)
+    assert judgement.passed and all('"seconds"' in finding.do for finding in judgement.findings[1:])
+
+
+@pytest.mark.night
+@pytest.mark.skipif(os.name == "nt", reason="The wrapper is a POSIX shell.")
+@pytest.mark.parametrize(
+    ("worker", "verdict"), [("IgnoresExitStatus", Verdict.FAILED), ("InCallback", Verdict.PASSED)]
+)
+def test_the_working_process_is_found_behind_a_wrapper(worker, verdict, broker, command):
+    wrapped = ["sh", "-c", '"$@"; exit', "wrapper", *command(worker)]
+    (finding,) = findings_of(worker, wrapped, ["kill"], broker).values()
+    assert finding.verdict is verdict, finding
+    assert ("child process" in finding.what) is (verdict is Verdict.FAILED)
+
+
+@pytest.mark.night
+def test_a_deadly_task_that_finishes_before_the_kill_does_not_count_as_given_up(broker, command, monkeypatch):
+    """A busy machine once let a worker pass like this: killed the first time, and too late the second time."""
+    at_work_on = deadly_task._at_work_on
+    monkeypatch.setattr(trial_schedule, "ATTEMPTS", 1)
+    monkeypatch.setattr(
+        deadly_task,
+        "_at_work_on",
+        lambda runner, task: at_work_on(runner, task) if len(task.deliveries) == 1 else None,
+    )
+    (finding,) = findings_of("LimitedMany", command("LimitedMany"), ["deadly"], broker).values()
+    assert finding.verdict is Verdict.NOT_SHOWN and "before the judge could kill it" in finding.what, finding
 
 
 def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command, monkeypatch):
@@ -170,7 +273,7 @@ def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, 
 @pytest.mark.night
 @pytest.mark.parametrize("worker", TABLE)
 def test_the_table_of_workers_has_what_the_judge_says(worker, command, broker):
-    fails, not_shown, says = TABLE[worker]
+    fails, warnings, not_shown, says = TABLE[worker]
     if worker in ("EarlyAckProcess", "EarlyAckThread") and not LINUX:
         pytest.skip("Only Linux shows what a process does after its acknowledgement.")
     findings = findings_of(worker, command(worker), TOGETHER, broker)
@@ -178,6 +281,9 @@ def test_the_table_of_workers_has_what_the_judge_says(worker, command, broker):
     failed, undecided = (trials_with(verdict, findings) for verdict in (Verdict.FAILED, Verdict.NOT_SHOWN))
     assert failed <= fails and fails - failed <= undecided, findings
     assert undecided <= not_shown | windows, findings
+    warned = trials_with(Verdict.WARNING, findings)
+    # Whether a task is left unacknowledged at SIGTERM can depend on the moment.
+    assert warnings - undecided <= warned | {"stop"} and warned <= warnings | windows, findings
     assert all(one.do for one in findings.values() if one.verdict is Verdict.FAILED)
     assert any(
         says.strip(" …–") in one.what
@@ -199,6 +305,10 @@ def test_celery_needs_late_acknowledgements(broker, command, monkeypatch):
     monkeypatch.setenv("LATE_ACK", "1")
     findings = findings_of("with_celery.py", command("with_celery.py"), ["early", "kill", "closed"], broker)
     assert trials_with(Verdict.FAILED, findings) == {"closed"}, findings
+    assert "went back to the queue" in findings["kill"].what
+    monkeypatch.setenv("ACKS_LOST_TASKS", "1")
+    findings = findings_of("with_celery.py", command("with_celery.py"), ["kill"], broker)
+    assert findings["kill"].verdict is Verdict.FAILED and "task_reject_on_worker_lost" in findings["kill"].do
 
 
 @pytest.mark.night

@@ -12,7 +12,7 @@ app.conf.update(
     task_default_queue=os.environ["QUEUE"],
     task_default_queue_type="classic",
     task_acks_late=late,
-    task_reject_on_worker_lost=late,
+    task_reject_on_worker_lost=late and "ACKS_LOST_TASKS" not in os.environ,
     worker_prefetch_multiplier=1,
     broker_connection_retry_on_startup=True,
 )

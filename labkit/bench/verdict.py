@@ -1,0 +1,37 @@
+"""Measure how long the judge takes to give its full verdict on a good worker."""
+
+from __future__ import annotations
+
+import time
+from statistics import median
+
+from labkit.bench.results import Measure, Section
+from labkit.errors import LabError
+from labkit.judge import TRIALS, Verdict, judge
+from labkit.lab import Lab
+from labkit.setup.paths import FILES
+
+WORKER = FILES / "notebooks" / "production" / "worker.py"
+MAX_ROUNDS = 3
+MAX_SECONDS = 60
+QUICK_TRIALS = ("works",)
+
+
+def measure(lab: Lab, scale: float, rounds: int) -> Section:
+    """Return the seconds for all trials of the production worker; a ``scale`` below 1 runs only one trial.
+
+    Raises LabError if the worker doesn't pass, because the time would then be that of another verdict.
+    """
+    trials = QUICK_TRIALS if scale < 1 else tuple(TRIALS)
+    seconds = []
+    for _ in range(min(rounds, MAX_ROUNDS)):
+        began = time.perf_counter()
+        judgement = judge(WORKER, trials, broker=lab.broker, say=lambda _: None)
+        seconds.append(time.perf_counter() - began)
+        if not judgement.passed:
+            raise LabError(judgement.sentence, do=f"Run `python3 -m labkit judge {WORKER}` to see why.")
+    ran = sum(finding.verdict is not Verdict.LEFT_OUT for finding in judgement.findings)
+    limit = MAX_SECONDS if ran == len(TRIALS) else None
+    return Section(
+        [Measure(f"{ran} of {len(TRIALS)} trials", median(seconds), "s", limit)], judgement.sentence
+    )
