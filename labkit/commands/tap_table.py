@@ -15,7 +15,7 @@ from labkit.results.table_text import text_table
 from labkit.setup.progress import say
 from labkit.tap import Tap, TappedConnection
 from labkit.tap.heartbeats import MISSED_HEARTBEATS
-from labkit.words import listed, plain, plural
+from labkit.words import called, listed, plain, plural
 
 HEADS = ["connection", "consumes", "prefetch", "sent", "held", "acked", "redelivered"]
 ALIGN = ["left", "left", *["right"] * 5]
@@ -29,6 +29,7 @@ NETWORK_FAULTS = (
     "delay",
     "limit",
 )  # these hold up heartbeats too, which isn't the program's fault
+MIN_QUEUES_WIDTH = 10  # characters
 MAX_HOLDERS = 3  # connections whose held tasks are described below the table
 _ADDED_FIELDS = ("subscriptions", "consumers", "published", "held", "delayed", "acknowledged", "redelivered")
 # Escape sequences: move up some lines; clear everything below; save and restore the cursor; clear the rest of the line.
@@ -57,7 +58,7 @@ class TapTable:
         # Before the notices, so that the reason is known for every connection that is missing here.
         connections = [connection for connection in self._tap.connections if not connection.ended]
         for line in self._notices():
-            self.interrupt()
+            self._erase()
             say(f" [!] {plain(line)}")
         if self._redraws:
             self._redraw(_by_worker(connections))
@@ -67,6 +68,13 @@ class TapTable:
     def interrupt(self) -> None:
         """Draw the table anew next time, because something else was printed below it."""
         self._drawn = []
+
+    def _erase(self) -> None:
+        """Remove the table from the terminal, so that no outdated copy stays above a notice."""
+        if self._drawn:
+            sys.stdout.write(UP.format(len(self._drawn)) + CLEAR)
+            sys.stdout.flush()
+            self._drawn = []
 
     def _notices(self) -> list[str]:
         ledger = self._tap.ledger
@@ -104,11 +112,8 @@ class TapTable:
         return [HEARTBEAT_HINT]
 
     def _redraw(self, connections: list[TappedConnection]) -> None:
-        table = text_table(
-            [_row(connection) for connection in connections], HEADS, style="plain", align=ALIGN
-        )
         width = max(1, shutil.get_terminal_size().columns - 1)
-        lines = [plain(line)[:width] for line in (*table.splitlines(), self._tasks())]
+        lines = [plain(line)[:width] for line in (*_table_lines(connections, width), self._tasks())]
         for sentence in _holding_sentences(connections):
             lines += textwrap.wrap(plain(sentence), width)
         if lines == self._drawn:
@@ -165,7 +170,7 @@ class TapTable:
 def _by_worker(connections: list[TappedConnection]) -> list[TappedConnection]:
     """Add up the connections that belong to one worker, and therefore have the same name."""
     workers: dict[str | int, TappedConnection] = {}
-    for connection in connections:
+    for connection in sorted(connections, key=lambda connection: (connection.name, connection.consumers)):
         key = connection.name or connection.number
         if (first := workers.get(key)) is not None:
             sums = {field: getattr(first, field) + getattr(connection, field) for field in _ADDED_FIELDS}
@@ -175,6 +180,20 @@ def _by_worker(connections: list[TappedConnection]) -> list[TappedConnection]:
         else:
             workers[key] = connection
     return list(workers.values())
+
+
+def _table_lines(connections: list[TappedConnection], width: int) -> list[str]:
+    """Return the table. If it's too wide, the queue names are shortened so that the counts stay visible."""
+    rows = [_row(connection) for connection in connections]
+    lines = text_table(rows, HEADS, style="plain", align=ALIGN).splitlines()
+    excess = max(map(len, lines)) - width
+    if excess <= 0 or not rows:
+        return lines
+    column = HEADS.index("consumes")
+    room = max(MIN_QUEUES_WIDTH, max(len(row[column]) for row in rows) - excess)
+    for row in rows:
+        row[column] = called(row[column], room)
+    return text_table(rows, HEADS, style="plain", align=ALIGN).splitlines()
 
 
 def _holding_sentences(connections: list[TappedConnection]) -> list[str]:

@@ -59,3 +59,18 @@ def test_a_log_gets_reminders_at_growing_intervals_and_the_hint_once():
     lines = [(seconds, line) for seconds in times for line in reminders.new_lines([holding(seconds)])]
     assert [seconds for seconds, _ in lines] == [3, 30, 300, 3]
     assert [HINT in line for _, line in lines] == [True, False, False, False]
+
+
+def test_a_long_queue_name_does_not_push_the_counts_off_the_terminal(
+    tap, connect, new_queue, capsys, monkeypatch
+):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setenv("COLUMNS", "80")
+    queue = new_queue("long" * 10)
+    channel = connect("Ada").channel()
+    channel.queue_declare(queue, durable=True)
+    channel.basic_consume(queue, print)
+    TapTable(tap).show()
+    output = capsys.readouterr().out
+    assert "long" in output
+    assert "redelivered" in output
