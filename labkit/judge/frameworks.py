@@ -22,7 +22,8 @@ NESTJS = "nestjs"
 _CELERY_QUEUE = re.compile(r"celeryev\..*|.*\.pidbox|celery_delayed_\d+")
 _DRAMATIQ_QUEUE = re.compile(r".+\.(DQ|XQ)")
 _RETRY_QUEUE = re.compile(r".+\.DQ|celery_delayed_\d+|taskiq\.delay")
-_ID_KEYS = ("message_id", "task_id")  # in the JSON body of dramatiq and of taskiq
+# The keys for the task's name and its id in the JSON body of dramatiq and of taskiq.
+_ID_KEYS = {"actor_name": "message_id", "task_name": "task_id"}
 # The keys of a JSON body, and a text in the output, that give a framework away.
 _BODY_KEYS = {
     DRAMATIQ: {"actor_name", "queue_name"},
@@ -81,10 +82,11 @@ def task_name(body: bytes, properties: pika.BasicProperties) -> str | None:
 
 
 def _task_id(body: bytes, headers: Mapping[Any, Any] | None) -> object:
+    """Return the id of the task that a message calls. A result or an event has that id too, but calls nothing."""
     if headers and "task" in headers:  # Celery
         return headers.get("id")
     content = _json_object(body)
-    return next((content[key] for key in _ID_KEYS if key in content), None)
+    return next((content.get(id_key) for name_key, id_key in _ID_KEYS.items() if name_key in content), None)
 
 
 def _json_object(body: bytes) -> dict[str, Any]:

@@ -64,7 +64,7 @@ def record_sender(
                 events = _run(sender, queue, MARKERS | {SECONDS: f"{seconds:g}"})
                 tasks += [replace(task, seconds=seconds) for task in tasks_among(events)]
         if failing_sender:
-            events = _run(failing_sender, queue, MARKERS)
+            events = _run(failing_sender, queue, MARKERS, may_fail=True)
             if not (failing := tasks_among(events)):
                 what = f"The failing sender published to {_destinations(events)}, unlike the other sender."
                 raise UsageError(what, do="Make both publish the same kind of task.", field="failing_sender")
@@ -74,8 +74,13 @@ def record_sender(
     return [replace(task, ids=changing_ids(task, second_run)) for task in templates]
 
 
-def _run(sender: WorkerCommand, queue: TrialQueue, values: Mapping[str, str]) -> list[amqp_events.Published]:
-    """Run a sender with these values for its placeholders, and return what it has published."""
+def _run(
+    sender: WorkerCommand, queue: TrialQueue, values: Mapping[str, str], *, may_fail: bool = False
+) -> list[amqp_events.Published]:
+    """Run a sender with these values for its placeholders, and return what it has published.
+
+    A sender that waits for the result of a failing task ``may_fail`` itself.
+    """
     words = [word.replace(NUMBER, values[NUMBER]).replace(SECONDS, values[SECONDS]) for word in sender.words]
     program = TappedProgram(
         "sender", replace(sender, words=words), parameters=queue.parameters, log=TaskLog(queue.name)
@@ -93,7 +98,8 @@ def _run(sender: WorkerCommand, queue: TrialQueue, values: Mapping[str, str]) ->
         exit_code = program.exit_code
     finally:
         program.close()
-    if published := program.wire.all(amqp_events.Published):
+    published = program.wire.all(amqp_events.Published)
+    if published and (may_fail or not exit_code):
         return published
     if program.wire.heartbeat is None and not exit_code:
         what = (
@@ -103,7 +109,7 @@ def _run(sender: WorkerCommand, queue: TrialQueue, values: Mapping[str, str]) ->
     what = (
         f"The sender failed with exit status {exit_code}." if exit_code else "The sender published nothing."
     )
-    do = "It must publish at least one task. {seconds} is a decimal number, such as 0.5."
+    do = "Make it publish at least one task. If it takes {seconds}, it must accept a decimal number such as 0.5."
     if program.wire.heartbeat is None:
         do = f"{do} {USE_ENVIRONMENT}"
     raise UsageError(f"{what} {program.last_output}", do=do, field="sender")

@@ -5,6 +5,7 @@ import json
 import re
 from pathlib import Path
 
+import pika
 import pytest
 
 from labkit.judge import advice, frameworks
@@ -97,3 +98,13 @@ def test_a_plain_client_is_told_the_calls_of_its_library(product, platform, ack)
 )
 def test_a_framework_is_recognized_by_its_traffic_or_its_output(event, output, framework):
     assert frameworks.recognize(wire_with(event), output) == framework
+
+
+def test_a_retry_is_told_from_a_result_with_the_same_id():
+    properties = pika.BasicProperties(headers={"task": "shop.send", "id": "7"})
+    retry = amqp_events.Published(1, 0, "", "emails", delivery([[], {}, {}], properties.headers).message)
+    result = amqp_events.Published(
+        1, 0, "", "replies", delivery({"task_id": "7", "status": "SUCCESS"}).message
+    )
+    assert frameworks.retry_destination(retry, b"", properties) == "emails"
+    assert frameworks.retry_destination(result, b"", properties) == ""

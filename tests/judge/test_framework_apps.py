@@ -78,7 +78,8 @@ def async_frameworks(async_frameworks_folder, monkeypatch):
 
 
 def assert_passed(findings):
-    assert {finding.verdict for finding in findings.values()} <= {Verdict.PASSED, Verdict.WARNING}, findings
+    for finding in findings.values():
+        assert finding.verdict in (Verdict.PASSED, Verdict.WARNING), f"{finding.name}: {finding.what}"
 
 
 def test_a_command_without_a_task_lists_the_apps_tasks(findings):
@@ -185,7 +186,8 @@ def test_celery_with_pickle_a_result_backend_and_options_on_the_task(seconds, op
     results = findings(
         command, "works kill impossible hang", task="videos.encode", args=["v{number}", seconds]
     )
-    assert {finding.verdict for finding in results.values()} <= {Verdict.PASSED, Verdict.WARNING}, results
+    assert_passed(results)
+    assert results["hang"].verdict is Verdict.PASSED, results["hang"].what
     assert "task_time_limit" not in results["hang"].do and "task_reject" not in results["kill"].do
 
 
