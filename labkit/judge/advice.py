@@ -71,7 +71,7 @@ def _holds(condition: str, facts: Collection[str]) -> bool:
 
 
 def _facts_in_traffic(program: TappedProgram) -> set[str]:
-    """Return what the program's subscription and its declaration of the queue show."""
+    """Return what the program's subscription, its declaration of the queue, and its messages show."""
     queue = program.declaration
     arguments = queue.arguments if queue else {}
     deliveries = program.wire.all(amqp_events.Delivered)
@@ -82,6 +82,7 @@ def _facts_in_traffic(program: TappedProgram) -> set[str]:
         "quorum": counted or arguments.get("x-queue-type") == "quorum",
         "delivery_limit": "x-delivery-limit" in arguments,
         "dead_letters": "x-dead-letter-exchange" in arguments,
+        "time_limit": any(frameworks.carries_time_limit(delivery.message) for delivery in deliveries[:1]),
         "durable": queue is not None and queue.durable,
         "private": queue is not None and queue.private,
     }

@@ -191,7 +191,7 @@ def _published_task(run: FirstRun, call: str) -> UserTask:
         published = map(recorded_task, run.program.wire.all(amqp_events.Published))
         return [task for task in published if task.contains(task_id) and task.contains(NUMBER_KEY)]
 
-    if not becomes_true(messages, START_TIMEOUT):
+    if not becomes_true(messages, TASK_TIMEOUT):
         what = "The app didn't publish the task to the judge's broker."
         raise UsageError(what, do="Turn off task_always_eager while you judge it.", field="task")
     return replace(with_placeholders(messages()[0]), ids=(task_id,))

@@ -56,6 +56,13 @@ def retry_destination(event: amqp_events.Published, body: bytes, properties: pik
     return event.routing_key or event.exchange
 
 
+def calls_another_task(event: amqp_events.Published, body: bytes, properties: pika.BasicProperties) -> bool:
+    """Return True if the published message is a new task, and not a copy of the one with this body and properties."""
+    task_id = _task_id(body, properties.headers)
+    published_id = _task_id(event.message.body, event.message.headers)
+    return bool(task_id and published_id and task_id != published_id)
+
+
 def recognize(wire: WireLog, output: str) -> str:
     """Return the framework of the program with this traffic and this output; "" if it doesn't seem to use one."""
     queues = wire.queues | {event.queue for event in wire.all(amqp_events.QueueDeclared)}
@@ -73,6 +80,13 @@ def recognize(wire: WireLog, output: str) -> str:
             if keys <= _json_object(delivery.message.body).keys():
                 return framework
     return ""
+
+
+def carries_time_limit(message: amqp_events.Message) -> bool:
+    """Return True if the message sets a time limit for its task, as those of Celery and taskiq can."""
+    labels = _json_object(message.body).get("labels")
+    limits = (message.headers or {}).get("timelimit")
+    return (isinstance(labels, dict) and "timeout" in labels) or (isinstance(limits, list) and any(limits))
 
 
 def task_name(body: bytes, properties: pika.BasicProperties) -> str | None:

@@ -23,7 +23,7 @@ ALREADY_SET = {
     "concurrency_one": r"--concurrency 1",
     "reject_on_worker_lost": r"task_reject_on_worker_lost",
     "acks_late_overridden": r"task_acks_late = True",
-    "time_limit": r"task_time_limit|time_limit=",
+    "time_limit": r"task_time_limit|time_limit=|timeout=…",
     "quorum": r"(?i)quorum",
     "delivery_limit": r"x-delivery-limit",
     "dead_letters": r"dead-letter.exchange",

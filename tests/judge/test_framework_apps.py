@@ -10,12 +10,15 @@ import sys
 import sysconfig
 from pathlib import Path
 
+import pika
 import pytest
 
 from labkit.commands.cli import main
 from labkit.errors import UsageError
-from labkit.judge import Verdict, judge
+from labkit.judge import Verdict, judge, trial_queue
 from labkit.judge.task_file import read_tasks
+from labkit.lab import virtual_host
+from labkit.trial import TrialQueues
 
 APPS = Path(__file__).parent / "apps"
 MANUAL = Path(__file__).parents[2] / "docs" / "frameworks.md"
@@ -85,7 +88,7 @@ def assert_passed(findings):
 def test_a_command_without_a_task_lists_the_apps_tasks(findings):
     with pytest.raises(UsageError) as raised:
         findings("celery -A reports worker -P solo", "works")
-    assert "reports.archive() and reports.build(month, pages)" in raised.value.what
+    assert "reports.archive(), reports.build(month, pages) and" in raised.value.what
     assert "--task reports.archive --args" in raised.value.do
 
 
@@ -95,6 +98,24 @@ def test_a_worker_with_another_address_is_stopped_before_it_connects(findings):
     assert "configured for the broker at 127.0.0.1:" in raised.value.what
     assert "--env NAME={url}" in raised.value.do
     assert "secret" not in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("command", "options"),
+    [
+        ("dramatiq mailer -p 1", {"task": "clean_up", "env": {"MAIL_BROKER": "{url}"}}),
+        ([*ENVELOPE, "work"], {"sender": [*ENVELOPE, "send", "1"]}),
+    ],
+)
+def test_real_tasks_in_a_shared_virtual_host_are_left_alone(command, options, findings, broker, monkeypatch):
+    monkeypatch.setattr(trial_queue, "_open_vhost", lambda *_: virtual_host.SharedVirtualHost(broker))
+    with TrialQueues(broker.parameters("test")) as queues:
+        queues.declare("outgoing", {})
+        queues.publish("outgoing", [(b"a real task", pika.BasicProperties())])
+        with pytest.raises(UsageError, match="real (tasks|queues)"):
+            findings(command, "works", **options)
+        method, _, body = queues.channel.basic_get("outgoing", auto_ack=True)
+        assert (body, method.redelivered, method.message_count) == (b"a real task", False, 0)
 
 
 def test_arguments_with_which_the_task_fails_are_refused(findings):
@@ -164,6 +185,13 @@ def test_celery_with_a_configuration_module_a_routed_task_and_threads(findings, 
     )
     assert_passed(results)
     assert "--pool prefork" in results["hang"].do
+
+
+@pytest.mark.night
+def test_a_task_that_starts_another_task_is_not_taken_for_a_retry(findings):
+    assert_passed(
+        findings("celery -A reports worker -P threads", "works cut", task="close_year", args=[2026])
+    )
 
 
 @pytest.mark.night

@@ -1,4 +1,4 @@
-"""A Celery app with a configuration module, two queues, a bound task and automatic retries."""
+"""A Celery app with a configuration module, two queues, a bound task, automatic retries, and a task that starts another."""
 
 from celery import Celery
 
@@ -10,6 +10,11 @@ app.config_from_object("reports_config")
 def build(self, month, *, pages=1):
     if not 1 <= month <= 12:
         raise ValueError(f"There is no month {month}.")
+
+
+@app.task
+def close_year(year):
+    archive.delay()  # to the same queue, which must not look like a retry
 
 
 @app.task

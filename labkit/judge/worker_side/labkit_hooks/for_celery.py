@@ -81,6 +81,7 @@ def _settings(worker: Any, tasks: list[Any]) -> list[str]:
         "acks_late_overridden": acks_early and conf.task_acks_late,
         "reject_on_worker_lost": all(task.reject_on_worker_lost for task in tasks),
         "rejects_failures": all(_rejects_failures(task) for task in tasks),
+        "acks_on_failure_exists": hasattr(worker.app.Task, "acks_on_failure"),
         "multiplier_one": worker.prefetch_multiplier == 1,
         "concurrency_one": worker.concurrency == 1,
         "solo": _pool(worker) == "solo",
