@@ -104,7 +104,9 @@ def test_the_error_for_a_missing_file_names_it(tmp_path):
 
 @settings(derandomize=True, max_examples=50)
 @given(
-    st.binary(), st.dictionaries(st.text("aé", max_size=9), st.text('a"\n\u2028') | st.integers(0, 2**31 - 1)), st.booleans()
+    st.binary(),
+    st.dictionaries(st.text("aé", max_size=9), st.text('a"\n\u2028') | st.integers(0, 2**31 - 1)),
+    st.booleans(),
 )
 def test_saved_tasks_are_read_back_unchanged(tmp_path_factory, body, headers, fails):
     task_id = "5d73d3b1-b1b0"

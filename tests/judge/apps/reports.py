@@ -1,4 +1,4 @@
-"""A Celery app with a configuration module, two queues, a bound task, automatic retries, and a task that starts another."""
+"""A Celery app with a configuration module, two queues, a bound task, retries, and a task that starts another."""
 
 from celery import Celery
 
