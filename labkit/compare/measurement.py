@@ -44,10 +44,7 @@ def measure(
     busy = list(ledger.busy_seconds().values())
     ideal = Schedule(workload, speeds, seconds_per_dot) if seconds_per_dot else None
     finished, burst_times = _first_times(ended), []
-    for places in bursts(workload):
-        work = seconds_per_dot * sum(workload[place].cost for place in places)
-        if seconds_per_dot and work < sum(workload[place].delay for place in places[1:]):
-            continue  # one worker keeps up with these tasks, so they are no burst
+    for places in bursts(workload, seconds_per_dot):
         ids = [workload[place].id for place in places]
         if ends := [finished[one] for one in ids if one in finished]:
             burst_times.append(max(ends) - max(begin, min(published.get(one, begin) for one in ids)))

@@ -77,7 +77,16 @@ def jain(values: Sequence[float]) -> float:
     return sum(parts) ** 2 / (len(parts) * sum(part * part for part in parts))
 
 
-def bursts(workload: Sequence[Task]) -> list[range]:
-    """Return the indices of the tasks of each burst; none for a workload without pauses between bursts."""
+def bursts(workload: Sequence[Task], seconds_per_dot: float = 0.0) -> list[range]:
+    """Return the indices of the tasks of each burst; none for a workload without pauses between bursts.
+
+    With ``seconds_per_dot``, tasks that arrive more slowly than one worker can process them are no burst.
+    """
     starts = find_bursts([task.delay for task in workload[1:]])
-    return [range(*ends) for ends in pairwise([*starts, len(workload)])] if len(starts) > 1 else []
+    groups = [range(*ends) for ends in pairwise([*starts, len(workload)])] if len(starts) > 1 else []
+
+    def is_burst(group: range) -> bool:
+        work = seconds_per_dot * sum(workload[place].cost for place in group)
+        return work >= sum(workload[place].delay for place in group[1:])
+
+    return list(filter(is_burst, groups)) if seconds_per_dot else groups

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from labkit.tasks.reading.reading_error import Interface
 
 COLUMNS = ("workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy")
-UNKNOWN_WAITS = "Waiting times are unknown, because the file has no arrival times"
+UNKNOWN_WAITS = "Waiting times are unknown: the file has no arrival times"
 OVERLAP = 0.1  # of a typical task: two tasks that overlap by less ran one after the other
 NOTICEABLE_WAIT = 0.001  # seconds
 SIMILAR = 1.1  # times as long: below this factor two settings count as equally good
@@ -244,7 +244,7 @@ def rows(tried: TriedSettings) -> list[Mapping[str, float | int | str | None]]:
         attributes["total_time"] = "burst_longest"
     caveats = [caveat.what for caveat in tried.workload.caveats]
     if not tried.knows_waits:
-        caveats.insert(0, f"{UNKNOWN_WAITS}: these numbers are only the delay that a setting would add.")
+        caveats.insert(0, f"{UNKNOWN_WAITS}. These numbers are only the delay that a setting would add.")
     warning = {"warning": " ".join(caveats)} if caveats else {}
     return [
         {

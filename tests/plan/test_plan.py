@@ -71,6 +71,8 @@ def test_short_tasks_that_are_minutes_apart_are_no_burst():
     assert not made.by_burst
     assert made.best.burst_longest is None
     assert "burst" not in str(made)
+    assert range(20) in schedule.bursts(list(made.workload))
+    assert range(20) not in schedule.bursts(list(made.workload), seconds_per_dot=0.1)
 
 
 def test_single_tasks_between_bursts_do_not_count_as_bursts():

@@ -27,7 +27,7 @@ def write(tmp_path, records):
 def test_start_times_give_the_load_and_no_waiting_times(question):
     made = plan(tasks.read(BACKLOG), **question)
     assert not made.knows_waits
-    assert made.title == "Waiting times are unknown, because the file has no arrival times"
+    assert made.title == "Waiting times are unknown: the file has no arrival times"
     assert "The work adds up to 10.0 min within 10.0 min, and the tasks ran one at a time." in made.text
     assert not CIRCULAR.search(str(made) + made._repr_html_())
 

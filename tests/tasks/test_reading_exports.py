@@ -71,6 +71,27 @@ def created(job):
 
 
 CERTAIN = {
+    "TeamCity-style names in milliseconds": lambda job: {
+        "queueTime": ms(job.arrived),
+        "startTime": ms(job.started),
+        "finishTime": ms(job.ended),
+    },
+    "Delayed Job, whose run_at is when a job is due": lambda job: {
+        "created_at": iso(created(job)),
+        "run_at": iso(job.arrived),
+        "locked_at": iso(job.started),
+        "runtime": job.took,
+    },
+    "an end, a runtime and a wait": lambda job: {
+        "finished_at": iso(job.ended),
+        "queue_time_ms": ms(job.waited),
+        "runtime_ms": ms(job.took),
+    },
+    "a column that was renamed": lambda job: {
+        "enqueued_at": iso(job.arrived),
+        "runtime": unless(job, 3, job.took),
+        "duration_ms": ms(job.took) if job is JOBS[3] else None,
+    },
     "Sidekiq, whose latency is the wait": lambda job: {
         "created_at": created(job),
         "enqueued_at": job.arrived,
@@ -203,6 +224,23 @@ CERTAIN = {
 
 # With the option that the caveat must name, and that settles it.
 GUESSED = {
+    "run_at beside an end": (
+        lambda job: {
+            "enqueued_at": iso(job.arrived),
+            "run_at": iso(job.started),
+            "finished_at": iso(job.ended),
+        },
+        {"start": "run_at", "end": "finished_at"},
+    ),
+    "run_at alone": (lambda job: {"run_at": iso(job.arrived), "runtime": job.took}, {"arrival": "run_at"}),
+    "a time that is a duration": (
+        lambda job: {"enqueued_at": iso(job.arrived), "time": job.took},
+        {"took": "time"},
+    ),
+    "a prefixed name that mentions the queue": (
+        lambda job: {"created_at": iso(NINE), "email_enqueued_at": iso(job.arrived), "runtime": job.took},
+        {"arrival": "email_enqueued_at"},
+    ),
     "a prefixed creation time": (
         lambda job: {
             "customer_created_at": iso(NINE - 1e7),
@@ -298,6 +336,10 @@ WITHOUT_ARRIVALS = {
 }
 
 REFUSED = {
+    "dates of no known use": (
+        lambda job: {"last_run_at": iso(job.started), "runtime": job.took},
+        "when a task arrived.*'last_run_at'",
+    ),
     "timestamps written in one go": (
         lambda job: {
             "started_at": iso(job.ended),
@@ -412,6 +454,16 @@ def test_columns_that_cannot_give_an_answer_are_refused_by_name(tmp_path, what):
     fields, reason = REFUSED[what]
     with pytest.raises(tasks.ReadingError, match=reason):
         read(tmp_path, fields)
+
+
+def test_a_duration_that_equals_the_wait_and_dates_without_a_time_get_caveats():
+    records = [
+        {"enqueued_at": iso(job.arrived), "started_at": iso(job.started), "elapsed": job.waited}
+        for job in JOBS
+    ]
+    assert "may be the wait" in str(tasks.read(records).caveats[0])
+    records = [{"created": "2026-11-16", "runtime": job.took} for job in JOBS]
+    assert "`created` has no time of day" in str(tasks.read(records).caveats[0])
 
 
 def test_a_timestamp_can_be_declared_to_be_the_start_or_the_end(tmp_path):

@@ -26,6 +26,7 @@ def default(time, message):
 FORMATS = {
     "default": default,
     "colors": lambda time, message: f"\x1b[1;32m{default(time, message)}\x1b[0m",
+    "copied from a web page": lambda time, message: default(time, message).replace(" in ", "\xa0in\xa0"),
     "Docker Compose": lambda time, message: f"worker-1  | {default(time, message)}",
     "kubectl --timestamps": lambda time, message: f"2026-11-16T23:00:00.123456789Z {default(time, message)}",
     "journald": lambda time, message: f"{time:%b %d %H:%M:%S} box celery[812]: {default(time, message)}",

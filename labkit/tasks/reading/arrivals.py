@@ -9,11 +9,12 @@ import numpy.typing as npt
 
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
-from labkit.tasks.reading.column_names import Role, role_of
+from labkit.tasks.reading.column_names import Role, role_of, unit_of
 from labkit.tasks.reading.durations import Durations
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import Seconds
 from labkit.tasks.reading.times import Times, resolution
+from labkit.tasks.reading.values import DAY, EARLIEST, UNITS
 from labkit.words import listed, plural, some
 
 CLOCK_SKEW = 1.0  # seconds by which the producer's clock may be ahead of the worker's
@@ -55,6 +56,14 @@ def find_arrivals(times: Times, durations: Durations) -> Arrivals:
     has_work = ~np.isnan(durations.seconds)
     for name in names:
         _fill(arrivals, times, name, times[name], _describe(times, name, starts), has_work)
+    if columns.wait and not arrivals.column and times.filled([columns.wait]):
+        times.require(columns.wait)
+        waits = times[columns.wait] * (UNITS[unit_of(columns.wait)] if columns.wait in times.numeric else 1.0)
+        for name in times.filled([*columns.starts, *columns.ends])[:1]:
+            start = (
+                _label(times, name) if name in columns.starts else f"{_label(times, name)} minus the duration"
+            )
+            _fill(arrivals, times, name, starts - waits, (f"{start} minus `{columns.wait}`", ""), has_work)
     for name in times.filled(columns.starts):
         _fill(arrivals, times, name, times[name], (_label(times, name), "when the work began"), has_work)
     for name in times.filled(columns.ends):
@@ -189,26 +198,36 @@ def _add_caveats(
                 Caveat(what, in_file, (), f"`{name}` is the arrival", is_about_arrivals=True)
             )
         return
-    if name not in columns.guessed:
-        return
+    seconds = arrivals.seconds[is_task]
+    if len(seconds) > 1 and seconds.min() >= EARLIEST and not (seconds % DAY).any() and not stand_ins:
+        what = f"`{name}` has no time of day."
+        assumption = "each day's tasks arrive at once"
+        in_file = "Export it with the time."
+        arrivals.caveats.append(
+            Caveat(what, in_file, ("arrival=COLUMN",), assumption, is_about_arrivals=True)
+        )
+    if name in columns.guessed and (name not in columns.arrivals or stand_ins < is_task.sum()):
+        arrivals.caveats.append(_guess_caveat(times, name, has_starts=not np.isnan(arrivals.starts).all()))
+
+
+def _guess_caveat(times: Times, name: str, has_starts: bool) -> Caveat:
+    columns = times.columns
     if name not in (*columns.arrivals, *columns.due):
         event = "start" if name in columns.starts else "end"
         what = f"It's a guess that `{name}` is the {event} of the work."
         header = "started_at" if event == "start" else "finished_at"
         options: tuple[str, ...] = (f"{event}={name}",)
         assumption = f"`{name}` is the {event}"
-    elif stand_ins < is_task.sum():
+    else:
         what = f"It's a guess that `{name}` is when a task joined the queue."
         header = "enqueued_at"
         options = (f"arrival={name}",)
         assumption = f"`{name}` is the arrival"
-        if np.isnan(arrivals.starts).all():
+        if not has_starts:
             what += " It could also be when the work started or ended."
             options += (f"start={name}", f"end={name}")
-    else:
-        return
     in_file = f"To settle it, call the right column {header!r}."
-    arrivals.caveats.append(Caveat(what, in_file, options, assumption, is_about_arrivals=True))
+    return Caveat(what, in_file, options, assumption, is_about_arrivals=True)
 
 
 def _stand_in_caveat(times: Times, count: int, total: int, too_late: list[str]) -> Caveat:

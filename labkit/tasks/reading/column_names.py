@@ -27,6 +27,7 @@ class Role(Enum):
         auto()
     )  # usually the arrival, but some libraries only create the row when the work starts or ends
     DUE = auto()  # a scheduled task isn't waiting for a worker before this time
+    RUN_AT = auto()  # when the task is due, or when it ran
     START = auto()
     END = auto()
     FAILED = auto()  # the end, for the tasks that have no other
@@ -49,8 +50,9 @@ NAMES = {
     Role.DURATION: ("took", "durations?", "elapsed(?:raw)?", "taken", "wall(?:clock)?time", "seconds"),
     Role.LATENCY: ("requesttime", "responsetime", "latency", "total(?:time|duration)", "turnaround", "leadtime"),
     Role.DUE: (
-        "scheduled(?:for)?", "available", "eligible", "eta", "(?:start|run|process)after", "notbefore", "runat",
+        "scheduled(?:for)?", "available", "eligible", "eta", "(?:start|run|process)after", "notbefore",
     ),
+    Role.RUN_AT: ("runat",),
     Role.ENQUEUED: ("arrived", "arrival", "enqueued?", "queued", "submitted", "submission", "submit"),
     Role.SENT: ("sent",),
     Role.RECEIVED: ("received?",),
@@ -61,7 +63,7 @@ NAMES = {
     ),
     Role.END: (
         "finished", "finish", "ended", "end", "completed", "complete", "completion", "succeeded", "done", "stopped",
-        "stop", "finalized", "acked", "acknowledged",
+        "stop", "finalized", "acked", "acknowledged", "closed", "terminated", "exited",
     ),
     Role.FAILED: ("failed", "errored", "discarded", "cancell?ed"),
     Role.PROCESSED: ("processed", "executed", "handled", "delivered"),

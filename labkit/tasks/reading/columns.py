@@ -6,6 +6,7 @@ values have been read.
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
@@ -15,7 +16,7 @@ import pandas as pd
 from labkit.errors import UsageError
 from labkit.tasks.reading import column_contents as contents
 from labkit.tasks.reading.attributes import is_attribute
-from labkit.tasks.reading.column_names import LENGTHS, Meaning, Role, bare_name, meaning_of, role_of
+from labkit.tasks.reading.column_names import LENGTHS, Meaning, Role, bare_name, meaning_of, role_of, unit_of
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.words import some
 
@@ -23,6 +24,7 @@ ARRIVALS = (Role.ENQUEUED, Role.SENT, Role.RECEIVED, Role.CREATED)
 # Beside "received", these names give away Celery's events; the weaker signs yield to the user's choice of column.
 CELERY_FIELDS = {"sent", "succeeded"}
 WEAK_CELERY_FIELDS = {"uuid", "worker", "hostname", "routingkey", "started"}
+QUEUE_WAIT = re.compile(r"(?i)queue|scheduling|^wait")
 BULLMQ_DELAY = "opts.delay"  # milliseconds after its "timestamp" at which a job is due
 
 
@@ -55,6 +57,7 @@ class Columns:
     days: dict[str, str] = field(
         default_factory=dict
     )  # for each column with times of day, the one with the date
+    wait: str = ""  # the time from the arrival to the start, if no column has the arrival
     delay: str = ""  # milliseconds from the arrival until the task is due
     step: str = ""  # IDs such as "17.batch", which is a part of Slurm's job 17
 
@@ -66,7 +69,7 @@ class Columns:
     @property
     def names(self) -> list[str]:
         """All columns with times or durations."""
-        names = [*self.moments, *self.durations, *self.days.values(), self.delay]
+        names = [*self.moments, *self.durations, *self.days.values(), self.wait, self.delay]
         return list(dict.fromkeys(filter(None, names)))
 
     @property
@@ -98,8 +101,17 @@ def find_columns(sample: pd.DataFrame, chosen: Chosen, reserved: Collection[str]
     if role_of(chosen.arrival) in (Role.START, Role.END):
         free.append(chosen.arrival)  # it keeps that meaning too, which ``arrivals`` then reports
     meanings = {name: meaning for name in free if (meaning := _plausible_meaning(name, sample[name]))}
+    if any(meaning.role in ARRIVALS for meaning in meanings.values()):
+        # Beside an arrival, small numbers under "time" are a length of time.
+        for name in [name for name in meanings if bare_name(name) == "time"]:
+            if not contents.has_dates(sample[name]) and not contents.holds(sample[name]):
+                del meanings[name]
     _add_named(columns, _without_common_prefix(meanings))
-    _add_unnamed(columns, sample, [name for name in free if name not in meanings])
+    _add_unnamed(
+        columns,
+        sample[list(dict.fromkeys([*free, *chosen.names]))],
+        [name for name in free if name not in meanings],
+    )
     _pair_clocks_with_days(columns, sample, [*free, *chosen.names])
     if BULLMQ_DELAY in free and not chosen.arrival:
         columns.delay = BULLMQ_DELAY
@@ -115,6 +127,13 @@ def _plausible_meaning(name: str, cells: pd.Series) -> Meaning | None:
     meaning = meaning_of(name)
     if meaning is None or contents.is_empty(cells):
         return meaning
+    if (
+        meaning.role is Role.WAIT
+        and "queue" in name.lower()
+        and not unit_of(name)
+        and contents.has_dates(cells)
+    ):
+        return replace(meaning, role=Role.ENQUEUED)  # "queueTime", beside "startTime"
     if meaning.role in (*LENGTHS, Role.WAIT) and contents.holds(cells) in ("day", "moment"):
         return None
     if meaning.prefix and not contents.has_times(cells):
@@ -153,7 +172,18 @@ def _add_named(columns: Columns, meanings: Mapping[str, Meaning]) -> None:
         return names if prefixed and not plain else plain
 
     chosen = columns.chosen
-    columns.arrivals = [chosen.arrival] if chosen.arrival else named(*ARRIVALS)
+    arrivals = [name for name in ranked if meanings[name].role in ARRIVALS]
+    # Even with a prefix, a name that mentions the queue says more than "created_at".
+    arrivals.sort(key=lambda name: "queue" not in bare_name(name))
+    columns.arrivals = [chosen.arrival] if chosen.arrival else arrivals
+    # A "delay" may be intended, and without a unit nothing could check the number.
+    waits = [
+        name
+        for name in ranked
+        if meanings[name].role is Role.WAIT and QUEUE_WAIT.search(name) and unit_of(name)
+    ]
+    if len(waits) == 1 and not columns.arrivals:
+        columns.wait = waits[0]
     columns.due = [] if chosen.arrival else named(Role.DUE, prefixed=False)
     columns.durations = (
         [chosen.took] if chosen.took else named(Role.RUNTIME, Role.DURATION) + named(Role.LATENCY)
@@ -175,7 +205,11 @@ def _add_ambiguous(columns: Columns, named: Mapping[Role, list[str]]) -> None:
     """Add the columns whose meaning depends on which others there are."""
     has_duration = any(role_of(name) is not Role.LATENCY for name in columns.durations)
     processed = named[Role.PROCESSED][:1]
-    if columns.ends and not columns.starts:
+    run_at = named[Role.RUN_AT][:1]
+    if not columns.starts and columns.ends and run_at and not processed:
+        columns.starts = run_at
+        columns.guessed.update(run_at)
+    elif columns.ends and not columns.starts:
         # BullMQ has "processedOn" and "finishedOn".
         columns.starts = processed
         if not processed and not has_duration and len(columns.arrivals) > 1 and named[Role.RECEIVED]:
@@ -190,6 +224,11 @@ def _add_ambiguous(columns: Columns, named: Mapping[Role, list[str]]) -> None:
         columns.guessed.update(columns.ends)
     if columns.chosen.arrival:
         return
+    if columns.starts and columns.starts != run_at:
+        columns.due += run_at
+    elif not columns.starts:
+        columns.arrivals += run_at
+        columns.guessed.update(run_at)
     if named[Role.SENT] and not named[Role.RECEIVED]:
         columns.arrivals.sort(key=lambda name: name in named[Role.SENT])
         if not columns.starts:
@@ -222,12 +261,7 @@ def _add_unnamed(columns: Columns, sample: pd.DataFrame, unknown: list[str]) -> 
     others = [name for name in unknown if name not in columns.names and not is_attribute(name)]
     if not columns.moments:
         # Dates that were left unread would turn a day's traffic into one burst.
-        unread = [
-            name
-            for name in columns.header
-            if name in others or role_of(name) in (Role.FAILED, Role.TIMESTAMP)
-        ]
-        unread = [name for name in unread if name not in columns.durations]
+        unread = [name for name in sample if name not in columns.durations]
         if columns.durations and any(contents.may_hold_arrivals(name, sample[name]) for name in unread):
             raise columns.missing("when a task arrived", "arrival", "arrived")
     elif not columns.arrivals:

@@ -100,7 +100,10 @@ def _from_both(times: Times, took: str, spans: Seconds) -> Durations:
         )
     else:
         durations = _from_start_to_end(times, spans)
-        if _measures_from_arrival(times, took, times.merged(columns.ends)):
+        if any(
+            _measures_from_arrival(times, took, times.merged(names))
+            for names in (columns.starts, columns.ends)
+        ):
             return durations
         caveat = Caveat(
             f"{disagreement} `{took}` was ignored.",
@@ -164,8 +167,9 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
     _require_single(times, candidates, "the processing time", "took")
     ends = times.merged(columns.ends)
     is_total = _measures_from_arrival(times, took, ends)
+    is_wait = _measures_from_arrival(times, took, times.merged(columns.starts))
     if took in columns.guessed:
-        if _measures_from_arrival(times, took, times.merged(columns.starts)):
+        if is_wait:
             raise _not_the_work(
                 f"{took!r} is the time from a task's arrival to its start, so it measures the wait."
             )
@@ -174,7 +178,16 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
                 f"{took!r} may be the wait or include it, and no column says when the work started."
             )
     durations = _from_column(times, took)
-    if is_total:
+    for name in candidates[1:]:
+        gaps = np.isnan(durations.seconds) & ~np.isnan(times[name])
+        if gaps.any() and name not in columns.guessed:
+            other = _from_column(times, name)
+            durations.seconds = np.where(gaps, other.seconds, durations.seconds)
+            durations.source += f" (for {plural(gaps.sum(), 'task')} from {other.source})"
+            durations.caveats += other.caveats
+    if is_wait:
+        doubt = f"`{took}` matches the time from a task's arrival to its start, so it may be the wait in the queue."
+    elif is_total:
         doubt = f"`{took}` is the whole time from a task's arrival to its end, so it includes any wait in the queue."
     elif role_of(took) is Role.LATENCY:
         doubt = (
@@ -332,9 +345,8 @@ def _no_duration(times: Times) -> ReadingError:
     if columns.durations or (columns.starts and columns.ends):
         names = columns.durations[:1] or [columns.starts[0], columns.ends[0]]
         times.require(*names)
-        needed = f"both an arrival and a duration ({listed([repr(name) for name in names], 'to')})"
         return ReadingError(
-            f"No row has {needed if columns.moments else 'a duration'}.",
+            f"No row has a value in {listed([repr(name) for name in names])}.",
             in_file="Export tasks that have finished.",
             options=["took=COLUMN"],
         )

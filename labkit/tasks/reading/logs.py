@@ -74,7 +74,7 @@ def read_celery_log(name: str, lines: Iterable[str]) -> pd.DataFrame:
     """
     events = []
     for number, line in enumerate(lines, 1):
-        line = COLOR_CODE.sub("", line)
+        line = COLOR_CODE.sub("", line).replace("\N{NO-BREAK SPACE}", " ")  # as copied from a web page
         if event := TASK_EVENT.search(line):
             events.append(
                 (number, _timestamp(name, number, line, event.start()), event[1] or event[2], event[3])

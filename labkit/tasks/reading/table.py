@@ -81,6 +81,11 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
     if (is_json_lines or not is_json) and logs.is_celery_log(lines):
         return _from_celery_log(source, encoding)
     if not is_json:
+        if re.match(r"(?:```|//|#).*\s+(?:\[\s*)?\{\s*\"", text):
+            raise UsageError(
+                f"{source.name} has a comment or a code fence before its JSON.",
+                do="Remove everything but the JSON.",
+            )
         logs.refuse_other_log(source.name, lines)
         return _from_csv(source, encoding, lines, decimal)
     if is_json_lines:

@@ -30,7 +30,7 @@ class Times:
         self.count = len(rows)
         self.unit = options["unit"]
         ways = {f"{option}={value}" for option, value in options.items()}
-        self.values, self.problems = parse_columns(rows, columns.durations, local, ways)
+        self.values, self.problems = parse_columns(rows, [*columns.durations, columns.wait], local, ways)
         self.numeric = {name for name in self.values if are_numbers(rows[name])}
         self.counted: dict[str, str] = {}  # for each column with numbers for points in time, their unit
         for name in self.filled([*columns.moments, *columns.days.values()]):
