@@ -66,7 +66,10 @@ def _never_gave_up(runner: TrialRunner, behind: TriedTask, wait: float) -> Trial
     effect = "Other tasks were still done" if behind.acknowledged else "The task behind it had to wait"
     what = f"it was still holding the task after {wait:g} s, so its time limit is longer than that, or it has none"
     do = runner.advise("hang")
-    if not runner.time_limit:
+    if "settings" in runner.command.settings:  # they were read from the app, which ignores the variable
+        if not runner.command.time_limit:
+            what = f"it was still holding the task after {wait:g} s, and its settings have no time limit"
+    elif not runner.time_limit:
         do = f"{do} {HOW_TO_SHOW_A_LIMIT}"
     return warning(what, do).adding(effect)
 

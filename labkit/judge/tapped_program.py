@@ -139,7 +139,7 @@ class TappedProgram(Program):
         """Return what to change if it does not consume from its queue."""
         if self.ended:
             return "Start it by hand, and see what it says. The judge calls it with --arguments."
-        if queues := sorted(self.wire.queues):
+        if queues := sorted(queue for queue in self.wire.queues if not is_helper_queue(queue)):
             return f"It consumes from {', '.join(queues)}: have it take the queue from its arguments."
         if self.wire.heartbeat is not None:
             return "It is connected, and consumes from no queue."

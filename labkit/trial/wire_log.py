@@ -27,12 +27,18 @@ class WireLog:
         self._by_type: defaultdict[type, list[Any]] = defaultdict(list)
         self._consumers: set[tuple[int, int, str]] = set()  # connection, channel, tag
         self._connections: set[int] = set()  # the numbers of those that are open
+        self._heartbeats: dict[int, int] = {}  # by connection
+        self._consuming_connection: int | None = None  # the last one that subscribed or fetched
 
     def record(self, connection: int, event: Any) -> None:
         """Add an event on the connection of this number."""
         self.events.append(event)
         self._by_type[type(event)].append(event)
-        if isinstance(event, amqp_events.Subscribed):
+        if isinstance(event, amqp_events.Subscribed | amqp_events.Delivered | amqp_events.GetEmpty):
+            self._consuming_connection = connection
+        if isinstance(event, amqp_events.HeartbeatAgreed):
+            self._heartbeats[connection] = event.heartbeat
+        elif isinstance(event, amqp_events.Subscribed):
             self._consumers.add((connection, event.channel, event.tag))
             self.last_subscription = time.perf_counter()
         elif isinstance(event, amqp_events.Unsubscribed):
@@ -60,7 +66,9 @@ class WireLog:
 
     @property
     def heartbeat(self) -> int | None:
-        """Return the heartbeat (seconds) that was agreed on last; None if the program has never connected."""
+        """Return the heartbeat (seconds) of the consuming connection, or else the newest one; None if there is none."""
+        if self._consuming_connection in self._heartbeats:
+            return self._heartbeats[self._consuming_connection]
         tuned = self.latest(amqp_events.HeartbeatAgreed)
         return None if tuned is None else tuned.heartbeat
 

@@ -115,6 +115,14 @@ def test_a_task_that_is_published_to_another_queue_has_moved(log, listen):
     assert task.acknowledged and task.moved_to == "parked"
 
 
+def test_the_heartbeat_is_that_of_the_consuming_connection():
+    wire = WireLog()
+    wire.record(1, amqp_events.HeartbeatAgreed(1))
+    wire.record(1, amqp_events.Subscribed(1, "tag", "jobs", False, 1))
+    wire.record(2, amqp_events.HeartbeatAgreed(0))
+    assert wire.heartbeat == 1
+
+
 def test_a_failed_dramatiq_task_is_followed_to_its_retry_queue(log, listen):
     _, task = log.add([SampleTask(b'{"message_id": "m1"}'), SampleTask(b'{"message_id": "m2"}')])
     listen(delivered(b'{"message_id": "m1"}', 2))
