@@ -16,7 +16,7 @@ from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import AWAY_TIMEOUT, STUCK_AFTER, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC, expect_done, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
-from labkit.judge.working_process import ChildProcesses
+from labkit.judge.working_process import ChildProcesses, Suspect
 from labkit.words import plural
 
 FIRST_SECONDS, GOOD_SECONDS = 0.5, 0.2  # that the good tasks take
@@ -56,13 +56,7 @@ def _kill_children(
         watch = ProcessWatch(children.current)
         suspect.kill()
         kills += 1
-
-        def decided() -> bool:
-            suspect.watch.sample_if_due()  # noqa: B023
-            redelivered = history.held and not history.deliveries[-1].killed
-            return redelivered or program.ended or runner.given_up(history)
-
-        if not runner.wait_until(decided, STUCK_AFTER):
+        if not _reacts_to_kill(runner, program, suspect):
             what = f"it was still holding the task {STUCK_AFTER:g} s after the child process running it was killed"
             return warning(what, runner.advise("child", program)) if history.held else None
         if program.ended:
@@ -87,6 +81,18 @@ def _kill_children(
     outcome = _given_up(runner, history)
     expect_done(runner, runner.publish_new(1, GOOD_SECONDS), "child")
     return outcome.adding("Only the child process that was running the task was killed")
+
+
+def _reacts_to_kill(runner: TrialRunner, program: TappedProgram, suspect: Suspect) -> bool:
+    """Wait until the task is redelivered or given up, or the program exits. Return False if none of that happens."""
+    history = suspect.history
+
+    def reacted() -> bool:
+        suspect.watch.sample_if_due()
+        redelivered = history.held and not history.deliveries[-1].killed
+        return redelivered or program.ended or runner.given_up(history)
+
+    return runner.wait_until(reacted, STUCK_AFTER)
 
 
 def _kill_program(runner: TrialRunner, declared: bool) -> TrialResult:
