@@ -261,7 +261,7 @@ def _add_unnamed(columns: Columns, sample: pd.DataFrame, unknown: list[str]) -> 
     others = [name for name in unknown if name not in columns.names and not is_attribute(name)]
     if not columns.moments:
         # Dates that were left unread would turn a day's traffic into one burst.
-        unread = [name for name in sample if name not in columns.durations]
+        unread = [name for name in map(str, sample) if name not in columns.durations]
         if columns.durations and any(contents.may_hold_arrivals(name, sample[name]) for name in unread):
             raise columns.missing("when a task arrived", "arrival", "arrived")
     elif not columns.arrivals:
