@@ -97,7 +97,8 @@ def long_task(runner: TrialRunner) -> TrialResult:
     while not history.finished and 0 < missed() < MISSES and program.ended:
         program = runner.restart(program)
         runner.wait_until(decided, timeout)
-    if history.acknowledged and missed() and history.may_be_done(seconds or 0.0):
+    skipped = history.acknowledged and history.answered_after < (seconds or 0.0) / 2
+    if skipped and missed() and history.may_be_done(seconds or 0.0):
         what = "RabbitMQ missed its heartbeats and closed the connection, but the program remembered the task as done"
         return warning(what, runner.advise("heartbeat"))
     if history.acknowledged:

@@ -24,20 +24,20 @@ NOT_IDENTIFIED = (
     " so it only killed the whole program"
 )
 ATTEMPTS = 3
-FIRST_SECONDS, MAX_SECONDS = 1.0, 10.0  # of a task whose process is killed
+FIRST_SECONDS = 1.0  # of a task whose process is killed
 TOLERANCE = 0.5  # seconds by which a task that the parent does itself may be late
 
 
 def program_killed(runner: TrialRunner) -> TrialResult:
     """Kill one of two busy programs, and then the working child of the other one. Pass if no task is lost."""
-    programs = runner.start("Ada", "Ben")
+    children_of = {program: ChildProcesses(runner, program) for program in runner.start("Ada", "Ben")}
     histories = runner.publish_new(8, TASK_SECONDS)
     program, delivery = expect_held_task(runner)
     program.kill()
     if not runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT):
         return not_shown("RabbitMQ did not notice that the connection was lost")
-    (survivor,) = (other for other in programs if other is not program)
-    children = ChildProcesses(runner, survivor)
+    (survivor,) = (other for other in children_of if other is not program)
+    children = children_of[survivor]
     has_children = children.appear_during(histories)
     expect_done_after_fault(runner, program, "it was killed between two tasks")
     result = passed("its task was requeued, and the other worker did it: nothing is lost")
@@ -57,7 +57,7 @@ def program_killed(runner: TrialRunner) -> TrialResult:
         if attempt > 1 and suspect.done_by_another_process():
             outcome = "another child ran the task again"
             break
-        seconds = min(MAX_SECONDS, 2 * (suspect.delivery.answered - suspect.delivery.killed) + FIRST_SECONDS)
+        seconds = 2 * (suspect.delivery.answered - suspect.delivery.killed) + FIRST_SECONDS
     outcome = outcome or "the worker took long enough to have run the task again"
     expect_done(runner, runner.publish_new(1, TASK_SECONDS), "child")
     return result.adding(f"{CHILD_KILLED.capitalize()}, {outcome}")

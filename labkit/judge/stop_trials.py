@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import TaskDelivery, TriedTask
+from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import expect_done, expect_held_task, rejected_good_task
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
@@ -48,6 +48,12 @@ def program_stopped(runner: TrialRunner) -> TrialResult:
         return warning(what, runner.advise("stop", program))
     if delivery.answered < stopped:
         raise NothingTriedError("it got SIGTERM between two tasks")
+    hurried = [history for history in runner.log.tasks if _was_hurried(history)]
+    if len(hurried) == 1 and hurried[0].deliveries == [delivery] and not hurried[0].task.from_user:
+        what = (
+            f"on SIGTERM, it acknowledged its task without doing the work, after {duration(delivery.seconds)}"
+        )
+        return failed(what, runner.advise("stop", program))
     return passed("it finished its task and exited")
 
 
@@ -85,10 +91,20 @@ def _delivery_in_progress(runner: TrialRunner, program: TappedProgram) -> TaskDe
 
     Giving back a task that it hasn't started is the right thing to do, and says nothing about its work.
     """
-    while held := [delivery for delivery in runner.log.deliveries(program.wire) if delivery.held]:
-        if not runner.wait_until(lambda: held[0].answer, STARTING_SECONDS):
-            return held[0]
+    while True:
+        deliveries = runner.log.deliveries(program.wire)
+        oldest = next((delivery for delivery in deliveries if delivery.held), None)
+        if oldest is None:
+            break
+        began = max(oldest.time, *(delivery.answered for delivery in deliveries))
+        runner.pause(began + STARTING_SECONDS - time.perf_counter())
+        if oldest.held:
+            return oldest
     raise NothingTriedError("it finished its tasks before the judge could send SIGTERM")
+
+
+def _was_hurried(history: TriedTask) -> bool:
+    return history.answered_after < WHOLE_WORK * (history.task.seconds or 0.0)
 
 
 def _stop(runner: TrialRunner, program: TappedProgram, timeout: float) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.judge.frameworks import is_retry_queue, retry_destination
+from labkit.judge.frameworks import calls_another_task, is_retry_queue, retry_destination
 from labkit.judge.sample_tasks import SampleTask
 from labkit.tap import amqp_events
 from labkit.trial.wire_log import Listener, WireLog
@@ -200,7 +200,7 @@ class TaskLog:
         """Find out which task a program publishes again, perhaps with another number of attempts in it."""
         body = event.message.body
         held = [history for history, delivery in self._held.values() if delivery.wire is wire]
-        if not held:
+        if all(calls_another_task(event, history.task.body, history.task.properties) for history in held):
             return
         destination = event.routing_key or event.exchange
         own_queue = (event.exchange, event.routing_key) == ("", self.queue)

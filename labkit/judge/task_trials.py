@@ -9,6 +9,7 @@ from labkit.judge.unfinished import AUTOMATIC, expect_done, expect_held_task, to
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed
 from labkit.words import plural
 
+QUICK_SECONDS = 0.1  # a task that is answered sooner shows nothing
 WORK_SHARE = 0.5  # of the time that the first task took: a program that answers sooner has not worked
 
 # For the second worker to get anything, the first one must not hold all tasks.
@@ -94,7 +95,7 @@ def repeated_ids(runner: TrialRunner) -> TrialResult:
     (first,) = runner.publish_new(1, 0.5)
     expect_done(runner, [first])
     usual = first.answered_after
-    if usual < 0.1:
+    if usual < QUICK_SECONDS:
         return too_quick(runner)
     for same_message_id in (False, True):
         task = runner.source.with_known_ids(first.task, same_message_id=same_message_id)
@@ -134,7 +135,10 @@ def second_worker(runner: TrialRunner) -> TrialResult:
     held = sum(delivery.held for delivery in runner.log.deliveries(first.wire))
     unfinished = [task for task in runner.log.tasks if not task.finished]
     if not unfinished:
-        return too_quick(runner)
+        if max(history.answered_after for history in runner.log.tasks) < QUICK_SECONDS:
+            return too_quick(runner)
+        # The first one works on many tasks at a time, and has outrun the start of the second one.
+        unfinished = runner.publish_new(FIRST_TASKS, LATE_SECONDS, equal=True)
     single = runner.queue.settings(runner.declaration()).arguments.get("x-single-active-consumer")
     if single:
         first.kill()
@@ -146,12 +150,14 @@ def second_worker(runner: TrialRunner) -> TrialResult:
     if done := len(runner.log.deliveries(second.wire)):
         return passed(f"the second one did {done} of {len(runner.log.tasks)}")
     longest = max(history.task.seconds or LATE_SECONDS for history in unfinished)
-    # The first one may have done all of them at the same time.
-    if held < 3 or runner.log.last_progress - second_began < 2 * longest:
+    # The first one may have done all of them at the same time, or in several consumers with a modest prefetch each.
+    if held < 3 or runner.log.last_progress - second_began < 2 * longest or 0 < prefetch <= LARGE_PREFETCH:
         runner.publish_new(FIRST_TASKS, LATE_SECONDS, equal=True)
         expect_done(runner)
         if runner.log.deliveries(second.wire):
-            return passed("the first one does its tasks in parallel, and the second one gets new tasks")
+            return passed(
+                "the first one had taken all waiting tasks, and the second one got its share of new ones"
+            )
     what = f"the first one held {plural(held, 'task')} at a time, and the second one got none"
     if prefetch:
         return not_shown(f"{what}: the first one may hold {prefetch}", runner.advise("prefetch", second))

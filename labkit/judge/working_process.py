@@ -22,10 +22,11 @@ from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.log import ignoring
 
 TASK_SECONDS = 1.0
+MAX_SECONDS = 10.0
 MIN_SECONDS = 0.3  # a shorter task is over before its process can be found
 UNDER_WAY = 0.4  # share of a task's time after which its process is picked
 MARGIN = 1.0  # seconds that a task must be overdue to prove that the suspended process was working on it
-ATTEMPTS = 4
+STRETCHES = (1.0, 1.5, 2.5, 4.0)  # of the task in each attempt: on a busy machine, the search can be too slow
 LOOK_INTERVAL = 0.1  # seconds between two looks for child processes
 MAX_ACK_DELAY = 1.5  # seconds from the end of the work in a child to the parent's acknowledgement
 
@@ -81,8 +82,8 @@ class ChildProcesses:
 
     def appear_during(self, tasks: Sequence[TriedTask]) -> bool:
         """Return True if the program has a child process at some point while it works on these tasks."""
-        longest = max(history.task.seconds or TASK_SECONDS for history in tasks)
-        deadline = time.perf_counter() + longest + MARGIN
+        total = sum(history.task.seconds or TASK_SECONDS for history in tasks)
+        deadline = time.perf_counter() + total + MARGIN
         while not self.current():
             if time.perf_counter() > deadline or all(history.finished for history in tasks):
                 return False
@@ -96,9 +97,9 @@ class ChildProcesses:
         """
         if not self._usual_seconds and not self._measure_a_task():
             return None
-        for _ in range(ATTEMPTS):
+        for stretch in STRETCHES:
             watch = ProcessWatch(self.current)
-            history = self._publish(seconds)
+            history = self._publish(min(MAX_SECONDS, stretch * seconds))
             if not self._runner.wait_until(lambda: history.deliveries, STUCK_AFTER):  # noqa: B023
                 return None
             suspect = self.suspect(watch, history)

@@ -124,11 +124,16 @@ def test_the_heartbeat_is_that_of_the_consuming_connection():
 
 
 def test_a_failed_dramatiq_task_is_followed_to_its_retry_queue(log, listen):
-    _, task = log.add([SampleTask(b'{"message_id": "m1"}'), SampleTask(b'{"message_id": "m2"}')])
-    listen(delivered(b'{"message_id": "m1"}', 2))
+    _, task = log.add(
+        [
+            SampleTask(b'{"actor_name": "send", "message_id": "m1"}'),
+            SampleTask(b'{"actor_name": "send", "message_id": "m2"}'),
+        ]
+    )
+    listen(delivered(b'{"actor_name": "send", "message_id": "m1"}', 2))
     for event in (
         delivered(task.task.body),
-        published(b'{"message_id": "m2", "retries": 1}', "jobs.DQ"),
+        published(b'{"actor_name": "send", "message_id": "m2", "retries": 1}', "jobs.DQ"),
         ACK,
     ):
         listen(event)
