@@ -160,3 +160,28 @@ def test_routes_do_not_change_while_missing_tasks_are_looked_for(monkeypatch):
         assert found == ([],), "another thread changed the routes"
         [thread.join() for thread in threads]
         assert changed == [True]
+
+
+def test_a_task_is_followed_through_delay_queues_that_route_by_its_key(
+    tap, ledger, connect, channel, new_queue
+):
+    """Celery delays tasks for quorum queues this way."""
+    first, second, last = new_queue(), new_queue(), new_queue()
+    publisher = connect("publisher").channel()
+    for queue, next_exchange in ((last, None), (second, last), (first, second)):
+        publisher.exchange_declare(queue, "topic", auto_delete=True)
+        arguments = {"x-dead-letter-exchange": next_exchange} if next_exchange else {}
+        publisher.queue_declare(queue, durable=True, arguments=arguments)
+        publisher.queue_bind(queue, queue, "1.#")
+    publisher.basic_publish(first, "1.emails", b"later")
+
+    def end_delay(queue, next_queue):
+        with tap._missing._lock:  # no check may see the message between two queues
+            delivery = until(lambda: channel.basic_get(queue)[0], "the message")
+            channel.basic_reject(delivery.delivery_tag, requeue=False)
+            until(lambda: channel.queue_declare(next_queue, passive=True).method.message_count, "the move")
+        tap.find_missing()
+        return list(ledger.outcomes().values())
+
+    assert end_delay(first, second) == [Outcome.WAITING]
+    assert end_delay(second, last) == [Outcome.DEAD_LETTERED]
