@@ -56,6 +56,8 @@ def run(args: argparse.Namespace) -> int:
             now, stuck = _wait_for_long_tasks(looks, before, now, stuck)
         queues = {name: queue for look in looks for name, queue in look.queues().items()}
         workers = [channel for look in looks for channel in look.api.channels() if channel.consumer_count]
+    if args.queue:
+        workers = [worker for worker in workers if args.queue in worker.queues]
     _print_tables(queues, workers, before, now)
     return 1 if _print_alerts(before, now, stuck) else 0
 

@@ -97,6 +97,7 @@ def test_a_task_that_takes_ten_seconds_is_not_an_alert(holding, monkeypatch, cap
     assert status == 0, printed
     assert "in case a task is slow" in printed
     assert "acked in 10 s" in printed
+    assert "stuck" not in printed
 
 
 def test_queues_in_use_come_first_and_the_others_show_which_lesson_has_them(broker, channel, new_queue):

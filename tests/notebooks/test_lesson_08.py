@@ -212,7 +212,7 @@ def test_each_metric_in_the_table_is_at_the_endpoint_that_it_names(lab):
         pytest.skip("RabbitMQ 3 has no counters per queue.")
     text = cell_source("counter-how")
     rows = re.findall(r"`(rabbitmq_\w+)`.* \| `(/metrics[/\w]*)` \|", text)
-    families = re.search(r"family: \[(.+)\]", text)[1].split(", ")
+    families = re.findall(r"- (\w+_metrics)$", text, re.M)
     queue = lab.queue("table")
     lab.workers(1, queue, loads=False)
     lab.publish(queue, tasks.equal(1, cost=0))
