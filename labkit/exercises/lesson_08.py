@@ -76,6 +76,7 @@ def _measured() -> dict[str, tuple[Snapshot, Snapshot]]:
                 # channel is open.
                 channel.basic_publish("", queue, b"")
                 method, _, _ = channel.basic_get(queue)
+                assert method is not None and method.delivery_tag is not None
                 channel.basic_ack(method.delivery_tag)
                 lab.workers(1, queue, ack=ack, loads=False)
                 if count:
