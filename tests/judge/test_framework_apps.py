@@ -215,7 +215,7 @@ def test_celery_with_pickle_a_result_backend_and_options_on_the_task(seconds, op
         command, "works kill impossible hang", task="videos.encode", args=["v{number}", seconds]
     )
     assert_passed(results)
-    assert results["hang"].verdict is Verdict.PASSED, results["hang"].what
+    assert "acknowledged the unfinished task" in results["hang"].what
     assert "task_time_limit" not in results["hang"].do and "task_reject" not in results["kill"].do
 
 

@@ -42,9 +42,21 @@ def _start(worker: Any) -> None:
     )
     if name:
         _slow_down(broker.actors[name])
+    _declare_in_turn(broker, queues)
     _original_start(worker)
     if name and broker.actors[name].queue_name in queues:
         _publish_calls(broker.actors[name])
+
+
+def _declare_in_turn(broker: Any, queues: list[str]) -> None:
+    """Declare the queues before the consumer threads race to do so. In each trial, none of them exists yet."""
+    try:
+        for queue in queues:
+            broker.declare_queue(queue, ensure=True)
+    except dramatiq.DramatiqError:
+        return  # the consumers try again, and log the reason
+    finally:
+        del broker.connection  # this thread wouldn't send heartbeats on it
 
 
 def _function_name(actor: Any) -> str:
