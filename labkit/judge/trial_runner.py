@@ -12,6 +12,7 @@ from pika.exceptions import AMQPError
 
 from labkit.errors import CancelledError, LabError
 from labkit.judge.advice import advice
+from labkit.judge.frameworks import is_helper_queue
 from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.sample_tasks import FILLER_SECONDS, SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
@@ -136,7 +137,10 @@ class TrialRunner:
 
         def refused() -> tuple[int, str] | None:
             code, queue = program.refusal or (0, "")
-            curable = queue == self.log.queue or (code == NOT_FOUND and self.queue.is_free(queue))
+            # A framework that declares its queues in several threads may find one missing for a moment.
+            transient = is_helper_queue(queue) or self.queue.known.declared_by_program
+            missing = code == NOT_FOUND and self.queue.is_free(queue) and not transient
+            curable = queue == self.log.queue or missing
             return (code, queue) if again and curable else None
 
         def decided() -> object:

@@ -199,6 +199,20 @@ def test_without_virtual_hosts_a_fixed_queue_is_used_and_deleted_only_if_it_is_n
         assert {queue.name for queue in api.queues()} == before
 
 
+@pytest.mark.night
+def test_a_missing_retry_queue_of_a_framework_is_not_taken_for_the_task_queue(broker, program):
+    lines = """
+    asked = False
+    def consume(self, connection):
+        if not self.asked:
+            self.asked = True
+            connection.channel().queue_declare(f"{self.queue}.DQ", passive=True)
+        super().consume(connection)
+"""
+    finding = finding_of(program(lines), "works", broker=broker)
+    assert finding.verdict is Verdict.PASSED, finding
+
+
 def test_a_program_may_count_dots(broker, program):
     lines = """
     def work(self, body):
