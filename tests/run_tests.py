@@ -26,7 +26,7 @@ OF_KERNELS = (
 )
 MORE = """
 These were the quick tests. For more:
-  python3 -m labkit test --all          everything, about 16 minutes on two cores
+  python3 -m labkit test --all          everything, about 18 minutes on two cores
   python3 -m labkit test tests/ledger   one folder, file or test; takes every argument of pytest"""
 
 
