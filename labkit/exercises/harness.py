@@ -55,6 +55,7 @@ class FunctionRun:
         self.channels: list[Any] = []
         self.call: Call | None = None
         self.in_callback, self.last_callback = False, 0.0  # if one runs, and when the last one ended
+        self.finished_callbacks = 0
 
 
 class Trial:
@@ -222,6 +223,7 @@ class Trial:
                 raise
             finally:
                 program.in_callback, program.last_callback = False, time.perf_counter()
+                program.finished_callbacks += 1
 
         return on_message
 

@@ -53,13 +53,13 @@ def on_message(answer: Function) -> str:
             acks += 1
             acknowledge(*arguments, **named)
 
+        def all_processed() -> bool:
+            # Silence alone doesn't show it: this process may have stalled with callbacks still waiting.
+            delivered = max(_MESSAGES, len(trial.wire.all(amqp_events.Delivered)))
+            return trial.program.finished_callbacks >= delivered and trial.quiet(2 * SETTLING_TIME)
+
         channel.basic_ack = basic_ack
-        trial.consume(
-            until=lambda: (
-                len(trial.wire.all(amqp_events.Delivered)) >= _MESSAGES and trial.quiet(2 * SETTLING_TIME)
-            ),
-            function=lambda: channel.basic_consume(queue, answer),
-        )
+        trial.consume(until=all_processed, function=lambda: channel.basic_consume(queue, answer))
         cancelled = trial.wire.all(amqp_events.Unsubscribed)
         trial.end_program()
         trial.wait_until(lambda: not trial.consumer_count(queue), 2)

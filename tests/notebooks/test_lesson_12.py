@@ -1,5 +1,6 @@
 """The checks of lesson 12 refuse typical mistakes and accept right answers."""
 
+import time
 from types import SimpleNamespace
 
 import nbformat
@@ -10,7 +11,7 @@ from lessons import FOLDER
 from waiting import until
 
 from labkit import lesson, tasks
-from labkit.exercises import Mark, answers_12, lesson_12
+from labkit.exercises import Mark, answers_12, harness, lesson_12
 
 
 @pytest.mark.parametrize("way", ["reuse both", "new channels", "new connections"])
@@ -80,6 +81,19 @@ def test_messages_that_could_not_be_redelivered_do_not_count_as_acknowledged(las
             channel.basic_cancel(channel.consumer_tags[0])
 
     refused(lesson_12.on_message, on_message, "end the subscription")
+
+
+def test_a_stall_between_two_callbacks_does_not_end_the_check(broker, monkeypatch):
+    quiet = harness.Trial.quiet
+    # After a garbage collection or on a busy machine, a short silence has always passed.
+    monkeypatch.setattr(harness.Trial, "quiet", lambda trial, seconds: seconds < 0.5 or quiet(trial, seconds))
+
+    def on_message(channel, method, properties, body):
+        time.sleep(0.02)
+        if method.delivery_tag % 10 == 0:
+            channel.basic_ack(method.delivery_tag, multiple=True)
+
+    accepted(lesson_12.on_message, on_message)
 
 
 def test_one_acknowledgement_for_all_thirty_is_accepted(broker):
