@@ -6,7 +6,7 @@ cell's id is stored with it, because VS Code sends the kernel a cell's metadata 
 
 import json
 
-from lessons import LESSONS
+from support.lessons import LESSONS
 
 from labkit.lesson.kept_programs import digest
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import hypothesis
 import pika.exceptions
 import pytest
-from parallel import order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
+from support.parallel import order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
 
 ROOT = Path(__file__).resolve().parents[1]
 gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time

@@ -9,7 +9,7 @@ import uuid
 from pathlib import Path
 
 import psutil
-import several_brokers
+from support import several_brokers
 
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import arguments

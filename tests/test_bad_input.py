@@ -10,10 +10,10 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from command_line import labkit_here
-from family import started
-from servers import Server, cut_off, saying
-from waiting import until
+from support.command_line import labkit_here
+from support.processes import started
+from support.servers import Server, cut_off, saying
+from support.waiting import until
 
 from labkit import tasks
 from labkit.clients.producer import Producer

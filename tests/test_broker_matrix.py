@@ -5,9 +5,8 @@ import sys
 from pathlib import Path
 from types import SimpleNamespace
 
-import fake_machine
 import pytest
-import several_brokers
+from support import fake_machine, several_brokers
 
 from labkit import brokers
 from labkit.errors import SetupError

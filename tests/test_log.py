@@ -4,8 +4,8 @@ import subprocess
 import sys
 
 import pytest
-from terminal import variables
-from waiting import PATIENCE
+from support.terminal import variables
+from support.waiting import PATIENCE
 
 from labkit.log import ignoring
 

@@ -2,9 +2,9 @@
 
 import pika
 import pytest
-from command_line import labkit_here
-from servers import Server, cut_off, server
-from waiting import PATIENCE
+from support.command_line import labkit_here
+from support.servers import Server, cut_off, server
+from support.waiting import PATIENCE
 
 from labkit import tasks
 from labkit.brokers.remote_broker import RemoteBroker

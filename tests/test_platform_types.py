@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 import pytest
-from terminal import ROOT
+from support.terminal import ROOT
 
 PLATFORMS = ("linux", "win32", "darwin")
 

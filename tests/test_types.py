@@ -9,8 +9,8 @@ import sys
 
 import nbformat
 import pytest
-from lessons import LESSONS
-from released.history import RELEASES, ROOT, WRITES, code_cells, lessons, released
+from support.lessons import LESSONS
+from support.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
 
 from labkit.exercises import Mark, lesson_01, lesson_02
 

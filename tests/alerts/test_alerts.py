@@ -5,7 +5,7 @@ import time
 from dataclasses import replace
 
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.alerts import RULES, Detection, MetricsReader, Snapshot, Watcher, named

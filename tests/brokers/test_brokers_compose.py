@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import psutil
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import brokers
 from labkit.brokers import compose_broker, node_config

@@ -8,8 +8,8 @@ import pika
 import pika.exceptions
 import pytest
 from pika.adapters.utils.connection_workflow import AMQPConnectorException
-from servers import Server, saying, server
-from waiting import FOREVER, until
+from support.servers import Server, saying, server
+from support.waiting import FOREVER, until
 
 from labkit import brokers, management
 from labkit.brokers import remote_broker

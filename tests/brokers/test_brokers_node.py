@@ -17,8 +17,8 @@ from types import SimpleNamespace
 import pika
 import pytest
 from conftest import not_to_be_had
-from family import dead, listening
-from waiting import until
+from support.processes import dead, listening
+from support.waiting import until
 
 from labkit import brokers, management
 from labkit.brokers import first_boot, node_config, ports

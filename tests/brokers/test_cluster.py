@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from family import listening
-from production.deployment import Deployment
-from waiting import PATIENCE, until
+from support.deployment import Deployment
+from support.processes import listening
+from support.waiting import PATIENCE, until
 
 from labkit import brokers, management, tasks
 from labkit.bench import cluster as cluster_bench

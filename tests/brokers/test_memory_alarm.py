@@ -6,7 +6,7 @@ import sys
 import pika
 import pytest
 from pika.exceptions import ConnectionBlockedTimeout
-from waiting import until
+from support.waiting import until
 
 from labkit.brokers.faults import can_alarm, memory_alarm
 from labkit.brokers.remote_broker import RemoteBroker

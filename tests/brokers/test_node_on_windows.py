@@ -9,10 +9,10 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-import stub_rabbitmq
 from conftest import not_to_be_had
-from family import dead
-from waiting import until
+from support import stub_rabbitmq
+from support.processes import dead
+from support.waiting import until
 
 from labkit.brokers import node_config, node_control, private_broker
 from labkit.brokers.private_broker import PrivateBroker

@@ -13,11 +13,11 @@ from pathlib import Path
 
 import psutil
 import pytest
-import stub_rabbitmq
 from conftest import not_to_be_had
-from family import dead
 from jupyter_client.manager import start_new_kernel
-from waiting import PATIENCE, until
+from support import stub_rabbitmq
+from support.processes import dead
+from support.waiting import PATIENCE, until
 
 from labkit import brokers
 from labkit.brokers import ports

@@ -6,7 +6,7 @@ import uuid
 import pika.exceptions
 import pytest
 import requests
-from waiting import FOREVER
+from support.waiting import FOREVER
 
 from labkit import brokers
 from labkit.brokers.connection import explain

@@ -11,16 +11,14 @@ import subprocess
 import sys
 from functools import cache
 
-import foreigners
 import numpy as np
 import pytest
-import sampled_runs
-import simulated_runs
-from counting import steps
-from drawings import words, written
 from matplotlib.collections import PolyCollection
 from matplotlib.colors import to_hex
 from PIL import Image
+from support import sampled_runs, simulated_runs, tapped_runs
+from support.chart_text import words, written
+from support.counting import steps
 
 from labkit import charts
 from labkit.alerts import Detection
@@ -163,19 +161,19 @@ CHARTS = {
         a=[65_535, 12, 64_000] * 20, ready=range(9_876_543, 9_876_603), final=[Load("a", 9_876_543, 9_876_543, 1)])),
     "loads, none": lambda: charts.loads(RunBuilder().build()),
     "timeline, two runs of three": lambda: charts.timeline([even(3, 2, "short"), even(3, 6, "long")]),
-    "timeline, foreign, two runs": lambda: charts.timeline([foreigners.outage(), foreigners.killed()]),
+    "timeline, foreign, two runs": lambda: charts.timeline([tapped_runs.outage(), tapped_runs.killed()]),
     "timeline, even": lambda: charts.timeline(even()),
     "timeline, crash": lambda: charts.timeline(crashed()),
     "timeline, lost": lambda: charts.timeline(crashed("automatic")),
     "timeline, restart": lambda: charts.timeline(restarted()),
     "timeline, side by side": lambda: charts.timeline([even(2, name=LONG * 3), crashed(), restarted()]),
     **{f"timeline, {n} workers": lambda n=n: charts.timeline(many(n, name=LONG)) for n in (1, 2, 16, 17, 64)},
-    **{f"timeline, foreign, {run.__name__}": lambda run=run: charts.timeline(run()) for run in foreigners.ALL},
-    "timeline, foreign, many at a time": lambda: charts.timeline(foreigners.several(250)),
-    "timeline, foreign, early": lambda: charts.timeline(foreigners.early(LONG)),
-    "timeline, foreign, side by side": lambda: charts.timeline([run() for run in foreigners.ALL]),
-    "comparison, foreign": lambda: charts.comparison([run() for run in foreigners.ALL]),
-    "timeline, foreign, outage": lambda: charts.timeline(foreigners.outage()),
+    **{f"timeline, foreign, {run.__name__}": lambda run=run: charts.timeline(run()) for run in tapped_runs.ALL},
+    "timeline, foreign, many at a time": lambda: charts.timeline(tapped_runs.several(250)),
+    "timeline, foreign, early": lambda: charts.timeline(tapped_runs.early(LONG)),
+    "timeline, foreign, side by side": lambda: charts.timeline([run() for run in tapped_runs.ALL]),
+    "comparison, foreign": lambda: charts.comparison([run() for run in tapped_runs.ALL]),
+    "timeline, foreign, outage": lambda: charts.timeline(tapped_runs.outage()),
     "timeline, none": lambda: charts.timeline(Ledger()),
     "backlog, restart": lambda: charts.backlog(restarted()),
     "backlog, crowd": lambda: charts.backlog([many(64, name=LONG), restarted()]),

@@ -5,7 +5,7 @@ import sys
 
 import pika.exceptions
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import charts
 from labkit.charts import timeline_text

@@ -5,10 +5,10 @@ from dataclasses import replace
 from xml.etree import ElementTree
 
 import pytest
-import simulated_runs
-from drawings import words, written
 from matplotlib.colors import to_hex
-from simulated_runs import simulated, took, workload
+from support import simulated_runs
+from support.chart_text import words, written
+from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
 from labkit.charts.colours import SERIES, VERMILLION

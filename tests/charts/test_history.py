@@ -1,8 +1,8 @@
 """A timeline's title and sentence say what happened to the tasks, and nothing that the ledger cannot know."""
 
-import foreigners
 import pytest
-from drawings import words
+from support import tapped_runs
+from support.chart_text import words
 
 from labkit.charts import backlog, comparison, timeline
 from labkit.charts.chart_input import chart_inputs
@@ -33,7 +33,7 @@ def tasks_of_two(*events):
     """Return the ledger of two clients with automatic acknowledgements that were handed six tasks."""
     rows = [(0, "one", "on", "handed over"), (0, "two", "on", "handed over")]
     rows += [(0.01 * n, ("one", "two")[n % 2], "to", n) for n in range(1, 7)]
-    return foreigners.ledger(*rows, *events, published=7)
+    return tapped_runs.ledger(*rows, *events, published=7)
 
 
 # What each test is about: the ledger, the title, and the end or another part of the sentence.
@@ -54,7 +54,7 @@ SAID = {
         "No task was lost. Acknowledged by other consumers: task 2.",
     ),
     "a killed client": (
-        foreigners.killed(),
+        tapped_runs.killed(),
         "worker.py 2 disconnected unexpectedly; 1 task was redelivered",
         "In 6.0 s, worker.py acknowledged 3 tasks and was holding work 100% of the time; worker.py 2 acknowledged "
         "1 task and was holding work 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
@@ -62,7 +62,7 @@ SAID = {
         "No task is known to be lost.",
     ),
     "a loop is one task": (
-        foreigners.ledger(
+        tapped_runs.ledger(
             (0, "a", "on", "foreign"), (0, None, "publish", 1), (0.5, "a", "to", 1), (0.6, "a", "requeue", 1),
             *((n, "a", *event) for n in range(1, 51) for event in (("again", 1), ("requeue", 1))), (60, "a", "cut"),
         ),
@@ -70,24 +70,24 @@ SAID = {
         "a lost the connection at 60.0 s (for an unknown reason).",
     ),
     "automatic acknowledgements prove nothing": (
-        foreigners.handed_over(),
+        tapped_runs.handed_over(),
         "auto.py disconnected unexpectedly; 1 task was redelivered; the outcome of 14 tasks is unknown",
         "auto.py received 14 tasks with automatic acks",
     ),
     "a swallowed acknowledgement": (
-        foreigners.swallowed(),
+        tapped_runs.swallowed(),
         "a.py lost the connection; 1 task was redelivered and may have been processed twice",
         "Redelivered: task #2; the lab can't see whether the work had already been done.",
     ),
     "a rejected task": (
-        foreigners.ledger(
+        tapped_runs.ledger(
             (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "reject", 1), (2, "a", "crash"), published=1
         ),
         "The only task was lost, and a disconnected unexpectedly",
         "Lost: task #1. 1 delivery was rejected.",
     ),
     "nothing is acknowledged": (
-        foreigners.forgetful(),
+        tapped_runs.forgetful(),
         "1 worker acknowledged no tasks in",
         "003.py acknowledged no tasks and was holding work 100% of the time.",
     ),
@@ -97,7 +97,7 @@ SAID = {
         "one disconnected unexpectedly at",
     ),
     "a client leaves before it acknowledges": (
-        foreigners.ledger(
+        tapped_runs.ledger(
             (0, "a", "on", "foreign 1"), (0, "b", "on", "foreign 1"), (0, "a", "to", 1), (0, "a", "to", 2),
             (0, "b", "to", 3), (1, "a", "ack", 1), (1.1, "a", "stop"), (2, "b", "ack", 3), (2, "b", "again", 2),
             (3, "b", "ack", 2), published=3,
@@ -105,14 +105,14 @@ SAID = {
         "a stopped, and 1 task was redelivered",
         "a stopped at 1.1 s. Redelivered: task #2",
     ),
-    "the lab's clean-up": (foreigners.cleared_away(), "1 worker acknowledged 1 task in 2.0 s", "of the time."),
+    "the lab's clean-up": (tapped_runs.cleared_away(), "1 worker acknowledged 1 task in 2.0 s", "of the time."),
     "workers of both kinds": (
-        foreigners.two_at_once(),
+        tapped_runs.two_at_once(),
         "2 workers processed or acknowledged 4 tasks in 3.0 s",
         "Ada processed 1 task and was busy 100% of the time; node acknowledged 3 tasks and was holding work",
     ),
     "a redelivery loop": (
-        foreigners.ledger(
+        tapped_runs.ledger(
             (0, "ada", "on", "foreign 1"),
             *((at + late, "ada", what, 1) for at in range(30) for late, what in ((0, "again"), (0.5, "requeue"))),
             published=5,
@@ -134,10 +134,10 @@ def test_title_and_sentence_say_what_happened(name):
 @pytest.mark.parametrize(
     ("run", "never"),
     [
-        (foreigners.handed_over, ["lost", "done", "busy", "idle", "processed"]),
-        (foreigners.cleared_away, ["unexpectedly", "crashed", "stopped"]),
-        (foreigners.two_at_once, ["parallel"]),  # the parallelism was given
-        (foreigners.swallowed, ["crashed"]),
+        (tapped_runs.handed_over, ["lost", "done", "busy", "idle", "processed"]),
+        (tapped_runs.cleared_away, ["unexpectedly", "crashed", "stopped"]),
+        (tapped_runs.two_at_once, ["parallel"]),  # the parallelism was given
+        (tapped_runs.swallowed, ["crashed"]),
     ],
 )
 def test_nothing_is_said_that_the_ledger_cannot_know(run, never):
@@ -153,7 +153,7 @@ def test_a_timeline_without_workers_says_that_tasks_were_done_elsewhere():
 
 
 def test_times_of_tasks_that_wait_in_a_client_are_on_the_charts_time_axis():
-    run = foreigners.ledger(
+    run = tapped_runs.ledger(
         (0, "a.py", "on", "foreign 1"), (5, None, "publish", 1), (5, None, "publish", 2), (5, "a.py", "to", 1),
         (5, "a.py", "to", 2), (6, "a.py", "ack", 1), (7, "a.py", "ack", 2),
     )  # fmt: skip
@@ -163,15 +163,15 @@ def test_times_of_tasks_that_wait_in_a_client_are_on_the_charts_time_axis():
 
 def test_the_sentence_has_the_parallelism_that_the_acknowledgements_prove():
     held = "celery held up to 5 tasks at a time and worked on at least 2 in parallel. The lab can't see"
-    assert held in texts_of(foreigners.several())[1]
-    in_turn = foreigners.ledger(
+    assert held in texts_of(tapped_runs.several())[1]
+    in_turn = tapped_runs.ledger(
         (0, "a", "on", "foreign"), (0, "a", "to", 1), (0, "a", "to", 2), (1, "a", "ack", 1)
     )
     assert "a held up to 2 tasks at a time. The lab can't see" in texts_of(in_turn)[1]
 
 
 def test_a_disconnected_worker_that_holds_tasks_is_shown_as_unknown_and_not_as_idle():
-    chart = timeline(foreigners.outage())
+    chart = timeline(tapped_runs.outage())
     assert (
         chart.title
         == "The broker was down for 4.0 s; 3 tasks were redelivered and may have been processed twice"
@@ -181,7 +181,7 @@ def test_a_disconnected_worker_that_holds_tasks_is_shown_as_unknown_and_not_as_i
 
 
 def test_a_worker_that_holds_nothing_during_an_outage_is_not_shown_as_unknown():
-    ledger = foreigners.ledger(
+    ledger = tapped_runs.ledger(
         (0, "Ada", "on", "foreign 1"),
         (0, "Ada", "to", 1),
         (1, "Ada", "ack", 1),
@@ -196,7 +196,7 @@ def test_a_worker_that_holds_nothing_during_an_outage_is_not_shown_as_unknown():
 
 
 def test_two_acknowledgements_are_not_called_done_twice():
-    ledger = foreigners.ledger(
+    ledger = tapped_runs.ledger(
         (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "ack", 1), (1, "a", "again", 1), (2, "a", "ack", 1)
     )  # fmt: skip
     assert texts_of(ledger)[1].endswith("1 task was acknowledged twice.")
@@ -204,7 +204,7 @@ def test_two_acknowledgements_are_not_called_done_twice():
 
 def test_a_worker_that_disconnects_at_the_end_is_not_mentioned():
     rows = (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "ack", 1), (1.1, "a", "stop")
-    assert "stopped" not in texts_of(foreigners.ledger(*rows, published=1))[1]
+    assert "stopped" not in texts_of(tapped_runs.ledger(*rows, published=1))[1]
 
 
 def test_the_sentence_has_the_start_and_the_end_of_a_pause():
@@ -220,7 +220,7 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
 
 
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
-    chart = comparison({"a": foreigners.killed(), "b": foreigners.swallowed()})
+    chart = comparison({"a": tapped_runs.killed(), "b": tapped_runs.swallowed()})
     assert "Holding tasks: 50% to 100% with “a”" in chart.sentence
     assert "a task counts as finished when it is acknowledged" in chart.sentence
     written = words(chart)
@@ -230,7 +230,7 @@ def test_a_comparison_of_clients_outside_the_lab_never_says_done():
 
 @pytest.mark.parametrize(
     ("run", "words"),
-    [(foreigners.killed, "disconnected unexpectedly"), (foreigners.swallowed, "lost the connection")],
+    [(tapped_runs.killed, "disconnected unexpectedly"), (tapped_runs.swallowed, "lost the connection")],
 )
 def test_a_backlog_does_not_say_that_a_client_outside_the_lab_crashed(run, words):
     samples = [Sample(0.0 + at, (), 1, 0) for at in range(8)]
@@ -242,20 +242,20 @@ def test_the_legend_only_has_styles_that_occur():
     def keys(run):
         return {text.get_text() for text in timeline(run()).legends[0].get_texts()}
 
-    assert keys(foreigners.killed) >= {
+    assert keys(tapped_runs.killed) >= {
         "acknowledged",
         "redelivered",
         "never acknowledged",
         "disconnected unexpectedly",
     }
-    assert "held" in keys(foreigners.several) and "held, redelivered" in keys(foreigners.several)
-    assert {"delivered with auto-ack", "redelivered with auto-ack"} <= keys(foreigners.handed_over)
-    assert {"done / acknowledged", "in the worker's buffer"} <= keys(foreigners.two_at_once)
-    assert not {"delivered with auto-ack", "unknown", "held", "crash"} & keys(foreigners.killed)
+    assert "held" in keys(tapped_runs.several) and "held, redelivered" in keys(tapped_runs.several)
+    assert {"delivered with auto-ack", "redelivered with auto-ack"} <= keys(tapped_runs.handed_over)
+    assert {"done / acknowledged", "in the worker's buffer"} <= keys(tapped_runs.two_at_once)
+    assert not {"delivered with auto-ack", "unknown", "held", "crash"} & keys(tapped_runs.killed)
 
 
 def test_the_timeline_has_the_reason_of_every_closure_also_for_publishers():
-    run = foreigners.ledger((0, "a.py", "on", "foreign 1"), (0, "a.py", "to", 1), published=1)
+    run = tapped_runs.ledger((0, "a.py", "on", "foreign 1"), (0, "a.py", "to", 1), published=1)
     run = Ledger.from_events(
         [
             *((one.time, one.kind, one.task_id, one.worker, one.note, one.delivery) for one in run.events()),
@@ -277,7 +277,7 @@ def test_a_worker_that_acknowledges_at_once_is_marked_on_the_timeline():
     one_by_one = [
         (n + late, "a.py", what, n) for n in (1, 2, 3) for late, what in ((0, "to"), (0.002, "ack"))
     ]
-    chart = timeline(foreigners.ledger((0, "a.py", "on", "foreign 1"), *one_by_one, published=3))
+    chart = timeline(tapped_runs.ledger((0, "a.py", "on", "foreign 1"), *one_by_one, published=3))
     written = set(words(chart))
     assert any("acknowledges 2 ms after delivery, so the bars may not show" in text for text in written)
     assert "acknowledges 2 ms after delivery" in chart.sentence

@@ -5,9 +5,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from drawings import words
 from matplotlib.colors import to_hex
-from sampled_runs import (
+from support.chart_text import words
+from support.sampled_runs import (
     GONE,
     SILENT,
     automatic,

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from simulated_runs import took
+from support.simulated_runs import took
 
 from labkit import charts
 from labkit.errors import UsageError

@@ -7,10 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pika
 import pytest
-from kernels import core, kernel_of, run
 from nbclient import NotebookClient
-from servers import free_port
-from waiting import until
+from support.kernels import core, kernel_of, run
+from support.servers import free_port
+from support.waiting import until
 
 from labkit import management
 from labkit.brokers import connect

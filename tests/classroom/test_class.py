@@ -11,12 +11,12 @@ import nbformat
 import psutil
 import pytest
 import requests
-import strangers
-from browsing import READY, run_all
-from command_line import labkit_here
-from servers import free_port
-from terminal import Program
-from waiting import until
+from support import anonymous_requests
+from support.browsing import READY, run_all
+from support.command_line import labkit_here
+from support.servers import free_port
+from support.terminal import Program
+from support.waiting import until
 
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.classroom import join_class, teacher_page
@@ -53,7 +53,7 @@ def school(tmp_path_factory):
     asks.metadata["kernelspec"] = {"name": "python3", "display_name": "Python 3"}
     (work := home / ".labkit" / "class" / "work" / "learner-01").mkdir(parents=True)
     nbformat.write(asks, work / "asks.ipynb")
-    (work / strangers.PRIVATE_PICTURE).write_bytes(b"the learner's own")
+    (work / anonymous_requests.PRIVATE_PICTURE).write_bytes(b"the learner's own")
     (work.parent / BROKEN).touch()
     options = ["--allow-root"] if os.geteuid() == 0 else []
     command = [sys.executable, "-c", CLASS, "--lan", "--learners", 2, *options]
@@ -84,11 +84,13 @@ def test_a_server_that_fails_is_named_and_does_not_end_the_class(school):
 
 def test_behind_the_hub_a_stranger_is_refused_whatever_the_method_and_the_spelling(school):
     server = f"{school.address}/user/learner-01"
-    script = strangers.send(server, "GET", f"labkit/management/{school.management}/js/main.js")
+    script = anonymous_requests.send(server, "GET", f"labkit/management/{school.management}/js/main.js")
     assert script.status == 200, "the requests do reach the learner's management proxy"
-    assert strangers.open_doors(server, school.management) == {}
-    for method in strangers.METHODS:
-        assert strangers.is_refused(strangers.send(school.address, method, join_class.PATH.lstrip("/")))
+    assert anonymous_requests.open_doors(server, school.management) == {}
+    for method in anonymous_requests.METHODS:
+        assert anonymous_requests.is_refused(
+            anonymous_requests.send(school.address, method, join_class.PATH.lstrip("/"))
+        )
 
 
 @pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")

@@ -10,8 +10,8 @@ import sys
 
 import pika
 import pytest
-from servers import free_port
-from waiting import until
+from support.servers import free_port
+from support.waiting import until
 
 from labkit import management
 from labkit.brokers import connect

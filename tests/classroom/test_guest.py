@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from command_line import labkit_here
-from servers import Server, free_port, saying
+from support.command_line import labkit_here
+from support.servers import Server, free_port, saying
 
 from labkit.classroom import join_class, tls_proxy
 from labkit.commands import start_command

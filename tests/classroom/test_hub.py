@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import psutil
 import pytest
 import urllib3
-from servers import free_port
-from terminal import Program
-from waiting import FOREVER, PATIENCE, until
+from support.servers import free_port
+from support.terminal import Program
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.classroom import hub
 from labkit.classroom.hub import MAX_STARTS, HubApi

@@ -6,10 +6,10 @@ from urllib.parse import quote
 
 import pytest
 import requests
-import strangers
-from servers import free_port
-from terminal import Program
-from waiting import PATIENCE, until
+from support import anonymous_requests
+from support.servers import free_port
+from support.terminal import Program
+from support.waiting import PATIENCE, until
 
 from labkit import management
 from labkit.brokers import connect
@@ -21,7 +21,7 @@ TOKEN = "secret"
 QUEUE = "jobs / of <Ada>"
 READ_JUPYTERS_API = "fetch('/api/contents').then((answer) => answer.status, () => 'refused')"
 PUBLIC_HANDLERS = {
-    # They check a ticket, an empty allowlist and the login themselves; strangers.py tries each of them.
+    # They check a ticket, an empty allowlist and the login themselves; anonymous_requests.py tries each of them.
     "labkit.classroom.management_proxy.PartOfPage",
     "voila.static_file_handler.AllowListFileHandler",
     "jupyter_server.base.handlers.PrometheusMetricsHandler",
@@ -45,7 +45,7 @@ PUBLIC_HANDLERS = {
 def root(tmp_path_factory):
     """Return the folder that JupyterLab serves."""
     folder = tmp_path_factory.mktemp("jupyter")
-    (folder / strangers.PRIVATE_PICTURE).write_bytes(b"the learner's own")
+    (folder / anonymous_requests.PRIVATE_PICTURE).write_bytes(b"the learner's own")
     return folder
 
 
@@ -62,8 +62,8 @@ def server(broker, root):
         "--no-browser",
         "--allow-root",
     ]
-    options = [f"--port={port}", "--ServerApp.jpserver_extensions=route_list=True"]
-    environment = {"JUPYTER_TOKEN": TOKEN, "PYTHONPATH": Path(__file__).parent, **VARIABLES}
+    options = [f"--port={port}", "--ServerApp.jpserver_extensions=support.route_list=True"]
+    environment = {"JUPYTER_TOKEN": TOKEN, "PYTHONPATH": Path(__file__).parents[1], **VARIABLES}
     with Program(*command, *options, cwd=root, **environment):
         until(lambda: answers(address), "JupyterLab")
         yield address
@@ -159,11 +159,13 @@ def test_it_leads_to_the_labs_own_broker_alone(at, server):
 
 
 def test_a_stranger_is_refused_whatever_the_method_and_the_spelling(server, broker):
-    picture = requests.get(f"{server}/files/{strangers.PRIVATE_PICTURE}?token={TOKEN}", timeout=PATIENCE)
+    picture = requests.get(
+        f"{server}/files/{anonymous_requests.PRIVATE_PICTURE}?token={TOKEN}", timeout=PATIENCE
+    )
     assert picture.content == b"the learner's own", "there is something to protect"
-    assert strangers.open_doors(server, broker.management_url.partition("//")[2]) == {}
+    assert anonymous_requests.open_doors(server, broker.management_url.partition("//")[2]) == {}
     with management.of(broker) as api:
-        assert strangers.VHOST not in [vhost["name"] for vhost in api.get("vhosts")]
+        assert anonymous_requests.VHOST not in [vhost["name"] for vhost in api.get("vhosts")]
 
 
 @pytest.mark.parametrize("ticket", ["", "Basic Z3Vlc3Q6Z3Vlc3Q=", "Basic é"])

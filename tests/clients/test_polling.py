@@ -3,7 +3,7 @@
 import pika
 import pytest
 from pika.channel import Channel
-from waiting import FOREVER, PATIENCE, until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.clients.worker import Worker

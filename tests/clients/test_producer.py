@@ -1,7 +1,7 @@
 """A producer publishes every task, waits for confirms as it is asked to, and survives a broken connection."""
 
 import pytest
-from waiting import PATIENCE
+from support.waiting import PATIENCE
 
 from labkit import tasks
 from labkit.clients.producer import Producer

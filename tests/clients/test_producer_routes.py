@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.clients.producer import Producer, Route

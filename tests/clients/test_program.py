@@ -11,9 +11,9 @@ import time
 import pika
 import psutil
 import pytest
-from family import dead
-from terminal import Program as Terminal
-from waiting import PATIENCE, until
+from support.processes import dead
+from support.terminal import Program as Terminal
+from support.waiting import PATIENCE, until
 
 from labkit.clients import program_environment
 from labkit.clients.program import MAX_OUTPUT, Program

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from waiting import PATIENCE
+from support.waiting import PATIENCE
 
 from labkit.clients import program_lookup
 from labkit.clients.program_lookup import command_line

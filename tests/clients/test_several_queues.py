@@ -2,7 +2,7 @@
 
 import pika
 import pytest
-from waiting import FOREVER, PATIENCE, until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.clients.intake import consumer_tags

@@ -4,7 +4,7 @@ import math
 from unittest.mock import Mock
 
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.clients import event_loop

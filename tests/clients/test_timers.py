@@ -5,9 +5,9 @@ import threading
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-import coarse_clocks
 import pytest
-from waiting import FOREVER, PATIENCE
+from support import coarse_clocks
+from support.waiting import FOREVER, PATIENCE
 
 from labkit.clients import event_loop, ticks
 from labkit.clients.event_loop import EventLoop, TimerQueue

@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pika
 import pytest
-from waiting import FOREVER, PATIENCE, until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.brokers.faults import short_ack_timeout

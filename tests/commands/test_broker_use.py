@@ -4,8 +4,8 @@ import subprocess
 import sys
 
 import pytest
-from stub_node import stub_node
-from terminal import Program, labkit
+from support.stub_node import stub_node
+from support.terminal import Program, labkit
 
 from labkit.commands import arguments
 

@@ -6,9 +6,9 @@ import subprocess
 import sys
 
 import pytest
-from command_line import labkit_here
-from stub_node import stub_node
-from terminal import BARE_PYTHON, ROOT, labkit
+from support.command_line import labkit_here
+from support.stub_node import stub_node
+from support.terminal import BARE_PYTHON, ROOT, labkit
 
 import labkit as package
 from labkit.commands import cli

@@ -5,10 +5,10 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from command_line import labkit_here
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from terminal import labkit
+from support.command_line import labkit_here
+from support.terminal import labkit
 
 from labkit import compare
 from labkit.commands import arguments

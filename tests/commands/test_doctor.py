@@ -3,10 +3,10 @@
 import re
 
 import pytest
-from brokers import stub_rabbitmq
-from checkouts import small_checkout
-from servers import free_port, server
-from terminal import BARE_PYTHON, labkit
+from support import stub_rabbitmq
+from support.checkouts import small_checkout
+from support.servers import free_port, server
+from support.terminal import BARE_PYTHON, labkit
 
 from labkit.brokers import remote_broker
 from labkit.brokers.compose_broker import ComposeBroker

@@ -4,8 +4,8 @@ import shlex
 
 import json5
 import pytest
-from stub_node import stub_node
-from terminal import ROOT, labkit
+from support.stub_node import stub_node
+from support.terminal import ROOT, labkit
 
 from labkit.setup import lesson_copies
 

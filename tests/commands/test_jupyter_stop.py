@@ -5,7 +5,7 @@ import signal
 import sys
 
 import pytest
-from servers import without_proxy
+from support.servers import without_proxy
 
 from labkit.commands import jupyter_servers
 

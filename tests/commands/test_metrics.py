@@ -5,8 +5,8 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from terminal import labkit
-from waiting import until
+from support.terminal import labkit
+from support.waiting import until
 
 from labkit import tasks
 from labkit.commands import arguments, cli, metrics_command

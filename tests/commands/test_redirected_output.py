@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from terminal import ROOT, variables
+from support.terminal import ROOT, variables
 
 from labkit.setup import streams
 

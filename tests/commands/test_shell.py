@@ -15,10 +15,10 @@ from urllib.parse import urlsplit
 
 import pytest
 import trustme
-from servers import free_port, without_proxy
-from terminal import ROOT, variables
+from support.servers import free_port, without_proxy
+from support.terminal import ROOT, variables
+from support.waiting import PATIENCE, until
 from tornado import websocket
-from waiting import PATIENCE, until
 
 from labkit.commands import jupyter_servers, shell_command
 from labkit.setup import lesson_copies

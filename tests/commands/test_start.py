@@ -8,12 +8,12 @@ from unittest.mock import MagicMock, Mock
 
 import psutil
 import pytest
-from command_line import labkit_here
 from jupyterlab import commands as jupyterlab_commands
-from servers import Server, free_port, saying
-from stub_node import stub_node
-from terminal import Program
-from waiting import until
+from support.command_line import labkit_here
+from support.servers import Server, free_port, saying
+from support.stub_node import stub_node
+from support.terminal import Program
+from support.waiting import until
 
 from labkit.commands import jupyter_servers as servers_of_ours
 from labkit.commands import start_command

@@ -13,8 +13,8 @@ from pathlib import Path
 import pika
 import pytest
 import requests
-from terminal import ROOT, Program, labkit, listen, variables
-from waiting import until
+from support.terminal import ROOT, Program, labkit, listen, variables
+from support.waiting import until
 
 from labkit.ledger import Kind
 from labkit.results.run import Run

@@ -4,7 +4,7 @@ import sys
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit.commands import tap_held_tasks
 from labkit.commands.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence

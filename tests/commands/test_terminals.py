@@ -9,13 +9,13 @@ import subprocess
 import sys
 from types import SimpleNamespace
 
-import here
 import pika
 import pytest
 import requests
-from here import labkit
-from terminal import Program
-from waiting import until
+from support import in_process
+from support.in_process import labkit
+from support.terminal import Program
+from support.waiting import until
 
 from labkit import management
 from labkit.commands import queue_declaration, worker_lines
@@ -36,7 +36,7 @@ def worker(broker, queue):
     """``labkit worker`` in this process."""
 
     def worker(*arguments):
-        program = here.Worker("--queue", queue, *arguments)
+        program = in_process.Worker("--queue", queue, *arguments)
         program.wait_for(r"waits for messages")
         return program
 

@@ -8,12 +8,12 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-import here
 import pika
 import pytest
 import requests
-from here import labkit
-from terminal import Program
+from support import in_process
+from support.in_process import labkit
+from support.terminal import Program
 
 from labkit import brokers
 from labkit.commands import queue_declaration
@@ -64,7 +64,7 @@ def tutorial(broker, queue, kind):
 
 
 def lab_worker(options):
-    program = here.Worker(*options, "--seconds-per-dot", "0.01")
+    program = in_process.Worker(*options, "--seconds-per-dot", "0.01")
     program.wait_for("waits for messages")
     return program
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit.compare import STRATEGIES, Strategy
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from kernels import client_of, core, kernel_of, problems, run
+from support.kernels import client_of, core, kernel_of, problems, run
 
 LESSON = Path(__file__).parents[2] / "notebooks" / "02_lost_messages.ipynb"
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pika
 import pytest
+from support.waiting import until
 from test_solutions import check
-from waiting import until
 
 from labkit import brokers, tasks
 from labkit.exercises import Mark, lesson_04

@@ -4,7 +4,7 @@ import ssl
 
 import pika
 import pytest
-from answers import variant
+from support.exercise_answers import variant
 
 from labkit import brokers, management
 from labkit.brokers.faults import can_alarm, memory_alarm

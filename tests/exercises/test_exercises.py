@@ -6,7 +6,7 @@ import threading
 from contextlib import suppress
 
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import brokers, exercises, management
 from labkit.errors import BrokerDownError

@@ -6,7 +6,7 @@ from queue import Empty, SimpleQueue
 
 import pika
 import pytest
-from answers import accepted, refused, variant
+from support.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b
 from labkit.exercises.channels import is_for_blocking

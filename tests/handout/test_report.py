@@ -7,9 +7,9 @@ import sys
 import nbformat
 import psutil
 import pytest
-from command_line import labkit_here
-from terminal import Program, labkit
-from waiting import until
+from support.command_line import labkit_here
+from support.terminal import Program, labkit
+from support.waiting import until
 
 from labkit import live
 

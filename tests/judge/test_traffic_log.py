@@ -4,9 +4,9 @@ import shlex
 import sys
 import time
 
-import coarse_clocks
 import pytest
-from waiting import PATIENCE
+from support import coarse_clocks
+from support.waiting import PATIENCE
 
 from labkit.errors import UsageError
 from labkit.judge.evidence import sentence_on_duplicates

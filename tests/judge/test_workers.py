@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from released.history import code_cells
+from support.releases import code_cells
 
 from labkit.judge import (
     TRIALS,

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import psutil
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import charts, live, tasks
 from labkit.clients.producer import Producer

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from waiting import FOREVER, until
+from support.waiting import FOREVER, until
 
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError

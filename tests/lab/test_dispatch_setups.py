@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.clients.producer import Route

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.errors import WaitTimeoutError

@@ -6,7 +6,7 @@ import uuid
 
 import pytest
 import requests
-from waiting import FOREVER
+from support.waiting import FOREVER
 
 from labkit import management, tasks
 from labkit.brokers.remote_broker import RemoteBroker

@@ -2,9 +2,9 @@
 
 import nbformat
 import pytest
-from kernels import interrupt, kernel_of, run
 from nbclient import NotebookClient
-from terminal import BROKER, ROOT
+from support.kernels import interrupt, kernel_of, run
+from support.terminal import BROKER, ROOT
 
 from labkit.notebook import STOPPED
 
@@ -13,7 +13,7 @@ import sys, threading, time
 import pika
 from zmq.utils.garbage import GarbageCollectorThread
 sys.path.append(TESTS)
-from family import dead, started
+from support.processes import dead, started
 from labkit import live, tasks
 from labkit.compare import Strategy
 from labkit.lab import Lab, survival

@@ -4,7 +4,7 @@ import json
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import charts, live, tasks
 from labkit.ledger import Kind, Ledger

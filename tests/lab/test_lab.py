@@ -9,7 +9,7 @@ import pika
 import pytest
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
-from waiting import FOREVER, PATIENCE
+from support.waiting import FOREVER, PATIENCE
 
 from labkit import brokers, tasks
 from labkit.clients import reconnecting_client

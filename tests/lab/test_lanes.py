@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 
 import psutil
 import pytest
-from waiting import FOREVER, PATIENCE, until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import management, tasks
 from labkit.clients.producer import Route

@@ -13,10 +13,10 @@ from random import Random
 import nbformat
 import psutil
 import pytest
-from kernels import client_of, core, kernel_of
 from nbclient.exceptions import DeadKernelError
-from terminal import BROKER, ROOT
-from waiting import until
+from support.kernels import client_of, core, kernel_of
+from support.terminal import BROKER, ROOT
+from support.waiting import until
 
 from labkit import brokers, management
 

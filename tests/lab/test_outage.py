@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pika
 import pytest
-from waiting import PATIENCE
+from support.waiting import PATIENCE
 
 from labkit import tasks
 from labkit.brokers.broker import Address

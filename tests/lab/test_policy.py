@@ -5,7 +5,7 @@ import uuid
 import pika
 import pytest
 import requests
-from waiting import PATIENCE, until
+from support.waiting import PATIENCE, until
 
 from labkit import tasks
 from labkit.brokers.remote_broker import RemoteBroker

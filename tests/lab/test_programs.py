@@ -6,10 +6,10 @@ import time
 
 import psutil
 import pytest
-from family import dead, started
-from terminal import BROKER
-from terminal import Program as Terminal
-from waiting import FOREVER, until
+from support.processes import dead, started
+from support.terminal import BROKER
+from support.terminal import Program as Terminal
+from support.waiting import FOREVER, until
 
 from labkit import tasks
 from labkit.clients.program import Program

@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import tables, tasks
 from labkit.clients.republisher import Republisher

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pika
 import pytest
 from pika.exceptions import AMQPConnectionError
-from waiting import until
+from support.waiting import until
 
 from labkit import tasks
 from labkit.brokers.remote_broker import RemoteBroker

@@ -10,7 +10,7 @@ import time
 
 import pika
 import pytest
-from waiting import PATIENCE, until
+from support.waiting import PATIENCE, until
 
 from labkit import brokers, charts, tasks
 from labkit.errors import PortTakenError

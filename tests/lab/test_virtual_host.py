@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import pytest
 from pika.exceptions import ChannelClosedByBroker
-from terminal import Program
+from support.terminal import Program
 
 from labkit import management, tasks
 from labkit.errors import ForeignQueueError, UsageError

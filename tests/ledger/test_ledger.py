@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
-from waiting import PATIENCE
+from support.waiting import PATIENCE
 
 from labkit import tasks
 from labkit.ledger import Kind, Ledger, Outcome, TaskStates, ledger_file

@@ -1,6 +1,6 @@
 """Messages keep their task ids while the broker moves them from queue to queue."""
 
-from counting import steps
+from support.counting import steps
 
 from labkit.ledger.task_identity import ANY_QUEUE, MessageIds
 

@@ -1,8 +1,8 @@
 """The cells of a lesson can be run in any order: in a kernel of the lab's Jupyter, on a real broker."""
 
 import pytest
-from kernels import client_of, interrupt, kernel_of, run
 from nbformat import v4, write
+from support.kernels import client_of, interrupt, kernel_of, run
 
 from labkit.lesson.lesson_file import USES_UP
 from labkit.notebook import STOPPED

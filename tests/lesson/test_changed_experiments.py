@@ -1,8 +1,8 @@
 """An outcome cell reports the run that just took place, whatever the learner did to the experiment."""
 
 import pytest
-from kernels import client_of, kernel_of, problems, run
 from nbformat import v4
+from support.kernels import client_of, kernel_of, problems, run
 
 from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.kept_programs import digest

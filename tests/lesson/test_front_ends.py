@@ -8,9 +8,9 @@ from random import Random
 
 import nbformat
 import pytest
-from kernels import client_of, kernel_of
-from lessons import LESSONS, named
 from nbformat import v4
+from support.kernels import client_of, kernel_of
+from support.lessons import LESSONS, named
 
 from labkit.lesson import notebook_paths
 from labkit.lesson.cell_finder import CellFinder, Request

@@ -4,8 +4,8 @@ import re
 
 import nbformat
 import pytest
-from lessons import LESSONS, number_of
-from waiting import until
+from support.lessons import LESSONS, number_of
+from support.waiting import until
 
 from labkit import brokers
 from labkit.brokers.remote_broker import RemoteBroker

@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from made_up_runs import some_history
-from waiting import until
+from support.made_up_runs import some_history
+from support.waiting import until
 
 from labkit import live
 from labkit.ledger import Kind, Ledger

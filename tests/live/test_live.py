@@ -8,11 +8,11 @@ import threading
 from importlib import import_module
 from types import SimpleNamespace
 
-import foreigners
 import pytest
-from films import Replay, bins, labels, looks, statuses, workers
-from made_up_runs import done, ledger_of, some_history
-from waiting import FOREVER, until
+from support import tapped_runs
+from support.live_frames import Replay, bins, labels, looks, statuses, workers
+from support.made_up_runs import done, ledger_of, some_history
+from support.waiting import FOREVER, until
 
 from labkit import live, tasks
 from labkit.charts.chart_input import chart_inputs
@@ -46,29 +46,29 @@ def scene_of(ledger, **more):
 
 
 def test_a_worker_that_may_work_in_parallel_is_not_said_to_work_on_any_one_task():
-    scene = scene_of(foreigners.several(), until=2.5)
+    scene = scene_of(tapped_runs.several(), until=2.5)
     celery = workers(scene)["celery"]
     assert (celery["finished"], celery["word"], celery["current"]) == (2, "acknowledged", None)
     assert labels(celery["buffer"]) == ["#3", "#4", "#5", "#6"]
 
 
 def test_the_current_task_of_a_worker_with_prefetch_one_is_shown():
-    scene = scene_of(foreigners.killed(), until=2.5)
+    scene = scene_of(tapped_runs.killed(), until=2.5)
     assert looks(scene) == {"#1": "done", "#2": "done", "#3": "work", "#4": "work"}
     assert scene["say"] == "2 of 4 tasks acknowledged, 0 ready, 2 with workers."
-    later = scene_of(foreigners.killed(), until=3.5)
+    later = scene_of(tapped_runs.killed(), until=3.5)
     assert later["say"].endswith("worker.py 2 disconnected unexpectedly."), (
         "the tap can't know that it crashed"
     )
 
 
 def test_tasks_with_automatic_acknowledgement_are_only_said_to_be_handed_over():
-    scene = scene_of(foreigners.handed_over(), now=9, final=True)
+    scene = scene_of(tapped_runs.handed_over(), now=9, final=True)
     assert {look.split()[0] for look in looks(scene).values()} == {"handed"}
     assert scene["caption"] == "All 14 tasks were handed over."
 
 
-@pytest.mark.parametrize("run", foreigners.ALL)
+@pytest.mark.parametrize("run", tapped_runs.ALL)
 def test_every_moment_of_a_run_of_foreign_workers_can_be_described(run):
     for scene in scenes_of(Run("foreign", run())):
         assert scene_text(scene)
@@ -529,7 +529,7 @@ def test_tasks_done_elsewhere_are_counted_in_picture_and_text():
 
 
 def test_a_playback_shows_the_progress_of_foreign_workers():
-    playing = live.Playback(Run("killed", foreigners.killed()), screen=Replay())
+    playing = live.Playback(Run("killed", tapped_runs.killed()), screen=Replay())
     try:
         playing.pause()
         playing.go_to(2.5)

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from films import Replay, workers
 from pika.exceptions import AMQPError
-from waiting import until
+from support.live_frames import Replay, workers
+from support.waiting import until
 
 from labkit import live, tasks
 from labkit.errors import UsageError

@@ -2,8 +2,8 @@
 
 import pika
 import pytest
-from films import Replay, bins, labels, workers
-from waiting import until
+from support.live_frames import Replay, bins, labels, workers
+from support.waiting import until
 
 from labkit import live, tasks
 from labkit.ledger import Delivery

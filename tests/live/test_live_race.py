@@ -4,8 +4,8 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from films import Replay, statuses
-from waiting import FOREVER, PATIENCE, until
+from support.live_frames import Replay, statuses
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks
 from labkit.compare import RaceObserver

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import pytest
 import requests
-from waiting import FOREVER, PATIENCE, until
+from support.waiting import FOREVER, PATIENCE, until
 
 import labkit.loads.sampler
 from labkit import brokers, charts, management, tasks

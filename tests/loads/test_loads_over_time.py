@@ -4,7 +4,7 @@ from urllib.parse import quote
 
 import pika
 import requests
-from waiting import PATIENCE, until
+from support.waiting import PATIENCE, until
 
 from labkit import charts, tasks
 from labkit.loads.series import LoadSeries

@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 import pytest
 import requests
-from waiting import PATIENCE, until
+from support.waiting import PATIENCE, until
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker

@@ -9,8 +9,8 @@ import threading
 import time
 
 import pytest
-from servers import Server, cut_off, saying
-from waiting import FOREVER
+from support.servers import Server, cut_off, saying
+from support.waiting import FOREVER
 
 from labkit.errors import ManagementError
 from labkit.management import Management, api_client

@@ -2,8 +2,8 @@
 
 import pytest
 import requests
-from servers import server
-from waiting import until
+from support.servers import server
+from support.waiting import until
 
 from labkit.errors import ManagementError
 from labkit.management import Prometheus, metrics_of

@@ -11,7 +11,9 @@ import ipykernel
 import nbformat
 import pytest
 import zmq
-from browsing import (
+from conftest import opened_page
+from jupyter_client import BlockingKernelClient
+from support.browsing import (
     EXPOSED,
     READY,
     RUN,
@@ -22,11 +24,9 @@ from browsing import (
     scroll_through,
     stored,
 )
-from conftest import opened_page
-from jupyter_client import BlockingKernelClient
-from kernels import core
-from servers import without_proxy
-from waiting import until
+from support.kernels import core
+from support.servers import without_proxy
+from support.waiting import until
 
 from labkit.commands import jupyter_servers
 from labkit.setup import bootstrap

@@ -1,7 +1,7 @@
 """Lesson 01 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from changing import YOUR_VERSION, learner_in
+from support.changed_lessons import YOUR_VERSION, learner_in
 
 from labkit.lesson.cell_hooks import NOT_READY
 

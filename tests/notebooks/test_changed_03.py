@@ -1,7 +1,7 @@
 """Lesson 03 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from changing import YOUR_VERSION, learner_in
+from support.changed_lessons import YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 

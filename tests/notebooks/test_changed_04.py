@@ -1,7 +1,7 @@
 """Lesson 04 gives a true answer when the learner changes an experiment, or when the broker is different."""
 
 import pytest
-from changing import SLOW_IO_THREAD, YOUR_VERSION, learner_in
+from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
 pytestmark = pytest.mark.night
 

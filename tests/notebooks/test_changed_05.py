@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from changing import learner_in
+from support.changed_lessons import learner_in
 
 pytestmark = pytest.mark.night
 

@@ -10,8 +10,8 @@ from collections import defaultdict
 import nbformat
 import pytest
 from checksums import with_checksums
-from kernels import core
-from lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
+from support.kernels import core
+from support.lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
 from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson

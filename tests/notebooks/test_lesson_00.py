@@ -6,8 +6,8 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from answers import accepted, refused, variant
-from waiting import PATIENCE
+from support.exercise_answers import accepted, refused, variant
+from support.waiting import PATIENCE
 
 from labkit.errors import ManagementError
 from labkit.exercises import Mark, lesson_00

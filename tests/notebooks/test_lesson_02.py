@@ -3,8 +3,8 @@
 import sys
 
 import pytest
-from answers import accepted, refused, variant
-from waiting import until
+from support.exercise_answers import accepted, refused, variant
+from support.waiting import until
 
 from labkit import management, tasks
 from labkit.exercises import Mark, lesson_02, recorded_runs

@@ -1,7 +1,7 @@
 """The exercises of lesson 03 refuse workers that lose, forget or repeat tasks when they really crash."""
 
 import pytest
-from answers import accepted, refused, variant
+from support.exercise_answers import accepted, refused, variant
 
 from labkit import management
 from labkit.exercises import lesson_03

@@ -4,10 +4,10 @@ import ast
 import contextlib
 
 import pytest
-from answers import accepted, refused, variant, written
-from lessons import FOLDER
 from pika.exceptions import ChannelClosedByBroker
-from waiting import until
+from support.exercise_answers import accepted, refused, variant, written
+from support.lessons import FOLDER
+from support.waiting import until
 
 from labkit import brokers
 from labkit.brokers import faults

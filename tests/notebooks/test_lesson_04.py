@@ -9,8 +9,8 @@ from functools import partial
 import nbformat
 import pika
 import pytest
-from answers import accepted, refused, variant
 from pika.exceptions import AMQPConnectionError, AMQPError
+from support.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, lesson_04
 from labkit.lab import Lab

@@ -7,9 +7,9 @@ from collections import Counter
 import nbformat
 import pika
 import pytest
-from answers import accepted, refused, variant
-from lessons import FOLDER
-from waiting import until
+from support.exercise_answers import accepted, refused, variant
+from support.lessons import FOLDER
+from support.waiting import until
 
 from labkit.compare import SCENARIOS, STRATEGIES
 from labkit.exercises import lesson_05b, recorded_runs

@@ -2,8 +2,8 @@
 
 import pika
 import pytest
-from answers import accepted, refused, solution, variant
-from lesson_programs import run_program, write_program
+from support.exercise_answers import accepted, refused, solution, variant
+from support.lesson_programs import run_program, write_program
 
 from labkit.exercises import Mark, lesson_06, lesson_07, recorded_runs
 from labkit.ledger import Kind

@@ -2,8 +2,8 @@
 
 import pika
 import pytest
-from answers import accepted, refused, variant
 from pika.exceptions import AMQPConnectionError, AMQPError, NackError, UnroutableError
+from support.exercise_answers import accepted, refused, variant
 
 from labkit.brokers.faults import can_alarm
 from labkit.exercises import Mark, lesson_07

@@ -15,8 +15,8 @@ import nbformat
 import pika
 import pytest
 import requests
-from answers import accepted, refused, variant, written
-from waiting import PATIENCE, until
+from support.exercise_answers import accepted, refused, variant, written
+from support.waiting import PATIENCE, until
 
 from labkit import tasks
 from labkit.alerts import RULES, named, rules_for

@@ -2,7 +2,7 @@
 
 import pika
 import pytest
-from answers import accepted, refused
+from support.exercise_answers import accepted, refused
 
 from labkit.exercises import Mark, lesson_09
 

@@ -9,9 +9,9 @@ import ssl
 import nbformat
 import pika
 import pytest
-from answers import accepted, refused, variant
-from lessons import FOLDER
-from waiting import until
+from support.exercise_answers import accepted, refused, variant
+from support.lessons import FOLDER
+from support.waiting import until
 
 from labkit.brokers import node_config
 from labkit.exercises import lesson_10

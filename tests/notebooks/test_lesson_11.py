@@ -8,7 +8,7 @@ from email.message import EmailMessage
 from pathlib import Path
 
 import pytest
-from answers import written
+from support.exercise_answers import written
 
 from labkit.exercises import Mark, answers_11, lesson_11, recorded_runs
 from labkit.exercises.shop import Shop

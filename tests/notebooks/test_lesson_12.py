@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import nbformat
 import pika
 import pytest
-from answers import accepted, refused, variant
-from lessons import FOLDER
-from waiting import until
+from support.exercise_answers import accepted, refused, variant
+from support.lessons import FOLDER
+from support.waiting import until
 
 from labkit import lesson, tasks
 from labkit.exercises import Mark, answers_12, harness, lesson_12

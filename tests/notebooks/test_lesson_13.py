@@ -1,7 +1,7 @@
 """The exercises of lesson 13 refuse typical mistakes, and its orders keep workers as busy as the text states."""
 
 import pytest
-from answers import refused
+from support.exercise_answers import refused
 
 from labkit import tasks
 from labkit.exercises import lesson_13

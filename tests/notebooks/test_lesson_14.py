@@ -11,8 +11,8 @@ from pathlib import Path
 import nbformat
 import pytest
 import requests
-from answers import refused, variant
-from waiting import PATIENCE, until
+from support.exercise_answers import refused, variant
+from support.waiting import PATIENCE, until
 
 from labkit.exercises import lesson_14
 from labkit.judge import judge

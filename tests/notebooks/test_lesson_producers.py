@@ -1,7 +1,7 @@
 """The producers of lessons 07 and 09 use unique message IDs, and stop with RabbitMQ's reason if retrying can't help."""
 
 import pytest
-from lesson_programs import run_program, write_program
+from support.lesson_programs import run_program, write_program
 
 from labkit.exercises import lesson_07
 

@@ -5,8 +5,8 @@ import re
 
 import nbformat
 import pytest
-from lessons import LESSONS, number_of
-from waiting import PATIENCE, until
+from support.lessons import LESSONS, number_of
+from support.waiting import PATIENCE, until
 
 from labkit.lab import Lab
 from labkit.lesson.kept_programs import digest

@@ -9,9 +9,9 @@ from random import Random
 
 import nbformat
 import pytest
-from changing import text_of
-from kernels import client_of, core, interrupt, kernel_of, problems, run
-from lessons import LESSONS, named, number_of
+from support.changed_lessons import text_of
+from support.kernels import client_of, core, interrupt, kernel_of, problems, run
+from support.lessons import LESSONS, named, number_of
 
 from labkit import management
 from labkit.lesson.cell_hooks import NOT_READY

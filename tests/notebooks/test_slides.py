@@ -5,12 +5,12 @@ from contextlib import ExitStack
 
 import nbformat
 import pytest
-from browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
-from command_line import labkit_here
-from kernels import core
-from lessons import FOLDER
 from playwright.sync_api import expect
-from waiting import until
+from support.browsing import EXPOSED, READY, RUN, keep_notebooks_as_they_are, stored
+from support.command_line import labkit_here
+from support.kernels import core
+from support.lessons import FOLDER
+from support.waiting import until
 
 from labkit.commands import jupyter_servers, presentation
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 import pytest
-from waiting import FOREVER, until
+from support.waiting import FOREVER, until
 
 from labkit import panels
 from labkit.errors import BrokerError, UsageError

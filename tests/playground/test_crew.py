@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from films import Replay
-from waiting import until
+from support.live_frames import Replay
+from support.waiting import until
 
 from labkit import tasks
 from labkit.compare import Strategy, compare

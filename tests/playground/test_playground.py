@@ -11,10 +11,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
 from conftest import opened_page
-from films import Replay
-from waiting import until
+from support.browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
+from support.live_frames import Replay
+from support.waiting import until
 
 from labkit import management, tasks
 from labkit.commands import jupyter_servers

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-import simulated_runs
 from bs4 import BeautifulSoup
-from waiting import until
+from support import simulated_runs
+from support.waiting import until
 
 from labkit.compare import SCENARIOS, STRATEGIES, Strategy
 from labkit.errors import UsageError

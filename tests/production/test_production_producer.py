@@ -4,8 +4,8 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from production.deployment import Deployment, Producer, PublishError, url_with
-from waiting import PATIENCE, until
+from support.deployment import Deployment, Producer, PublishError, url_with
+from support.waiting import PATIENCE, until
 
 
 @pytest.fixture

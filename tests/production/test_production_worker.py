@@ -11,8 +11,8 @@ from urllib.parse import quote
 
 import pika
 import pytest
-from production.deployment import RETRY_DELAYS, SOURCE, Deployment, url_with
-from waiting import FOREVER, PATIENCE, until
+from support.deployment import RETRY_DELAYS, SOURCE, Deployment, url_with
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import brokers, management
 

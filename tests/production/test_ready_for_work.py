@@ -2,8 +2,8 @@
 
 import nbformat
 import pytest
-from lessons import FOLDER
 from nbclient import NotebookClient
+from support.lessons import FOLDER
 
 from labkit.errors import UsageError
 from labkit.exercises import ready_for_work

@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from history import RELEASES, ROOT, extract_package
+from support.releases import RELEASES, ROOT, extract_package
 
 # Print what each command takes, instead of parsing: {command: {option: [its choices, how many values]}}.
 WHAT_IT_TAKES = """

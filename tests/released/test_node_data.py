@@ -7,8 +7,8 @@ import sys
 
 import pika
 import pytest
-from history import extract_package
-from terminal import labkit, variables
+from support.releases import extract_package
+from support.terminal import labkit, variables
 
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.setup import conda_forge, debian

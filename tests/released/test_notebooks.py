@@ -6,12 +6,12 @@ import os
 import subprocess
 import sys
 
-import kernels
 import nbformat
 import pika
 import pytest
-from history import RELEASES, ROOT, code_cells, lessons, released, run
 from pika.exceptions import ChannelClosedByBroker
+from support import kernels
+from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
 from labkit.exercises import lesson_10

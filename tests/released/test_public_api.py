@@ -4,9 +4,9 @@ import json
 import subprocess
 import sys
 
-import public_api
 import pytest
-from history import RELEASES, ROOT, extract_package
+from support import public_api
+from support.releases import RELEASES, ROOT, extract_package
 
 RENAMED = {  # classes; their attributes have to be there
     "Attempt": "ExecutedNotebook",

@@ -11,7 +11,7 @@ import nbformat
 import pika
 import pytest
 from PIL import Image
-from waiting import until
+from support.waiting import until
 
 from labkit import exercises, handout, lesson, trial
 from labkit.alerts import Snapshot

@@ -4,8 +4,8 @@ import csv
 from dataclasses import replace
 
 import pytest
-import simulated_runs
-from simulated_runs import took
+from support import simulated_runs
+from support.simulated_runs import took
 
 from labkit.results.comparison import Comparison
 

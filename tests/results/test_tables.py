@@ -1,7 +1,7 @@
 """The table of a run says who had which task and what became of it."""
 
-import foreigners
 import pytest
+from support import tapped_runs
 
 from labkit import tasks
 from labkit.ledger import Kind, Ledger
@@ -113,19 +113,19 @@ def test_it_reads_in_a_terminal_and_in_a_notebook(ledger):
 
 
 def test_the_key_says_each_mark_once():
-    table = tables.who_had_what(foreigners.two_at_once())
+    table = tables.who_had_what(tapped_runs.two_at_once())
     assert repr(table).splitlines()[-2] == "✔ done / acknowledged"
     assert "✔ done / acknowledged" in table._repr_html_()
 
 
 def test_the_table_has_the_answers_of_foreign_workers():
-    assert rows(foreigners.killed()) == {
+    assert rows(tapped_runs.killed()) == {
         "worker.py": [("#1", "acked"), ("#3", "acked"), ("#4", "reacked")],
         "worker.py 2": [("#2", "acked"), ("#4", "unanswered")],
     }
-    assert rows(foreigners.forgetful()) == {"003.py": [("#1", "held")], "no worker": [("#2", "open")]}
-    assert {result for _, result in rows(foreigners.handed_over())["auto.py"]} == {"handed over"}
-    said = foreigners.ledger(
+    assert rows(tapped_runs.forgetful()) == {"003.py": [("#1", "held")], "no worker": [("#2", "open")]}
+    assert {result for _, result in rows(tapped_runs.handed_over())["auto.py"]} == {"handed over"}
+    said = tapped_runs.ledger(
         (0, "a", "on", "foreign"), *((0, "a", "to", n) for n in (1, 2, 3)), (1, "a", "ack", 1), (1, "a", "reject", 2),
         (1, "a", "dead", 3), (2, "a", "again", 1), (3, "a", "ack", 1),
     )  # fmt: skip
@@ -138,9 +138,9 @@ def test_the_table_has_the_answers_of_foreign_workers():
 
 
 def test_a_run_says_acknowledged_of_work_that_is_not_seen_and_no_time_where_there_is_none():
-    assert repr(Run("a", foreigners.killed())) == "<Run 'a': 4 of 4 tasks acknowledged; 2 workers, 6.0 s>"
+    assert repr(Run("a", tapped_runs.killed())) == "<Run 'a': 4 of 4 tasks acknowledged; 2 workers, 6.0 s>"
     assert (
-        repr(Run("a", foreigners.handed_over()))
+        repr(Run("a", tapped_runs.handed_over()))
         == "<Run 'a': 0 of 14 tasks known to be done, 14 handed over; 1 worker>"
     )
 

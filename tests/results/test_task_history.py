@@ -1,7 +1,7 @@
 """A task's history says of each event what it changed, and so never contradicts its outcome."""
 
 import pytest
-from foreigners import ledger as foreign
+from support.tapped_runs import ledger as foreign
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome

@@ -5,9 +5,9 @@ import re
 from dataclasses import replace
 
 import pytest
-import simulated_runs
-from made_up_runs import done, ledger_of
-from simulated_runs import simulated, took, workload
+from support import simulated_runs
+from support.made_up_runs import done, ledger_of
+from support.simulated_runs import simulated, took, workload
 
 from labkit.ledger import Kind, Ledger
 from labkit.results.comparison import Comparison, Result

@@ -8,7 +8,7 @@ import sys
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from waiting import PATIENCE
+from support.waiting import PATIENCE
 
 from labkit.errors import UsageError
 from labkit.setup import processes

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import psutil
 import pytest
-from checkouts import fake, small_checkout
-from terminal import BARE_PYTHON, ROOT, Program, variables
-from waiting import until
+from support.checkouts import fake, small_checkout
+from support.terminal import BARE_PYTHON, ROOT, Program, variables
+from support.waiting import until
 
 from labkit.setup import bootstrap, python_packages
 

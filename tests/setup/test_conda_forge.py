@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 import trustme
-from conda_mirror import ERLANG, RABBITMQ, archive, serving
-from fake_machine import forget_real_programs
-from servers import free_port
-from terminal import ROOT
-from waiting import PATIENCE, until
+from support.conda_mirror import ERLANG, RABBITMQ, archive, serving
+from support.fake_machine import forget_real_programs
+from support.servers import free_port
+from support.terminal import ROOT
+from support.waiting import PATIENCE, until
 
 from labkit.errors import SetupError
 from labkit.setup import conda_forge, python_packages

@@ -3,8 +3,8 @@
 import sys
 
 import pytest
-from fake_machine import add_erlang, downloaded, empty_machine, installed, node_with_data
 from hypothesis import given, settings, strategies
+from support.fake_machine import add_erlang, downloaded, empty_machine, installed, node_with_data
 
 from labkit.errors import BrokerNotInstalledError, BrokerTooOldError, UsageError
 from labkit.setup import find_erlang, find_programs, node_version

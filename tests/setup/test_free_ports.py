@@ -6,7 +6,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from servers import free_port
+from support.servers import free_port
 
 from labkit.setup import ports
 

@@ -14,9 +14,9 @@ from urllib.parse import urlsplit
 import psutil
 import pytest
 import requests
-from family import dead, listening
-from terminal import BARE_PYTHON, ROOT, Program, listen, variables
-from waiting import until
+from support.processes import dead, listening
+from support.terminal import BARE_PYTHON, ROOT, Program, listen, variables
+from support.waiting import until
 
 from labkit.setup import conda_forge, node_version, processes
 

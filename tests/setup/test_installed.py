@@ -8,9 +8,9 @@ from pathlib import Path
 
 import nbformat
 import pytest
-from checkouts import pip_config
-from kernels import core
-from terminal import ROOT, variables
+from support.checkouts import pip_config
+from support.kernels import core
+from support.terminal import ROOT, variables
 
 from labkit.setup import python_packages
 

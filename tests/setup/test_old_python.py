@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from terminal import ROOT
+from support.terminal import ROOT
 
 from labkit.setup import old_python
 

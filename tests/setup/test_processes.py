@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-from family import dead
-from servers import free_port
-from waiting import FOREVER, PATIENCE, until
+from support.processes import dead
+from support.servers import free_port
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.lab import stale_resources
 from labkit.setup import launcher, processes

@@ -8,9 +8,9 @@ import threading
 
 import nbformat
 import pytest
-from kernels import client_of, kernel_of
-from terminal import ROOT
-from waiting import until
+from support.kernels import client_of, kernel_of
+from support.terminal import ROOT
+from support.waiting import until
 
 from labkit.setup import debian, progress, run_command
 

@@ -3,7 +3,7 @@
 import sys
 
 import pytest
-from fake_machine import downloaded, empty_machine, installed, node_with_data
+from support.fake_machine import downloaded, empty_machine, installed, node_with_data
 
 from labkit.commands import arguments
 from labkit.errors import BrokerNotInstalledError, SetupError

@@ -4,9 +4,9 @@ import os
 import subprocess
 import sys
 
-from checkouts import pip_config
 from packaging.requirements import Requirement
-from terminal import BARE_PYTHON, ROOT
+from support.checkouts import pip_config
+from support.terminal import BARE_PYTHON, ROOT
 
 from labkit.setup import bootstrap, python_packages
 

@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from checkouts import called, fake
+from support.checkouts import called, fake
 
 from labkit.errors import SetupError
 from labkit.setup import system_packages

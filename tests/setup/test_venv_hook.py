@@ -10,9 +10,9 @@ import pika
 import pytest
 from jupyter_client import KernelManager
 from jupyter_client.kernelspec import KernelSpec
-from servers import free_port
-from terminal import ROOT, variables
-from waiting import PATIENCE
+from support.servers import free_port
+from support.terminal import ROOT, variables
+from support.waiting import PATIENCE
 
 from labkit.brokers.ports import FIRST_PORTS
 from labkit.brokers.private_broker import PrivateBroker

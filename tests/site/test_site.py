@@ -8,7 +8,7 @@ from html.parser import HTMLParser
 from urllib.parse import unquote, urljoin, urlsplit
 
 import pytest
-from terminal import labkit
+from support.terminal import labkit
 
 from labkit.compare import SCENARIOS, STRATEGIES
 

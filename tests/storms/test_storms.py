@@ -6,10 +6,10 @@ More of them: ``python3 -m labkit test tests/storms/test_storms.py --storms 1000
 import threading
 from collections import Counter
 
-import proofs
 import pytest
-from storm import DOT, Storm, left_over
-from waiting import until
+from support import fault_proofs
+from support.storm import DOT, Storm, left_over
+from support.waiting import until
 
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
@@ -55,7 +55,7 @@ def check(storm, lab, run, queue):
     assert set(outcomes.values()) <= {Outcome.DONE, Outcome.LOST}
     assert set(ledger.lost()) == published.keys() - storm.executions.keys()
     # The broker agrees: if it still has a message, then it is another copy of a task that is done.
-    until(lambda: proofs.consumers(lab, queue) == 0, "the broker to see that the workers left")
+    until(lambda: fault_proofs.consumers(lab, queue) == 0, "the broker to see that the workers left")
     assert messages(lab, queue) <= storm.executions.keys()
     # And no task is lost where the settings rule that out.
     if storm.loses_nothing:

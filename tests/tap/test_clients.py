@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pika
 import pytest
-from terminal import Program
-from waiting import FOREVER, PATIENCE, until
+from support.terminal import Program
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import management
 from labkit.ledger import Kind, Ledger

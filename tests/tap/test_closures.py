@@ -6,8 +6,8 @@ import contextlib
 import pika
 import pytest
 from pika import spec
-from talk import BROKER, CLIENT, Wire, ack, deliver, heard, hello, method, publish, subscribe
-from waiting import until
+from support.amqp_talk import BROKER, CLIENT, Wire, ack, deliver, heard, hello, method, publish, subscribe
+from support.waiting import until
 
 from labkit.ledger import Closure, Kind, Ledger, Outcome
 from labkit.ledger import ledger_file as saved_ledger

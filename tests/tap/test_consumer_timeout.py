@@ -4,7 +4,7 @@ import contextlib
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import charts, management
 from labkit.brokers.faults import short_ack_timeout

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pika import spec
-from talk import (
+from support.amqp_talk import (
     BROKER,
     CLIENT,
     B,

@@ -11,8 +11,8 @@ import pika
 import psutil
 import pytest
 from pika.exceptions import AMQPConnectionError, ConnectionClosedByBroker, StreamLostError
-from talk import BROKER, CLIENT, Wire, hello
-from waiting import FOREVER, PATIENCE, until
+from support.amqp_talk import BROKER, CLIENT, Wire, hello
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Outcome

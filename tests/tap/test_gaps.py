@@ -8,9 +8,9 @@ import threading
 
 import pika
 import pytest
-from talk import BROKER, CLIENT, B, Wire, hello, method, publish
-from terminal import Program
-from waiting import until
+from support.amqp_talk import BROKER, CLIENT, B, Wire, hello, method, publish
+from support.terminal import Program
+from support.waiting import until
 
 from labkit import charts
 from labkit.ledger import Ledger

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pika
 import pytest
-from terminal import Program
-from waiting import until
+from support.terminal import Program
+from support.waiting import until
 
 from labkit import charts
 from labkit.commands.tap_table import TapTable

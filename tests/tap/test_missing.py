@@ -7,8 +7,8 @@ from contextlib import closing
 import pika
 import pytest
 from pika import spec
-from talk import BROKER, CLIENT, Wire, hello, method, publish
-from waiting import until
+from support.amqp_talk import BROKER, CLIENT, Wire, hello, method, publish
+from support.waiting import until
 
 from labkit.ledger import Kind, Outcome
 from labkit.tap.missing_tasks import DepthCheck, QueueDepth

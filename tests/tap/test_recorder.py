@@ -7,7 +7,21 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 from pika import spec
-from talk import BROKER, CLIENT, B, Q, Wire, ack, content, deliver, hello, method, publish, subscribe, turn
+from support.amqp_talk import (
+    BROKER,
+    CLIENT,
+    B,
+    Q,
+    Wire,
+    ack,
+    content,
+    deliver,
+    hello,
+    method,
+    publish,
+    subscribe,
+    turn,
+)
 
 from labkit import charts
 from labkit.ledger import Kind, Ledger, Outcome

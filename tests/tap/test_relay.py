@@ -7,13 +7,13 @@ import ssl
 import threading
 import time
 
-import coarse_clocks
 import pika
 import pytest
 import trustme
 from pika import spec
-from talk import hello, method, turn
-from waiting import FOREVER, PATIENCE, until
+from support import coarse_clocks
+from support.amqp_talk import hello, method, turn
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit.brokers.greeting import first_bytes
 from labkit.ledger import Ledger

@@ -2,7 +2,7 @@
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit.lab.lab_tap import bindings_of
 from labkit.tap import Tap, TappedConnection, amqp_events

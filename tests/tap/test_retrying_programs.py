@@ -5,8 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from terminal import Program
-from waiting import until
+from support.terminal import Program
+from support.waiting import until
 
 from labkit.ledger import Kind, ledger_file
 from labkit.results.task_history import task_history

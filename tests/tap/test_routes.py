@@ -2,7 +2,7 @@
 
 import pika
 import pytest
-from waiting import until
+from support.waiting import until
 
 from labkit import management
 from labkit.management.api_objects import Binding, Exchange

@@ -2,8 +2,8 @@
 
 import pytest
 from pika import spec
-from talk import BROKER, CLIENT, ack, deliver, heard, hello, method, publish, subscribe
-from waiting import until
+from support.amqp_talk import BROKER, CLIENT, ack, deliver, heard, hello, method, publish, subscribe
+from support.waiting import until
 
 from labkit.ledger import Outcome
 from labkit.tap.amqp_events import Answered, Published, Requeued

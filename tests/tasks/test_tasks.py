@@ -7,9 +7,9 @@ import random
 
 import numpy as np
 import pytest
-from counting import steps
 from hypothesis import given
 from hypothesis import strategies as st
+from support.counting import steps
 
 from labkit import tasks
 from labkit.errors import TaskError, UsageError

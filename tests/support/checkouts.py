@@ -4,9 +4,8 @@ import contextlib
 import shutil
 import subprocess
 
-from terminal import ROOT
-
 from labkit.setup import python_packages
+from support.terminal import ROOT
 
 
 def small_checkout(folder, *, uv=True):

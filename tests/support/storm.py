@@ -11,9 +11,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from random import Random
 
-import proofs
-from waiting import until
-
 from labkit import tasks
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
@@ -21,6 +18,8 @@ from labkit.errors import LabError
 from labkit.lab import Lab
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS
+from support import fault_proofs
+from support.waiting import until
 
 SETTLED = 4.0  # seconds until a new quorum queue survives a SIGKILL
 DOT = 0.01  # seconds
@@ -134,8 +133,10 @@ class Storm:
             until(fault.struck, str(fault), PROVEN)
         consumers = {worker.name for worker in self.alive(lab)}
         until(
-            lambda: proofs.broker_has_just_these_consumers(lab, queue, consumers),
-            lambda: f"the broker to have just the consumers {consumers}; {proofs.who_consumes(lab, queue)}",
+            lambda: fault_proofs.broker_has_just_these_consumers(lab, queue, consumers),
+            lambda: (
+                f"the broker to have just the consumers {consumers}; {fault_proofs.who_consumes(lab, queue)}"
+            ),
             PROVEN,
         )
 
@@ -172,13 +173,15 @@ class Storm:
             if worker.paused:
                 return f"nothing to pause in {name}"
             worker.pause()
-            self._inject(step, name, proofs.paused_worker_held_still, ledger, name, since)
+            self._inject(step, name, fault_proofs.paused_worker_held_still, ledger, name, since)
         elif step == "cut worker":
-            if not proofs.worker_is_connected(ledger, name, self.broken.get(name, 0)):
+            if not fault_proofs.worker_is_connected(ledger, name, self.broken.get(name, 0)):
                 return f"nothing to cut in {name}"
             self.broken[name] = since
             worker.cut()
-            self._inject(step, name, proofs.cut_worker_lost_its_connection_and_came_back, ledger, name, since)
+            self._inject(
+                step, name, fault_proofs.cut_worker_lost_its_connection_and_came_back, ledger, name, since
+            )
         else:
             self.gone.add(name)
             # If it has not yet noticed that it was cut, or not yet reconnected, this can no longer be proven.
@@ -189,10 +192,10 @@ class Storm:
             ]
             if step == "crash":
                 worker.crash()
-                self._inject(step, name, proofs.crashed_worker_said_nothing_more, ledger, name, since)
+                self._inject(step, name, fault_proofs.crashed_worker_said_nothing_more, ledger, name, since)
             elif step == "leave":
                 worker.stop(timeout=None)
-                self._inject(step, name, proofs.events_of, ledger, name, proofs.LEFT, since)
+                self._inject(step, name, fault_proofs.events_of, ledger, name, fault_proofs.LEFT, since)
         return f"{step} {name}"
 
     def _inject(self, step: str, whom: str, proof: Callable, *about: object) -> None:
@@ -225,8 +228,8 @@ class Storm:
         for worker in lab.active:
             self.broken[worker.name] = since
         lab.restart_broker() if step == "restart" else lab.kill_broker()
-        assert proofs.broker_started_after(lab.broker, before), f"the broker went on through a {step}"
-        self._inject(step, "the broker", proofs.outage_is_in_the_ledger, lab.ledger, since)
+        assert fault_proofs.broker_started_after(lab.broker, before), f"the broker went on through a {step}"
+        self._inject(step, "the broker", fault_proofs.outage_is_in_the_ledger, lab.ledger, since)
 
     def publish(self, lab: Lab, queue: str) -> None:
         seed = self.random.randrange(10**6)

@@ -3,10 +3,10 @@
 import contextlib
 
 import nbformat
-from kernels import client_of, kernel_of, problems, run
-from lessons import LESSONS, number_of
 
 from labkit.lesson.lesson_file import HEADING
+from support.kernels import client_of, kernel_of, problems, run
+from support.lessons import LESSONS, number_of
 
 YOUR_VERSION = "so this is the result of your own version"
 # An edit to producer.py: pika's I/O thread falls behind, as on a busy machine, so "published" is printed too early.

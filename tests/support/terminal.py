@@ -13,11 +13,11 @@ import time
 from pathlib import Path
 
 import pytest
-from waiting import PATIENCE
 
 from labkit.setup import bootstrap
+from support.waiting import PATIENCE
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 BARE_PYTHON = bootstrap.base_python()  # the Python that .venv was made from
 # What a broker runs by the names of the processes; it may outlive who started it.
 BROKER = ("beam", "epmd", "erl", "inet_gethost", "sh", "df", "docker")

@@ -9,10 +9,10 @@ import textwrap
 from pathlib import Path
 
 import pika
-from waiting import PATIENCE, until
 
 from labkit import brokers
 from labkit.clients.program import Program
+from support.waiting import PATIENCE, until
 
 SOURCE = Path(__file__).parents[2] / "notebooks" / "production"
 PRODUCER = runpy.run_path(str(SOURCE / "producer.py"))

@@ -8,7 +8,8 @@ from pathlib import Path
 import nbformat
 from nbclient import NotebookClient
 from nbclient.util import run_sync
-from waiting import until
+
+from support.waiting import until
 
 ATTEMPTS = 3
 NOTEBOOK = "lesson.ipynb"

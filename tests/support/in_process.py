@@ -11,9 +11,8 @@ from contextlib import redirect_stderr, redirect_stdout
 from types import SimpleNamespace
 from unittest import mock
 
-from waiting import PATIENCE
-
 from labkit.commands import cli, worker_command, worker_lines
+from support.waiting import PATIENCE
 
 
 def labkit(*arguments):

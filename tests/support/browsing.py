@@ -6,10 +6,10 @@ import uuid
 
 import nbformat
 from playwright.sync_api import TimeoutError
-from waiting import until
 
 from labkit.commands import jupyter_servers
 from labkit.setup import bootstrap
+from support.waiting import until
 
 READY = 120_000  # milliseconds until JupyterLab shows a notebook with its kernel, on a busy machine
 EXPOSED = "--LabApp.expose_app_in_browser=True"  # as window.jupyterapp, for ``OPEN``

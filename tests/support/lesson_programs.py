@@ -4,9 +4,9 @@ import os
 import subprocess
 import sys
 
-from answers import written
-from lessons import LESSONS, number_of
-from waiting import PATIENCE
+from support.exercise_answers import written
+from support.lessons import LESSONS, number_of
+from support.waiting import PATIENCE
 
 
 def write_program(lesson, name, folder, changes=None):

@@ -2,9 +2,8 @@
 
 import contextlib
 
-from brokers import stub_rabbitmq
-
 from labkit.brokers.private_broker import PrivateBroker
+from support import stub_rabbitmq
 
 
 @contextlib.contextmanager

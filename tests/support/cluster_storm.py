@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import time
 
-import proofs
-from storm import PROVEN, SETTLED, Storm
-from waiting import until
-
 from labkit.lab import Lab
+from support import fault_proofs
+from support.storm import PROVEN, SETTLED, Storm
+from support.waiting import until
 
 FROZEN = 1.5  # seconds that a node stays frozen at most, after the check that it does not answer
 
@@ -51,11 +50,11 @@ class ClusterStorm(Storm):
         workers = [
             worker.name
             for worker in self.alive(lab)
-            if proofs.talks_to(worker, lab.broker, node)
-            and proofs.worker_is_connected(lab.ledger, worker.name, self.broken.get(worker.name, 0))
+            if fault_proofs.talks_to(worker, lab.broker, node)
+            and fault_proofs.worker_is_connected(lab.ledger, worker.name, self.broken.get(worker.name, 0))
         ]
         for producer in self.producers:
-            if proofs.talks_to(producer, lab.broker, node):
+            if fault_proofs.talks_to(producer, lab.broker, node):
                 self.broken[producer.name] = producer.connections
         lab.kill_node(node)
         assert not lab.broker.is_up(node), f"node {node} went on after its death"
@@ -64,7 +63,7 @@ class ClusterStorm(Storm):
             self._inject("kill node", node, lambda: leader_of(queue).leader in set(up()) - {node})
         for name in workers:
             self.broken[name] = since
-            cut = proofs.cut_worker_lost_its_connection_and_came_back
+            cut = fault_proofs.cut_worker_lost_its_connection_and_came_back
             self._inject("cut worker", name, cut, lab.ledger, name, since)
         return f"kill node {node}{', the leader' if node == leader else ''}"
 

@@ -1,0 +1,1 @@
+"""Helpers that the tests share. Each module says what it is for."""
