@@ -51,10 +51,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " times (default: every queue but those of a single client; '*': these as well)"
     )
     arguments.add_option(parser, "--queue Q", queue, arguments.name, [], action="append")
-    at_once = (
-        "how many tasks each program does in parallel (default: unknown, unless its prefetch count is 1)"
+    concurrency = (
+        "how many tasks each program processes in parallel (default: unknown, unless its prefetch count is 1)"
     )
-    arguments.add_option(parser, "--at-once K", at_once, arguments.positive)
+    arguments.add_option(parser, "--concurrency N", concurrency, arguments.positive)
+    parser.add_argument("--at-once", dest="concurrency", type=arguments.positive, help=argparse.SUPPRESS)
     save = f"where the run is saved; its chart goes beside it (default: a new file in {RUNS}/ of .labkit/)"
     arguments.add_option(parser, "--save FILE", save, Path)
     arguments.add_url(parser)
@@ -80,7 +81,7 @@ def run(args: argparse.Namespace) -> int:
             parameters,
             ledger,
             port=args.port,
-            at_once=args.at_once,
+            concurrency=args.concurrency,
             queues=args.queue,
             topology=partial(Topology.of, broker),
         )

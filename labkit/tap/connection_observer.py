@@ -48,11 +48,13 @@ class ConnectionObserver:
         self._splitters = {client: FrameSplitter(client=client) for client in (True, False)}
         self._closed: ConnectionClosed | None = None
 
-    def named(self, name: str, event: LoggedIn, at_once: int | None = None, pid: int | None = None) -> None:
-        """Record the connection under this name from now on; ``at_once`` is how many tasks it does in parallel."""
+    def named(
+        self, name: str, event: LoggedIn, concurrency: int | None = None, pid: int | None = None
+    ) -> None:
+        """Record the connection under this name from now on; it runs ``concurrency`` tasks in parallel."""
         if self._recorder is not None:
             try:
-                self.client = ConnectionRecorder(self._recorder, name, event.parallel, at_once, pid)
+                self.client = ConnectionRecorder(self._recorder, name, event.parallel, concurrency, pid)
             except Exception as error:
                 self._report_failure(error)
 

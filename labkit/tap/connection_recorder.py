@@ -31,12 +31,12 @@ class ConnectionRecorder:
         recorder: TrafficRecorder,
         name: str,
         parallel: int | None = None,
-        at_once: int | None = None,
+        concurrency: int | None = None,
         pid: int | None = None,
     ) -> None:
         """``name`` may get a number; ``parallel`` is how many tasks the client says that it does in parallel.
 
-        ``at_once`` is the same, if only the lab says so. ``pid`` is the client's process, if that is known.
+        ``concurrency`` is the same, if only the lab says so. ``pid`` is the client's process, if that is known.
         """
         self.recorder, self.name = recorder, recorder.add_connection(name, self)
         self.program = name
@@ -45,7 +45,7 @@ class ConnectionRecorder:
         self.siblings = [self]
         self.session = recorder.ledger.session(self.name, recorder.record)
         self._delivery_numbers = itertools.count(1)
-        self._parallel, self._declared = recorder.parallel or parallel or at_once, parallel is not None
+        self._parallel, self._declared = recorder.parallel or parallel or concurrency, parallel is not None
         self.delivered = self.acknowledged = self.redelivered = self.published = 0
         self.blocked = False  # by a resource alarm: the broker has not read what it published last
         self.consumers: dict[tuple[int, str], amqp_events.Subscribed] = {}  # by channel and consumer tag

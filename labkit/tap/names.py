@@ -49,7 +49,7 @@ class ClientProgram(NamedTuple):
 
     name: str = ""
     pid: int | None = None
-    at_once: int | None = None
+    concurrency: int | None = None
 
 
 def program_on_port(port: int, tap_port: int) -> ClientProgram:
@@ -70,8 +70,8 @@ def program_on_port(port: int, tap_port: int) -> ClientProgram:
         environment = _environment(found[0])
         this_notebook = found[0].pid == os.getpid() and in_notebook()
         name = "this notebook" if this_notebook else name_of_command(found[0].cmdline())
-        at_once = int(environment.get(PROGRAM_AT_ONCE, 0)) or None
-        return ClientProgram(environment.get(PROGRAM_NAME, name), found[0].pid, at_once)
+        concurrency = int(environment.get(PROGRAM_AT_ONCE, 0)) or None
+        return ClientProgram(environment.get(PROGRAM_NAME, name), found[0].pid, concurrency)
     except (psutil.Error, OSError, ValueError):  # ValueError: somebody else's variable
         logger.debug("Could not identify a client's program", exc_info=True)
         return ClientProgram()

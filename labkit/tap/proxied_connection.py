@@ -224,7 +224,7 @@ class ProxiedConnection:
             if not self._one_side_closed:
                 self.pid = program.pid
                 name = program.name or event.product or "client"
-                self.observer.named(name, event, program.at_once, program.pid)
+                self.observer.named(name, event, program.concurrency, program.pid)
             self.forwarders[False].set_silent(False)  # also if the broker has closed: these bytes say why
 
         self._loop.create_task(find_name())

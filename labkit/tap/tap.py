@@ -30,8 +30,8 @@ from labkit.tap.traffic_recorder import TrafficRecorder
 
 TOPOLOGY_INTERVAL = 1.0  # seconds between two requests for the broker's bindings, at least
 LOOKUP_TIMEOUT = 5.0  # seconds that a login may wait for the name of its program; pika gives up after 10
-MOST_AT_ONCE = 1000  # tasks that a consumer can be declared to do in parallel
-MOST_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
+MAX_CONCURRENCY = 1000  # tasks that a consumer can be declared to do in parallel
+MAX_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
 
 
 @checks.known_settings()
@@ -39,10 +39,10 @@ class Tap(TcpProxy):
     """A proxy that records what passes in the ``ledger``. The clients need no change but the address.
 
     ``port``         where it listens on loopback; 0: any that is free
-    ``at_once``      how many tasks a consumer does in parallel; without it only a prefetch count of 1 tells
+    ``concurrency``      how many tasks a consumer does in parallel; without it only a prefetch count of 1 tells
     ``queues``       names or patterns of the queues with tasks; none: all but those of a single client
     ``certificate``  clients must use TLS; what they send is recorded all the same
-    ``hears``        is called with all bytes on the clients' side
+    ``on_bytes``        is called with all bytes on the clients' side
     ``on_event``     is called in the tap's thread with a connection's number and what happened (see ``amqp_events``)
     ``heartbeat``    seconds that are proposed to clients instead of what the broker proposes
     ``vhosts``       other virtual hosts that clients get, by the one that they ask for
@@ -62,26 +62,26 @@ class Tap(TcpProxy):
         ledger: Ledger,
         *,
         port: int = 0,
-        at_once: int | None = None,
+        concurrency: int | None = None,
         queues: Iterable[str] = (),
         topology: Callable[[], Topology] = Topology,
         bindings: Callable[[], Iterable[Any]] = tuple,
         dead_letters: Callable[[str], bool] = lambda _: False,
         certificate: ssl.SSLContext | None = None,
-        hears: Callable[[bytes], object] | None = None,
+        on_bytes: Callable[[bytes], object] | None = None,
         on_event: EventListener | None = None,
         heartbeat: int | None = None,
         vhosts: Mapping[str, str] | None = None,
     ) -> None:
         if not isinstance(ledger, Ledger):
             raise UsageError(f"ledger is {ledger!r}.", do="Use a labkit.ledger.Ledger.")
-        if at_once is not None:
-            checks.whole("at_once", at_once, 1, MOST_AT_ONCE)
+        if concurrency is not None:
+            checks.whole("concurrency", concurrency, 1, MAX_CONCURRENCY)
         if heartbeat is not None:
-            checks.whole("heartbeat", heartbeat, 0, MOST_HEARTBEAT)
+            checks.whole("heartbeat", heartbeat, 0, MAX_HEARTBEAT)
         self.ledger, self.only = ledger, tuple(queues)
         self._recorder = TrafficRecorder(
-            ledger, parallel=at_once, queues=self.only, request_topology=self._request_topology
+            ledger, parallel=concurrency, queues=self.only, request_topology=self._request_topology
         )
         self._recorder.queues.has_dead_letter_policy = dead_letters
         self._read_topology = lambda: with_bindings(topology(), bindings())
@@ -94,7 +94,7 @@ class Tap(TcpProxy):
             parameters,
             port=port,
             certificate=certificate,
-            hears=hears,
+            on_bytes=on_bytes,
             vhosts=vhosts,
             heartbeat=heartbeat,
             on_event=on_event,
@@ -305,3 +305,6 @@ class Tap(TcpProxy):
 
     def __repr__(self) -> str:
         return f"<Tap at {LOOPBACK}:{self.port}>"
+
+
+Tap.__init__ = earlier_arguments(hears="on_bytes", at_once="concurrency")(Tap.__init__)  # type: ignore[method-assign]

@@ -24,7 +24,7 @@ from labkit.tap.proxied_connection import ProxiedConnection
 from labkit.tap.proxy_loop import MAX_SOCKETS, ProxyLoop
 
 START_TIMEOUT = 5.0  # seconds that the thread may take to listen, and to end
-MOST_DELAY = 10.0  # seconds
+MAX_DELAY = 10.0  # seconds
 
 
 Result = TypeVar("Result")
@@ -55,31 +55,31 @@ class TcpProxy:
         *,
         port: int = 0,
         certificate: ssl.SSLContext | None = None,
-        hears: Callable[[bytes], object] | None = None,
+        on_bytes: Callable[[bytes], object] | None = None,
         vhosts: Mapping[str, str] | None = None,
         **options: Any,
     ) -> None:
         """Listen on ``port``, or on any that is free for 0; PortTakenError if it is not free.
 
-        With a ``certificate`` clients must use TLS, as with a load balancer in front of the broker. ``hears`` is called
+        With a ``certificate`` clients must use TLS, as with a load balancer before the broker. ``on_bytes`` is called
         in the proxy's thread with all bytes on the clients' side: it gets what a listener on the network would get.
         If it raises, the connection continues, and the error is reported as a RuntimeWarning and in ``problems``.
         A client that asks for one of the ``vhosts`` gets the one that this is mapped to, unless it uses TLS with the
         broker. ``options`` are more of ``ProxiedConnection``.
         """
-        if checks.seconds("The delay", delay) > MOST_DELAY:
+        if checks.seconds("The delay", delay) > MAX_DELAY:
             raise UsageError(
-                f"The delay is {delay!r}.", do=f"Use 0 to {MOST_DELAY:g} seconds, for example 0.01."
+                f"The delay is {delay!r}.", do=f"Use 0 to {MAX_DELAY:g} seconds, for example 0.01."
             )
         self._target = check_parameters(parameters)
         self.port = checks.whole("port", port, 0, 65535)
         self._problems: dict[str, str] = {}  # the first one from each source, such as a callback
-        hears = self._guarded("hears", hears)
+        on_bytes = self._guarded("on_bytes", on_bytes)
         options["on_event"] = self._guarded("on_event", options.get("on_event"))
-        self._certificate, self._on_bytes = certificate, hears
+        self._certificate, self._on_bytes = certificate, on_bytes
         # With a certificate the listener gets the bytes before they are decrypted: see ``_accept_encrypted``.
-        on_bytes = hears if certificate is None else None
-        self._options = {"delay": delay, "vhosts": vhosts, "on_bytes": on_bytes, **options}
+        on_plain_bytes = on_bytes if certificate is None else None
+        self._options = {"delay": delay, "vhosts": vhosts, "on_bytes": on_plain_bytes, **options}
         self._tls_connections: set[ProxiedConnection] = set()  # from clients to the server that decrypts
         self.open_connections: set[ProxiedConnection] = set()  # for the thread alone; others use ``call``
         self._listen_error: OSError | None = None
@@ -251,3 +251,6 @@ class TcpProxy:
             with ignoring(OSError):
                 return await connect(node)
         return await connect(last)
+
+
+TcpProxy.__init__ = earlier_arguments(hears="on_bytes")(TcpProxy.__init__)  # type: ignore[method-assign]

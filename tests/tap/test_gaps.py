@@ -144,7 +144,7 @@ def test_a_client_does_not_wait_for_a_lookup_that_hangs(tap, queue, monkeypatch)
     assert tap.problems == []
 
 
-@pytest.mark.parametrize("callback", ["hears", "on_event"])
+@pytest.mark.parametrize("callback", ["on_bytes", "on_event"])
 def test_a_callback_that_raises_is_reported_once_and_the_connection_survives(broker, ledger, queue, callback):
     with pytest.warns(RuntimeWarning, match=f"{callback}=.*RuntimeError: injected") as warned:
         with Tap(broker.parameters("tap"), ledger, **{callback: fail}) as tap:
@@ -156,9 +156,9 @@ def test_a_callback_that_raises_is_reported_once_and_the_connection_survives(bro
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
 def test_a_plain_proxy_survives_its_callback_even_if_warnings_are_errors(broker, queue):
-    with TcpProxy(broker.parameters("proxy"), hears=fail) as proxy:
+    with TcpProxy(broker.parameters("proxy"), on_bytes=fail) as proxy:
         publish_and_fetch(proxy.parameters_to(broker.parameters("client")), queue)
-    assert proxy.problems == ["the hears= callback raised RuntimeError: injected"]
+    assert proxy.problems == ["the on_bytes= callback raised RuntimeError: injected"]
 
 
 def test_labkit_tap_reports_a_connection_that_it_could_not_record(broker, tmp_path):

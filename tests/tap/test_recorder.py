@@ -557,10 +557,10 @@ def test_a_task_with_automatic_acknowledgement_stays_handed_over(connect, record
 
 
 @pytest.mark.parametrize(
-    ("prefetch", "at_once", "note"), [(1, None, "foreign 1"), (5, None, "foreign"), (5, 2, "foreign 2")]
+    ("prefetch", "concurrency", "note"), [(1, None, "foreign 1"), (5, None, "foreign"), (5, 2, "foreign 2")]
 )
-def test_parallelism_is_known_with_prefetch_1_or_when_it_is_given(loop, prefetch, at_once, note):
-    wire = Wire(loop, TrafficRecorder(Ledger(), parallel=at_once))
+def test_parallelism_is_known_with_prefetch_1_or_when_it_is_given(loop, prefetch, concurrency, note):
+    wire = Wire(loop, TrafficRecorder(Ledger(), parallel=concurrency))
     wire.talk([(CLIENT, hello() + method(B.Qos(prefetch_count=prefetch))), *subscribe()])
     assert [event.note for event in wire.ledger.events({Kind.CONNECTED})] == [note]
 

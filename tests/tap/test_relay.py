@@ -76,7 +76,10 @@ def test_with_a_certificate_clients_use_tls_and_the_listener_gets_encrypted_byte
     for tls in (False, True):
         ledger = Ledger()
         with Tap(
-            broker.parameters("tap"), ledger, certificate=server if tls else None, hears=recorded[tls].append
+            broker.parameters("tap"),
+            ledger,
+            certificate=server if tls else None,
+            on_bytes=recorded[tls].append,
         ) as tap:
             parameters = tap.parameters_to(broker.parameters("shop"))
             parameters.ssl_options = pika.SSLOptions(client, "rabbit.shop") if tls else None
