@@ -117,6 +117,7 @@ def _each_once(shop: Shop, order_id: str, trial: str) -> None:
     missing = [f"no {kind}" for kind, count in counts.items() if not count]
     more = [f"{count} {kind}s" for kind, count in counts.items() if count > 1]
     problem = f"{trial}: it has {listed(missing + more)}."
-    if len(shop.emails) > len(shop.mails):
+    message_ids = [email["Message-ID"] for email in shop.emails if email["Message-ID"]]
+    if len(message_ids) > len(set(message_ids)):
         problem += " A Message-ID doesn't prevent a second email: only some mailboxes hide the duplicate."
     expect(not (missing or more), problem)

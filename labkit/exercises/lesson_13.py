@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 
 from labkit import checks
+from labkit.earlier_names import earlier_arguments
 from labkit.exercises.exercise import expect, expect_numbers
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
@@ -22,18 +23,19 @@ FALLS = 30  # per cent by which the consumer capacity falls while a learner look
 SEED = 4  # gives orders that wait about as long as in a very long run
 
 
-def orders(busy: float, lasts: float = DURATION, *, workers: int = WORKERS) -> RecordedWorkload:
-    """Return ``lasts`` seconds of orders that keep the ``workers`` ``busy`` for this share of the time (0.9 is 90%).
+@earlier_arguments(lasts="duration")
+def orders(busy: float, duration: float = DURATION, *, workers: int = WORKERS) -> RecordedWorkload:
+    """Return ``duration`` seconds of orders that keep the ``workers`` ``busy`` for this share of the time (0.9 is 90%).
 
     They arrive at random moments and take different times, 0.1 s on average. Each call returns the same orders.
     """
     checks.number("busy", busy, above=0, most=0.95)
     checks.whole("workers", workers, least=1)
-    count = round(busy * workers * lasts / SECONDS)
+    count = round(busy * workers * duration / SECONDS)
     random = np.random.default_rng(SEED)
     work, gaps = random.exponential(1.0, count), random.exponential(1.0, count)
     arrivals = np.cumsum(gaps) - gaps[0]
-    return RecordedWorkload(arrivals / arrivals[-1] * lasts, work / work.mean() * SECONDS)
+    return RecordedWorkload(arrivals / arrivals[-1] * duration, work / work.mean() * SECONDS)
 
 
 def example(path: str | Path) -> Path:

@@ -176,7 +176,7 @@ class Shop:
             f"<b>{kind}</b>&ensp;{html.escape(text)}" for kind, text in self._newest().items()
         )
         small = base64.b64encode(self._pictures[-1].read_bytes()).decode() if self._pictures else ""
-        picture = f'<img alt="the small picture" style="height:6em" src="data:image/png;base64,{small}">'
+        picture = f'<img alt="the latest thumbnail" style="height:6em" src="data:image/png;base64,{small}">'
         inside = f'<div style="display:flex; gap:1.5em; align-items:center">{picture * bool(small)}<div>{effects}</div>'
         return card("neutral", "", f"{inside}</div>")
 

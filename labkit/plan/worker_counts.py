@@ -10,6 +10,7 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
+from labkit.earlier_names import earlier_arguments
 from labkit.plan.dispatch import MAX_WORKERS, SAFE_TO_HOLD, Replayed, dispatch
 from labkit.plan.target import Target
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
@@ -173,13 +174,14 @@ class TriedSettings:
             held=float(held / min(self.speeds) if prefetch else (replayed.finished - arrivals).max()),
         )
 
-    def fewest(self, prefetch: int | None, least: int = 1) -> int | None:
-        """Return the smallest number of workers, from ``least``, that meets the target; None if none does."""
+    @earlier_arguments(least="minimum")
+    def fewest(self, prefetch: int | None, minimum: int = 1) -> int | None:
+        """Return the smallest number of workers, from ``minimum``, that meets the target; None if none does."""
         most, work = min(MAX_WORKERS, len(self.workload)), self.workload
         busy = float(
             work.seconds.sum() / (work.arrivals[-1] or work.seconds.max() or 1.0) / np.mean(self.speeds)
         )
-        low, high = least - 1, min(most, max(least, math.floor(busy)))
+        low, high = minimum - 1, min(most, max(minimum, math.floor(busy)))
         while not self.setting(high, prefetch).on_time:
             if high == most:
                 return None

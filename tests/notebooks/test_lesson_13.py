@@ -27,7 +27,7 @@ def test_a_wrong_answer_is_refused_with_the_reason(exercise, answer, said):
 
 @pytest.mark.parametrize("busy", [0.5, 0.9])
 def test_the_orders_keep_four_workers_as_busy_as_requested(busy):
-    made = plan(lesson_13.orders(busy, lasts=600), 4, prefetch=[1])
+    made = plan(lesson_13.orders(busy, duration=600), 4, prefetch=[1])
     assert made.best.busy == pytest.approx(busy, abs=0.02)
 
 

@@ -11,6 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from labkit import checks
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.task import MAX_COST, Task, timed
@@ -44,15 +45,16 @@ class RecordedWorkload(Sequence[Task]):
     stand_in_share: float = 0.0
     waits: Seconds | None = None
 
-    def faster(self, times: float) -> RecordedWorkload:
-        """Return the workload ``times`` as fast, pauses and work alike: ``faster(20)`` turns a minute into 3 s."""
-        checks.number("times", times, above=0)
+    @earlier_arguments(times="factor")
+    def faster(self, factor: float) -> RecordedWorkload:
+        """Return the workload ``factor`` times as fast: ``faster(20)`` turns a minute into 3 s."""
+        checks.number("factor", factor, above=0)
         return replace(
             self,
-            arrivals=self.arrivals / times,
-            seconds=self.seconds / times,
-            speed_up=self.speed_up * times,
-            waits=None if self.waits is None else self.waits / times,
+            arrivals=self.arrivals / factor,
+            seconds=self.seconds / factor,
+            speed_up=self.speed_up * factor,
+            waits=None if self.waits is None else self.waits / factor,
         )
 
     def between(self, first: int, last: int) -> RecordedWorkload:
