@@ -70,7 +70,7 @@ class Lab:
 
     def __init__(
         self,
-        lesson: str,
+        lesson: str = "scratch",
         *,
         broker: brokers.Broker | None = None,
         nodes: int | None = None,
