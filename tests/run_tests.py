@@ -124,5 +124,5 @@ def _clean_up(run_id):
         for cluster in (False, True):
             compose = ComposeBroker(root=home, cluster=cluster, project=project)
             if compose.in_use():
-                compose.delete(say=lambda _: None)
+                compose.delete(on_progress=lambda _: None)
         shutil.rmtree(home, ignore_errors=True)

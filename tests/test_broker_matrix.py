@@ -27,14 +27,14 @@ def started(tmp_path, monkeypatch):
             raise SetupError("conda-forge has no RabbitMQ 4.0.", do="Try another series.")
         fake_machine.downloaded(f"{node_version.as_text(series)}.1")
 
-    def find(say):
+    def find(on_progress):
         in_docker = os.environ["LABKIT_BROKER"] == "compose"
         version = os.environ["RABBITMQ_IMAGE"] if in_docker else find_rabbitmq().version_text
         return SimpleNamespace(
             vhost="/",
-            start=lambda say: versions.append(version),
+            start=lambda on_progress: versions.append(version),
             status=lambda: SimpleNamespace(rabbitmq_version=version),
-            delete=lambda say: None,
+            delete=lambda on_progress: None,
         )
 
     fake_machine.empty_machine(tmp_path, monkeypatch)

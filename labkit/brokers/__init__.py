@@ -3,8 +3,10 @@
 ``find()`` chooses one, and its ``start()`` starts it.
 """
 
-from labkit.brokers.broker import START_TIMEOUT, Broker, Say, Status
+from labkit.brokers.broker import START_TIMEOUT, Broker, ProgressCallback, Status
 from labkit.brokers.connection import connect
 from labkit.brokers.find import KINDS, find
 
-__all__ = ["KINDS", "START_TIMEOUT", "Broker", "Say", "Status", "connect", "find"]
+Say = ProgressCallback  # the name in earlier releases
+
+__all__ = ["KINDS", "START_TIMEOUT", "Broker", "ProgressCallback", "Status", "connect", "find"]

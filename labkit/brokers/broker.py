@@ -17,7 +17,7 @@ import pika.exceptions
 
 from labkit.brokers import connection, greeting
 from labkit.brokers.certificates import Certificates
-from labkit.earlier_names import earlier_names
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import BrokerDownError, NotOurBrokerError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
 from labkit.management.prometheus import Raft, raft
@@ -29,7 +29,7 @@ SOCKET_TIMEOUT = 5.0  # seconds for the TCP connection
 HANDSHAKE_TIMEOUT = 10.0  # seconds for TCP, TLS and AMQP together
 NODE_GREETING_TIMEOUT = 1.0  # seconds that a cluster's node has to answer before the next one is asked
 STABLE_FOR = 0.5  # seconds that a connection must last after a restart: the broker may still be shutting down
-Say = Callable[[str], object]
+ProgressCallback = Callable[[str], object]
 B = TypeVar("B", bound="Broker")
 
 
@@ -56,7 +56,7 @@ class Status:
     uptime: float | None = None  # seconds; None if it is down, or not known from here
 
 
-@earlier_names(answers="is_up", named="select_nodes", throw_away="delete")
+@earlier_names(answers="is_up", named="select_nodes", throw_away="delete", ordinary_vhost="default_vhost")
 class Broker(ABC):
     """A RabbitMQ: one node, or a cluster of several. ``find()`` returns one.
 
@@ -68,7 +68,7 @@ class Broker(ABC):
     can_restart: bool = True
     certificates: Certificates | None = None  # of a TLS port that the lab has opened itself
     password_file: Path | None = None  # has the password if that is not printed
-    ordinary_vhost = "/"  # the virtual host that its URL names
+    default_vhost = "/"  # the virtual host that its URL names
     _vhost: str | None = None  # another one: see ``in_vhost``
 
     @property
@@ -76,19 +76,31 @@ class Broker(ABC):
     def addresses(self) -> Mapping[str, Address]:
         """The URLs of each node, by its name."""
 
-    def start(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def start(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """Start the broker unless it runs; return when it accepts messages."""
         raise self._not_ours("start")
 
-    def stop(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def stop(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """Stop it gracefully; harmless if it is down."""
         raise self._not_ours("stop")
 
-    def restart(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def restart(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """Stop it gracefully and start it again; return when it accepts messages."""
         raise self._not_ours("restart")
 
-    def kill(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def kill(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """End it with SIGKILL, as a crash would. ``start()`` brings it back with the messages that it had stored."""
         raise self._not_ours("kill")
 
@@ -104,7 +116,8 @@ class Broker(ABC):
         """Return True if it was started before and not deleted since: it may have messages."""
         return True
 
-    def delete(self, *, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """End it, and delete its messages and files."""
         raise self._not_ours("delete")
 
@@ -184,7 +197,7 @@ class Broker(ABC):
     @property
     def vhost(self) -> str:
         """The virtual host that ``amqp_url`` and ``parameters()`` lead to."""
-        return self._vhost or self.ordinary_vhost
+        return self._vhost or self.default_vhost
 
     def in_vhost(self: B, name: str) -> B:
         """Return the same broker, but leading to another virtual host."""
@@ -304,7 +317,7 @@ class Broker(ABC):
             parameters = self.parameters(
                 "labkit",
                 first=node,
-                virtual_host=self.ordinary_vhost,  # another one may have been deleted meanwhile
+                virtual_host=self.default_vhost,  # another one may have been deleted meanwhile
                 blocked_connection_timeout=BLOCKED_AT_START,
             )
             parameters.others = () if node else parameters.others

@@ -12,10 +12,11 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any
 
-from labkit.brokers.broker import START_TIMEOUT, Say
+from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, prefix, unclaimed, variable
 from labkit.brokers.state_file import StateFile
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerStartError, EngineError, ImageMissingError, PortTakenError
 from labkit.log import ignoring, logger
 from labkit.setup.docker_cli import ENGINE_TIMEOUT, docker, engine_version, last_line
@@ -121,7 +122,8 @@ class ComposeBroker(LocalBroker):
         if paused := [node for node, container in running.items() if container["State"]["Paused"]]:
             self._compose("unpause", *self._services(paused))
 
-    def delete(self, *, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """Delete the containers with their volumes.
 
         Docker finishes that even if this process is killed, as Jupyter does with a kernel that takes long to end.
@@ -146,12 +148,13 @@ class ComposeBroker(LocalBroker):
                 do=f"Update Docker: Compose {'.'.join(map(str, OLDEST_COMPOSE))} or newer is needed.",
             )
 
-    def fetch_image(self, *, timeout: float = PULL_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def fetch_image(self, *, timeout: float = PULL_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """Download the image unless the engine has it. Raises ImageMissingError if it cannot be downloaded."""
         with ignoring(EngineError):
             docker("image", "inspect", "--format", "{{.Id}}", self.image)
             return
-        say(f"Downloading the image {self.image} (about 100 MB, once) ...")
+        on_progress(f"Downloading the image {self.image} (about 100 MB, once) ...")
         began = time.monotonic()
         try:
             docker("pull", "--quiet", self.image, timeout=timeout)
@@ -161,7 +164,7 @@ class ComposeBroker(LocalBroker):
                 f" ({last_line(str(error.__cause__ or error.what))}).",
                 do="Check the internet connection and RABBITMQ_IMAGE, or bring the image with `docker load`.",
             ) from error
-        say(f"The image was downloaded ({time.monotonic() - began:.0f} s).")
+        on_progress(f"The image was downloaded ({time.monotonic() - began:.0f} s).")
 
     # ---- for LocalBroker ----------------------------------------------------------------------
 
@@ -179,7 +182,7 @@ class ComposeBroker(LocalBroker):
             if container["State"]["Running"]
         }
 
-    def _take_over(self, timeout: float, say: Say) -> None:
+    def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         self.require_engine()
         published = {
             prefix(node) + name: int(bindings[0]["HostPort"])
@@ -190,8 +193,8 @@ class ComposeBroker(LocalBroker):
         if published:  # perhaps started by hand, on other ports
             self._state.update(project=self.project, ports=self._ports() | published, started=True)
 
-    def _prepare_launch(self, say: Say) -> str:
-        self.fetch_image(say=say)
+    def _prepare_launch(self, on_progress: ProgressCallback) -> str:
+        self.fetch_image(on_progress=on_progress)
         return f"{self.image} with Docker Compose"
 
     def _claim(self, ports: dict[str, int], new: dict[str, int]) -> bool:

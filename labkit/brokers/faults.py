@@ -113,8 +113,8 @@ def cut_off(broker: Broker, node: str) -> Iterator[None]:
         yield
     finally:
         if mnesia != "undefined":
-            broker.kill(node, say=lambda _: None)
-            broker.start(node, say=lambda _: None)
+            broker.kill(node, on_progress=lambda _: None)
+            broker.start(node, on_progress=lambda _: None)
         else:
             broker.ctl("eval", _HEAL.format(others=others), node=node, timeout=CTL_LIMIT)
 

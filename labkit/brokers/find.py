@@ -5,11 +5,12 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from labkit.brokers.broker import Broker, Say
+from labkit.brokers.broker import Broker, ProgressCallback
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import secret_requested
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import (
     BrokerNotInstalledError,
     BrokerTooOldError,
@@ -30,12 +31,13 @@ REMOTE_SETTINGS = (
 )
 
 
+@earlier_arguments(say="on_progress")
 def find(
     *,
     nodes: int | None = None,
     lesson: str = "",
     root: Path | None = None,
-    say: Say = print,
+    on_progress: ProgressCallback = print,
     fetch: bool = True,
 ) -> Broker:
     """Return the broker that this lab uses, without starting it. docs/brokers.md says which one that is.
@@ -79,7 +81,7 @@ def find(
         return node
     if compose.in_use():
         return compose
-    return _available(node, compose, fetch=fetch, say=say)
+    return _available(node, compose, fetch=fetch, on_progress=on_progress)
 
 
 def _remote(nodes: int | None) -> RemoteBroker:
@@ -92,7 +94,9 @@ def _remote(nodes: int | None) -> RemoteBroker:
     return remote
 
 
-def _available(node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, say: Say) -> Broker:
+def _available(
+    node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, on_progress: ProgressCallback
+) -> Broker:
     """Return the broker of compose.yaml if Docker can run it, else the private node if RabbitMQ is installed.
 
     A private node that was used before Docker was there stays in use, because it has the messages.
@@ -104,7 +108,7 @@ def _available(node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, say:
                 node.require_program()
                 return node
         if fetch:
-            compose.fetch_image(say=say)
+            compose.fetch_image(on_progress=on_progress)
         return compose
     except EngineError as error:
         no_compose = error
@@ -113,7 +117,7 @@ def _available(node: PrivateBroker, compose: ComposeBroker, *, fetch: bool, say:
     except (BrokerNotInstalledError, BrokerTooOldError) as error:
         raise type(error)(f"{error.what} {no_compose.what}", do=f"{error.do} Or: {no_compose.do}") from error
     if isinstance(no_compose, ImageMissingError):
-        say(f"{no_compose.what} The lab uses a private node of the installed RabbitMQ instead.")
+        on_progress(f"{no_compose.what} The lab uses a private node of the installed RabbitMQ instead.")
     return node
 
 

@@ -8,9 +8,10 @@ from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from urllib.parse import quote
 
-from labkit.brokers.broker import START_TIMEOUT, Address, Broker, Say
+from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback
 from labkit.brokers.ports import VARIABLES, choose_ports, prefix, requested_ports, require_free
 from labkit.brokers.state_file import StateFile
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerStartError, PortTakenError
 from labkit.setup.ca_file import trusting
 from labkit.setup.ports import LOOPBACK
@@ -61,27 +62,39 @@ class LocalBroker(Broker):
             )
         return found
 
-    def start(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def start(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """Start every node that is down, or those that are named; return when they accept messages.
 
         Raises BrokerStartError with the end of the output if that takes more than ``timeout`` seconds (without a
         download), PortTakenError if there are no free ports.
         """
         with self._state.locked(timeout):
-            self._start(self.select_nodes(*nodes), timeout, say)
+            self._start(self.select_nodes(*nodes), timeout, on_progress)
 
-    def stop(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def stop(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         with self._state.locked(timeout):
-            self._stop(self.select_nodes(*nodes), timeout, say)
+            self._stop(self.select_nodes(*nodes), timeout, on_progress)
 
-    def restart(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def restart(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         with self._state.locked(timeout):
             if self._running():  # report a port that is taken before the broker is stopped
                 require_free(self._requested_ports(), ours=self._ports().values())
-            self._stop(self.select_nodes(*nodes), timeout, say, restarting=True)
-            self._start(self.select_nodes(*nodes), timeout, say)
+            self._stop(self.select_nodes(*nodes), timeout, on_progress, restarting=True)
+            self._start(self.select_nodes(*nodes), timeout, on_progress)
 
-    def kill(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def kill(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         nodes = self.select_nodes(*nodes)
         with self._state.locked(timeout):
             restarting = self._state.restarting
@@ -89,7 +102,7 @@ class LocalBroker(Broker):
                 restarting = True
                 self._state.update(restarting=True, last_up=list(self._running()))
                 self._end(running, timeout, gracefully=False)
-                say(f"Killed with SIGKILL: {self._describe(running)}.")
+                on_progress(f"Killed with SIGKILL: {self._describe(running)}.")
             self._note_end(nodes, restarting=restarting)
 
     @abstractmethod
@@ -106,11 +119,11 @@ class LocalBroker(Broker):
         """Return those of these nodes (default: all) whose process or container runs, ready or not."""
 
     @abstractmethod
-    def _take_over(self, timeout: float, say: Say) -> None:
+    def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         """Make the running nodes fit for use by this process, or stop them if that needs a restart."""
 
     @abstractmethod
-    def _prepare_launch(self, say: Say) -> str:
+    def _prepare_launch(self, on_progress: ProgressCallback) -> str:
         """Make the program available. Return its name and version."""
 
     @abstractmethod
@@ -135,19 +148,19 @@ class LocalBroker(Broker):
 
     # ---- starting -----------------------------------------------------------------------------
 
-    def _start(self, nodes: Sequence[str], timeout: float, say: Say) -> None:
-        self._take_over(timeout, say)
+    def _start(self, nodes: Sequence[str], timeout: float, on_progress: ProgressCallback) -> None:
+        self._take_over(timeout, on_progress)
         self.resume(*nodes)
         if self._are_running(nodes) and self._wait_for_running(nodes, time.monotonic() + timeout):
             return
-        program = self._prepare_launch(say)
+        program = self._prepare_launch(on_progress)
         began = time.monotonic()
-        say(f"Starting {program} ...")
+        on_progress(f"Starting {program} ...")
         refused: set[int] = set()
         for attempt in range(1, START_ATTEMPTS + 1):
             running = self._running(*nodes)
             down = [node for node in nodes if node not in running]
-            ports = self._choose_ports(refused, say)
+            ports = self._choose_ports(refused, on_progress)
             try:
                 self._boot(down, began + timeout)
                 break
@@ -164,7 +177,7 @@ class LocalBroker(Broker):
         if len(self.nodes) > 1:
             self.ctl("eval", AWAIT_STARTUP, node=nodes[0])
         self._state.update(restarting=False, started=True)
-        say(f"RabbitMQ answers at {self.address()} ({seconds(time.monotonic() - began)}).")
+        on_progress(f"RabbitMQ answers at {self.address()} ({seconds(time.monotonic() - began)}).")
 
     def _are_running(self, nodes: Sequence[str]) -> bool:
         return set(nodes) <= set(self._running(*nodes))
@@ -230,16 +243,18 @@ class LocalBroker(Broker):
 
     # ---- stopping -----------------------------------------------------------------------------
 
-    def _stop(self, nodes: Sequence[str], timeout: float, say: Say, *, restarting: bool = False) -> None:
+    def _stop(
+        self, nodes: Sequence[str], timeout: float, on_progress: ProgressCallback, *, restarting: bool = False
+    ) -> None:
         if running := self._running(*nodes):
             began = time.monotonic()
-            say(f"Stopping {self._describe(running)} ...")
+            on_progress(f"Stopping {self._describe(running)} ...")
             self._state.update(last_up=list(self._running()))  # without a node that died by itself
             if restarting:
                 self._state.update(restarting=True)
             self.resume(*running)  # a frozen process does not react
             self._end(running, timeout)
-            say(f"RabbitMQ is stopped ({seconds(time.monotonic() - began)}).")
+            on_progress(f"RabbitMQ is stopped ({seconds(time.monotonic() - began)}).")
         self._note_end(nodes, restarting=restarting)
 
     def _describe(self, nodes: Collection[str]) -> str:
@@ -256,7 +271,7 @@ class LocalBroker(Broker):
     def _requested_ports(self) -> dict[str, int]:
         return requested_ports(self.nodes)
 
-    def _choose_ports(self, refused: Collection[int], say: Say) -> dict[str, int]:
+    def _choose_ports(self, refused: Collection[int], on_progress: ProgressCallback) -> dict[str, int]:
         """Choose and claim the ports for the next start; those of running nodes, and of their epmd, stay."""
         kept, used = self._ports(), tuple(map(prefix, self._running()))
         fixed = {
@@ -268,5 +283,5 @@ class LocalBroker(Broker):
         ports = choose_ports(self.nodes, kept, fixed=fixed, refused=refused, claim=self._claim)
         for name, port in ports.items():
             if port != kept[name] and name not in fixed and name.endswith(("amqp", "management")):
-                say(f"Port {kept[name]} is not free; this broker takes {port}.")
+                on_progress(f"Port {kept[name]} is not free; this broker takes {port}.")
         return ports

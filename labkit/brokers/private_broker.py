@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 
 from labkit.brokers import first_boot, node_config
-from labkit.brokers.broker import START_TIMEOUT, Say
+from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.certificates import Certificates
 from labkit.brokers.guest_password import USER, GuestPassword
 from labkit.brokers.local_broker import LocalBroker
@@ -23,6 +23,7 @@ from labkit.brokers.node_control import NodeControl
 from labkit.brokers.ports import CLUSTER as CLUSTER
 from labkit.brokers.ports import FIRST_PORTS, SINGLE_NODE, ports_at, prefix
 from labkit.brokers.state_file import StateFile
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerError, UsageError
 from labkit.log import ignoring
 from labkit.setup import node_version, processes
@@ -102,7 +103,8 @@ class PrivateBroker(LocalBroker):
         for process in self._running(*self.select_nodes(*nodes)).values():
             processes.resume(process)
 
-    def delete(self, *, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """End the broker, and delete its messages, its files and its choice of ports."""
         with self._state.locked(timeout):
             self._end(self._running(), timeout, gracefully=False)
@@ -119,16 +121,18 @@ class PrivateBroker(LocalBroker):
         found = {node: processes.alive(state.get(f"{prefix(node)}broker")) for node in nodes or self._names}
         return {node: process for node, process in found.items() if process is not None}
 
-    def _take_over(self, timeout: float, say: Say) -> None:
+    def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         if (before := self._state.moved_from) and self._running():
-            say("This checkout was moved while its RabbitMQ ran. RabbitMQ restarts, to find its files.")
-            self._stop(self._names, timeout, say, restarting=True)
+            on_progress(
+                "This checkout was moved while its RabbitMQ ran. RabbitMQ restarts, to find its files."
+            )
+            self._stop(self._names, timeout, on_progress, restarting=True)
             remove_link(before)
         if self._running() and not self.login.is_as_requested():
-            say("RabbitMQ restarts with another password, because LABKIT_PRIVATE asks for it.")
-            self._stop(self._names, timeout, say, restarting=True)
+            on_progress("RabbitMQ restarts with another password, because LABKIT_PRIVATE asks for it.")
+            self._stop(self._names, timeout, on_progress, restarting=True)
 
-    def _prepare_launch(self, say: Say) -> str:
+    def _prepare_launch(self, on_progress: ProgressCallback) -> str:
         program = self.require_program()
         self._end_leftovers(keep=[self._epmd(), *self._running().values()])
         what = "a private node" if len(self._names) == 1 else "a private cluster"

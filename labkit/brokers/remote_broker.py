@@ -8,7 +8,8 @@ import re
 from dataclasses import replace
 from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
-from labkit.brokers.broker import START_TIMEOUT, Address, Broker, Say, endpoint
+from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, endpoint
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerDownError, LabError, ManagementError, UsageError
 from labkit.log import ignoring
 from labkit.management import Management
@@ -41,7 +42,7 @@ class RemoteBroker(Broker):
         for amqp, management, prometheus in each:
             address = self._address(amqp or "", management, prometheus)
             self._addresses[endpoint(address.amqp)] = address
-        self.ordinary_vhost = unquote(urlsplit(self._first.amqp).path[1:]) or "/"
+        self.default_vhost = unquote(urlsplit(self._first.amqp).path[1:]) or "/"
 
     def _address(self, amqp_url: str, management_url: str | None, prometheus_url: str | None) -> Address:
         parts = _parse(amqp_url, "LABKIT_AMQP_URL", ("amqp", "amqps"), "amqp://user:password@host:5672/%2F")
@@ -96,7 +97,10 @@ class RemoteBroker(Broker):
     def management_credentials(self) -> tuple[str, str]:
         return self._management or super().management_credentials
 
-    def start(self, *nodes: str, timeout: float = START_TIMEOUT, say: Say = print) -> None:
+    @earlier_arguments(say="on_progress")
+    def start(
+        self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
+    ) -> None:
         """Wait until it accepts messages. Raises NotOurBrokerError if it is down, or the error for its refusal."""
         try:
             self.wait_ready(min(timeout, READY_TIMEOUT))

@@ -92,7 +92,7 @@ def broker_meanwhile(yes: bool = False, install: bool = True) -> Iterator[Broker
     with contextlib.ExitStack() as undo:
         if broker_use.register(broker):
             undo.callback(broker_use.release, broker)
-        broker.start(say=say)
+        broker.start(on_progress=say)
         yield broker
 
 

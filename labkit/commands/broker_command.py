@@ -66,7 +66,7 @@ def run(args: argparse.Namespace) -> int:
         from labkit.commands import broker_use
 
         broker_use.forget(broker)
-    getattr(broker, args.action)(*nodes, say=say)
+    getattr(broker, args.action)(*nodes, on_progress=say)
     if len(broker.nodes) > 1:
         _print_nodes(broker)
     elif args.action == "kill":

@@ -41,7 +41,7 @@ def release(broker: Broker) -> None:
     if any(processes.alive(json.loads(file.read_text(encoding="utf-8"))) for file in folder.iterdir()):
         say_if_possible("RabbitMQ keeps running for the lab in another terminal.")
         return
-    broker.stop(say=say_if_possible)
+    broker.stop(on_progress=say_if_possible)
     forget(broker)
 
 

@@ -28,7 +28,7 @@ def run(args: argparse.Namespace) -> int:
     broker_use.forget(broker)
     if not broker.running():
         with waiting("RabbitMQ is starting"):
-            broker.start(say=say)
+            broker.start(on_progress=say)
 
     say("\nThe lab is ready for your editor.\n")
     say(f"  Open this folder   {lesson_copies.MINE.parent}")

@@ -69,7 +69,7 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
             undo.callback(ignore_signals)  # runs first, so that a second Ctrl-C does not interrupt the others
         if not broker.running():
             with waiting("RabbitMQ is starting"):
-                broker.start(say=say)
+                broker.start(on_progress=say)
         url = jupyter_servers.wait_until_ready(jupyter, page)
         try:
             say(f"\n  {name:<16}  {url}")

@@ -60,7 +60,7 @@ def of(broker: HasManagement) -> Management:
     return Management(broker.management_urls, *broker.management_credentials, broker.vhost)
 
 
-@earlier_names(no_figures="no_metrics")
+@earlier_names(no_figures="no_metrics", tab="tab_title", down="down_nodes")
 class Management(ApiClient):
     """The management API at ``url`` for one user and one virtual host. Each thread needs its own: see ``copy``."""
 
@@ -112,7 +112,7 @@ class Management(ApiClient):
             raise self.no_metrics()
         return Overview.read(answer)
 
-    def tab(self, path: str) -> str | None:
+    def tab_title(self, path: str) -> str | None:
         """Return what the management page of this version calls its tab at ``path`` ("#/queues"), or None."""
         _, script = self._fetch("GET", f"{self.url}/js/global.js", self.timeout)
         found = re.search(rf"'([^']+)':\s*\['{re.escape(path)}'", script.decode(errors="replace"))
@@ -207,7 +207,7 @@ class Management(ApiClient):
             if row.get(field) is True
         ]
 
-    def down(self) -> set[str]:
+    def down_nodes(self) -> set[str]:
         """Return the names of the cluster's nodes that are down."""
         return {
             short_node_name(string_at(row, "name"))

@@ -24,7 +24,7 @@ IMAGES = ("rabbitmq:4.3-management", "rabbitmq:4.0-management", "rabbitmq:3.10-m
 
 
 def quiet(_sentence):
-    """Pass this as ``say`` to print nothing."""
+    """Pass this as ``on_progress`` to print nothing."""
 
 
 def docker(*arguments):
@@ -54,12 +54,12 @@ def shared(image, tmp_path_factory):
         patch.delenv("LABKIT_AMQP_URL", raising=False)
         broker = ComposeBroker(root=tmp_path_factory.mktemp("checkout"))
         yield broker
-        broker.delete(say=quiet)
+        broker.delete(on_progress=quiet)
 
 
 @pytest.fixture
 def broker(shared):
-    shared.start(say=quiet)
+    shared.start(on_progress=quiet)
     return shared
 
 
@@ -111,10 +111,10 @@ def test_ports_and_messages_survive_a_restart_a_crash_and_a_stop(broker, how):
         channel.confirm_delivery()
         channel.basic_publish("", "kept", b"a task", pika.BasicProperties(delivery_mode=2))
     before = broker.amqp_url
-    getattr(broker, how)(say=quiet)
+    getattr(broker, how)(on_progress=quiet)
     assert broker.running() == (how == "restart")
     assert broker.in_use() == (how != "stop")
-    broker.start(say=quiet)
+    broker.start(on_progress=quiet)
     assert broker.amqp_url == before
     with brokers.connect(broker.parameters("test")) as connection:
         assert connection.channel().queue_declare("kept", passive=True).method.message_count == 1
@@ -123,7 +123,7 @@ def test_ports_and_messages_survive_a_restart_a_crash_and_a_stop(broker, how):
 @pytest.mark.compose
 def test_a_broker_that_was_started_by_hand_is_reused(broker, tmp_path):
     newcomer = ComposeBroker(root=tmp_path)
-    newcomer.start(say=quiet)
+    newcomer.start(on_progress=quiet)
     assert newcomer.address() == broker.address()
 
 
@@ -144,7 +144,7 @@ def test_deletion_completes_even_if_the_process_is_killed(image, tmp_path):
     """Jupyter kills a kernel with its children if it does not end within five seconds."""
     project = f"labkit-test-{uuid.uuid4().hex[:8]}"
     settings = f"root=pathlib.Path({str(tmp_path)!r}), project={project!r}, image={image!r}"
-    ComposeBroker(root=tmp_path, project=project, image=image).start(say=quiet)
+    ComposeBroker(root=tmp_path, project=project, image=image).start(on_progress=quiet)
     code = f"import pathlib, labkit.brokers.compose_broker as c; c.ComposeBroker({settings}).delete()"
     kernel = psutil.Popen([sys.executable, "-c", code], start_new_session=True)
     until(lambda: any("down" in child.cmdline() for child in kernel.children()), "its `docker compose down`")
@@ -176,7 +176,7 @@ def test_an_image_that_cannot_be_downloaded_is_reported(image, tmp_path, monkeyp
     # An address on this machine where nothing listens: no internet is needed, and none is used.
     monkeypatch.setenv("RABBITMQ_IMAGE", "127.0.0.1:9/rabbitmq:none")
     with pytest.raises(ImageMissingError, match="127.0.0.1:9/rabbitmq:none is not on this machine") as caught:
-        ComposeBroker(root=tmp_path).fetch_image(say=quiet)
+        ComposeBroker(root=tmp_path).fetch_image(on_progress=quiet)
     assert "docker load" in caught.value.do
 
 
@@ -186,11 +186,11 @@ def test_brokers_that_start_at_the_same_time_get_different_ports(image, tmp_path
     several = [ComposeBroker(root=tmp_path / str(n), project=f"{project}-{n}", image=image) for n in range(6)]
     try:
         with ThreadPoolExecutor(len(several)) as pool:
-            list(pool.map(lambda each: each.start(say=quiet), several))
+            list(pool.map(lambda each: each.start(on_progress=quiet), several))
         assert len({each.address() for each in several}) == len(several)
     finally:
         for each in several:
-            each.delete(say=quiet)
+            each.delete(on_progress=quiet)
 
 
 @pytest.mark.compose
@@ -199,17 +199,17 @@ def test_a_dead_node_whose_port_was_taken_gets_another_one(image, tmp_path):
         root=tmp_path, cluster=True, project=f"labkit-test-{uuid.uuid4().hex[:8]}", image=image
     )
     try:
-        cluster.start(say=quiet)
+        cluster.start(on_progress=quiet)
         before = cluster.addresses
-        cluster.kill("c", say=quiet)
+        cluster.kill("c", on_progress=quiet)
         port = pika.URLParameters(before["c"].amqp).port
         with socket.create_server(("127.0.0.1", port)):
-            cluster.start(say=quiet)
+            cluster.start(on_progress=quiet)
         assert cluster.is_up("c")
         changed = {node for node, address in cluster.addresses.items() if address != before[node]}
         assert changed == {"c"}
     finally:
-        cluster.delete(say=quiet)
+        cluster.delete(on_progress=quiet)
 
 
 @pytest.mark.skipif(os.name == "nt", reason="the engine is reached in another way there")

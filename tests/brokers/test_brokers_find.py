@@ -105,7 +105,7 @@ def test_a_private_node_that_was_used_before_docker_was_there_stays_in_use(
 def test_without_the_image_a_private_node_is_used_and_the_reason_is_printed(machine_with, tmp_path):
     machine_with(image=NO_IMAGE)
     said = []
-    assert kind(tmp_path, say=said.append) == "node"
+    assert kind(tmp_path, on_progress=said.append) == "node"
     assert said == [f"{NO_IMAGE.what} The lab uses a private node of the installed RabbitMQ instead."]
 
 

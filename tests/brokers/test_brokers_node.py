@@ -40,7 +40,7 @@ START = "import sys; from labkit.brokers.private_broker import PrivateBroker; Pr
 
 
 def quiet(_sentence):
-    """Pass this as ``say`` to print nothing."""
+    """Pass this as ``on_progress`` to print nothing."""
 
 
 @pytest.fixture(scope="module")
@@ -68,16 +68,16 @@ def shared(folders):
         with pytest.MonkeyPatch.context() as first:
             first.setenv("HOME", str(folders.home))
             first.setattr(node_config, "DOT_ERLANG", node_config.DOT_ERLANG + count)
-            PrivateBroker(root=folders.root).start(say=quiet)
+            PrivateBroker(root=folders.root).start(on_progress=quiet)
         yield folders
-        PrivateBroker(root=folders.root).delete(say=quiet)
+        PrivateBroker(root=folders.root).delete(on_progress=quiet)
 
 
 @pytest.fixture
 def node(shared):
     """The node, running again after the test before."""
     found = PrivateBroker(root=shared.root)
-    found.start(say=quiet)
+    found.start(on_progress=quiet)
     return found
 
 
@@ -193,7 +193,7 @@ def test_low_disk_space_raises_an_error_instead_of_hanging(node):
             # The broker checks its disk only from time to time.
             until(lambda: node.wait_ready(5), "the alarm")
         with pytest.raises(ResourceAlarmError):
-            node.start(say=quiet)
+            node.start(on_progress=quiet)
     finally:
         node.ctl("eval", f"rabbit_disk_monitor:set_disk_free_limit({node_config.DISK_FREE_LIMIT}).")
     until(lambda: _accepts(node), "the end of the alarm")
@@ -218,7 +218,7 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
     moved, said = PrivateBroker(root=there), []
     assert moved.in_use(), "it is the same broker, and no other kind is taken"
     assert not moved.running(), "its files are not where it looks for them"
-    restart = threading.Thread(target=moved.start, kwargs={"say": said.append})
+    restart = threading.Thread(target=moved.start, kwargs={"on_progress": said.append})
     restart.start()
     remote.wait_for_restart(timeout=90)
     restart.join()
@@ -234,20 +234,20 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
 def test_a_start_after_a_kill_has_the_same_ports_and_messages(node, monkeypatch):
     publish(node)
     before, stops = state_of(node), graceful_stops(node)
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     assert graceful_stops(node) == stops
     assert not node.running()
     assert node.in_use(), "find() has to return to it, not to another kind of broker"
-    node.kill(say=quiet)  # a second time does no harm
+    node.kill(on_progress=quiet)  # a second time does no harm
     monkeypatch.setenv("LABKIT_PRIVATE", "1")  # the next test needs such a start
-    node.start(say=quiet)
+    node.start(on_progress=quiet)
     assert state_of(node)["ports"] == before["ports"]
     assert messages_in(node) == 1
 
 
 def test_labkit_private_gives_it_a_secret_password(node, monkeypatch):
     monkeypatch.setenv("LABKIT_PRIVATE", "1")
-    node.start(say=quiet)  # does nothing after the test before
+    node.start(on_progress=quiet)  # does nothing after the test before
     publish(node)
     with pytest.raises(AccessRefusedError):
         brokers.connect(RemoteBroker(f"amqp://guest:guest@{node.address()}").parameters("test"))
@@ -269,14 +269,14 @@ def test_a_stop_closes_the_connections_and_leaves_no_process_and_no_link(node, f
     assert list(folders.links.iterdir()) or os.name == "nt", (
         "its path has characters for which it needs a link"
     )
-    node.stop(say=quiet)
+    node.stop(on_progress=quiet)
     assert not node.running()
     assert not node.in_use()
     assert not processes.alive(before["epmd"])
     assert not list(folders.links.iterdir())
     with pytest.raises(pika.exceptions.ConnectionClosedByBroker, match="320"):
         held.process_data_events(time_limit=10)
-    node.stop(say=quiet)  # a second time does no harm
+    node.stop(on_progress=quiet)  # a second time does no harm
     assert state_of(node)["ports"] == before["ports"]
     assert ports.unclaimed("amqp", before["ports"]["amqp"]), "other brokers may use them"
 
@@ -287,7 +287,7 @@ def test_the_error_of_a_boot_that_fails_late_has_the_reason(tmp_path):
     data.mkdir(parents=True)
     (data / "quorum").write_text("in the way", encoding="utf-8")
     with pytest.raises(BrokerStartError, match="Ra could not create its data directory"):
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
 
 
 @pytest.mark.skipif(os.name == "nt" or os.geteuid() != 0, reason="only root can become another user")
@@ -328,9 +328,9 @@ def _as_ordinary_user(user, root):
         os.environ |= {"HOME": "/nonexistent", "LABKIT_HOME": str(root)}
         processes.spawn = _spawn_without_python
         other = PrivateBroker(root=root)
-        other.start(say=quiet)
+        other.start(on_progress=quiet)
         assert other.running()
-        other.stop(say=quiet)
+        other.stop(on_progress=quiet)
         assert not other.running()
         os._exit(0)
     except BaseException:

@@ -27,7 +27,7 @@ from labkit.setup import processes
 
 
 def quiet(_sentence):
-    """Pass this as ``say`` to print nothing."""
+    """Pass this as ``on_progress`` to print nothing."""
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def test_the_three_nodes_are_one_cluster(cluster, api):
     until(lambda: [row["running"] for row in api.get("nodes")] == [True] * 3, "each to know of the others")
     assert {cluster.status(node).running for node in CLUSTER} == {True}
     with pytest.raises(UsageError, match="no node 'd'"):
-        cluster.kill("d", say=quiet)
+        cluster.kill("d", on_progress=quiet)
 
 
 def test_private_nodes_listen_on_loopback_alone_and_share_an_epmd(cluster):
@@ -106,7 +106,7 @@ def test_the_benchmark_measures_the_cluster(cluster, monkeypatch, kills):
     if not kills:
         monkeypatch.setattr(cluster_bench, "failovers", lambda *_: [])
     monkeypatch.setattr("labkit.lab.lab.restore_at_exit", lambda *_: None)
-    section = report.run(cluster, quick=True, only=["cluster"], say=quiet)["cluster"]
+    section = report.run(cluster, quick=True, only=["cluster"], on_progress=quiet)["cluster"]
     assert [result.unit for result in section.found[:6]] == ["confirmed/s"] * 6
     if kills:
         values = {result.name: result.value for result in section.found}
@@ -127,7 +127,7 @@ def test_clients_skip_a_frozen_node(cluster, api):
         until(lambda: _answers(api), "a survivor's management API", timeout=30)
         assert f":{cluster.parameters('test', first='a').port}" not in cluster.amqp_url
     finally:
-        cluster.kill("a", say=quiet)  # after the long pause, the other nodes consider it down
+        cluster.kill("a", on_progress=quiet)  # after the long pause, the other nodes consider it down
 
 
 def _answers(api):
@@ -145,12 +145,12 @@ def test_messages_survive_a_stop_or_a_crash_of_all_nodes(shared_cluster, stopped
     """The first node is down while the queues are declared, so that its tables do not have them."""
     cluster = shared_cluster
     if by_itself and cluster.kind == "node":
-        cluster.start(say=quiet)
+        cluster.start(on_progress=quiet)
         processes.kill(cluster._running("a")["a"])
         until(lambda: not cluster._running("a"), "the end of node a")
     elif cluster.up() != ("b", "c"):  # the test before leaves it like this
-        cluster.start(say=quiet)
-        cluster.kill("a", say=quiet)
+        cluster.start(on_progress=quiet)
+        cluster.kill("a", on_progress=quiet)
     for name, type in (("kept", "quorum"), ("kept-classic", "classic")):
         declare(cluster, name, type, node="b")
         with brokers.connect(cluster.parameters("test")) as connection:
@@ -159,15 +159,15 @@ def test_messages_survive_a_stop_or_a_crash_of_all_nodes(shared_cluster, stopped
             channel.basic_publish("", name, b"a task", pika.BasicProperties(delivery_mode=2))
     sync_queue_tables(cluster)
     if stopped:
-        cluster.stop(stopped, say=quiet)
+        cluster.stop(stopped, on_progress=quiet)
     if cluster.kind == "node":
         down = cluster._state.ports[f"{stopped or 'a'}.amqp"]
         assert not ports.unclaimed("amqp", down), "no container takes its ports"
-    cluster.kill(say=quiet)
+    cluster.kill(on_progress=quiet)
     assert not cluster.running()
     assert cluster.in_use()
     before = cluster._state.ports
-    cluster.start(say=quiet)
+    cluster.start(on_progress=quiet)
     assert cluster._state.ports == before
     for name in ("kept", "kept-classic"):
         until(
@@ -215,7 +215,7 @@ def outage(shared_cluster, tmp_path_factory):
     A producer and a worker process were at work. The node stays down for the tests that use this.
     """
     cluster, seen = shared_cluster, SimpleNamespace(cluster=shared_cluster)
-    cluster.start(say=quiet)
+    cluster.start(on_progress=quiet)
     with (
         management.of(cluster) as api,
         Lab("nodes", broker=cluster, progress=False, say=quiet) as lab,

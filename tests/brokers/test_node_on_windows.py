@@ -24,7 +24,7 @@ WINDOWS = SimpleNamespace(platform="win32")
 
 
 def quiet(_sentence):
-    """Pass this as ``say`` to print nothing."""
+    """Pass this as ``on_progress`` to print nothing."""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -57,12 +57,12 @@ def start_broker(tmp_path):
         except LabError as error:
             not_to_be_had(error)
         started.append(broker)
-        broker.start(say=quiet)
+        broker.start(on_progress=quiet)
         return broker
 
     yield start
     for broker in started:
-        broker.delete(say=quiet)
+        broker.delete(on_progress=quiet)
 
 
 def script_and_erlang(broker, node="lab"):
@@ -87,11 +87,11 @@ def test_stop_and_restart_need_no_signal(start_broker, monkeypatch):
     with monkeypatch.context() as patch:
         for method in ("terminate", "kill"):
             patch.setattr(psutil.Process, method, lambda _: pytest.fail("This isn't graceful on Windows."))
-        node.restart(say=quiet)
+        node.restart(on_progress=quiet)
     assert all(map(dead, first))
     assert node.running()
     second = script_and_erlang(node)
-    node.stop(say=quiet)
+    node.stop(on_progress=quiet)
     assert all(map(dead, second))
 
 
@@ -99,7 +99,7 @@ def test_a_node_that_ignores_the_request_to_stop_is_reported(start_broker, monke
     node = start_broker()
     monkeypatch.setattr(RabbitMQ, "ctl", node.directory / "missing")
     with pytest.raises(BrokerError, match="(?s)didn't accept the request to stop.*broker kill"):
-        node.stop(say=quiet)
+        node.stop(on_progress=quiet)
     assert node.running()
 
 
@@ -108,7 +108,7 @@ def test_delete_kills_erlang_and_removes_every_file(start_broker):
     members = script_and_erlang(node)
     cookie = node.directory / "home" / ".erlang.cookie"
     assert cookie.stat().st_mode & 0o200, "Windows can't delete a read-only file"
-    node.delete(say=quiet)
+    node.delete(on_progress=quiet)
     assert all(map(dead, members))
     assert not node.directory.exists()
 
@@ -121,7 +121,7 @@ def test_a_start_ends_an_orphaned_erlang_and_leaves_the_other_nodes_alone(start_
     script.kill()
     until(lambda: dead(script), "the script to exit")
     assert not dead(orphan)
-    cluster.start("b", say=quiet)
+    cluster.start("b", on_progress=quiet)
     assert dead(orphan)
     assert not any(map(dead, others))
     assert cluster.up() == ("a", "b", "c")

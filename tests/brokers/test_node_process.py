@@ -30,7 +30,7 @@ START = "import sys; from labkit.brokers.private_broker import PrivateBroker; Pr
 
 
 def quiet(_sentence):
-    """Pass this as ``say`` to print nothing."""
+    """Pass this as ``on_progress`` to print nothing."""
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -56,13 +56,13 @@ def shared(root):
     except LabError as error:
         not_to_be_had(error)
     yield found
-    found.delete(say=quiet)
+    found.delete(on_progress=quiet)
 
 
 @pytest.fixture
 def node(shared):
     """The same node, running again after the test before."""
-    shared.start(say=quiet)
+    shared.start(on_progress=quiet)
     return shared
 
 
@@ -80,16 +80,16 @@ def started_elsewhere(root, *, boot=0, **more):
 
 def test_other_brokers_leave_the_ports_of_a_killed_node_alone(node, tmp_path):
     before = state_of(node)["ports"]
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     other = PrivateBroker(root=tmp_path)
     try:
-        other.start(say=quiet)
+        other.start(on_progress=quiet)
         assert state_of(other)["ports"].items().isdisjoint(before.items())
         assert not ports.unclaimed("amqp", before["amqp"]), "nor does a container take them"
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
         assert state_of(node)["ports"] == before
     finally:
-        other.delete(say=quiet)
+        other.delete(on_progress=quiet)
 
 
 def test_waiting_for_a_restart_ends_at_the_time_limit(node):
@@ -102,7 +102,7 @@ RESTART = """
 import sys, time
 from labkit.brokers.private_broker import PrivateBroker
 PrivateBroker._start = lambda *_: (print("stopped", flush=True), time.sleep(600))
-PrivateBroker(root=sys.argv[1]).restart(say=lambda _: None)
+PrivateBroker(root=sys.argv[1]).restart(on_progress=lambda _: None)
 """
 
 
@@ -120,13 +120,13 @@ def test_the_next_start_completes_a_restart_whose_process_was_killed(node, root,
         monkeypatch.delenv(variable, raising=False)
     again = brokers.find()
     assert (again.kind, again.address()) == ("node", node.address()), "no other kind of broker is taken"
-    again.start(say=quiet)
+    again.start(on_progress=quiet)
     assert state_of(node)["ports"] == before["ports"]
     assert node.running()
 
 
 def test_two_processes_that_start_it_at_the_same_time_start_one_node(node, root):
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     pair = [started_elsewhere(root, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) for _ in range(2)]
     said = [process.communicate(timeout=150)[0] for process in pair]
     assert [process.returncode for process in pair] == [0, 0], said
@@ -136,7 +136,7 @@ def test_two_processes_that_start_it_at_the_same_time_start_one_node(node, root)
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows can't send Ctrl-C to a single process")
 def test_ctrl_c_while_it_starts_leaves_nothing_behind(node, root):
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     starter = started_elsewhere(root, boot=60, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     until(lambda: processes.alive(state_of(node).get("broker")), "the process")
     broker = processes.alive(state_of(node)["broker"])
@@ -172,18 +172,18 @@ def test_the_ports_of_an_earlier_release_are_ignored(tmp_path):
 def test_another_broker_at_the_port_in_the_state_file_is_not_ours(node, tmp_path):
     """The state file is valid, but the RabbitMQ at its port is another process."""
     broker = PrivateBroker(root=tmp_path)
-    broker.start(say=quiet)
+    broker.start(on_progress=quiet)
     before, foreign = state_of(node), int(broker.address().rpartition(":")[2])
     node._state.update(ports=before["ports"] | {"amqp": foreign})
     try:
         assert node.greeting() is not None, "a broker answers there"
         assert not node.running()
         with pytest.raises(BrokerStartError, match="did not answer in time"):
-            node.start(timeout=1, say=quiet)
+            node.start(timeout=1, on_progress=quiet)
         assert broker.running()
     finally:
         node._state.update(ports=before["ports"])
-        broker.delete(say=quiet)
+        broker.delete(on_progress=quiet)
     assert node.running()
 
 
@@ -192,12 +192,12 @@ def test_a_node_whose_state_file_was_lost_is_replaced(node):
     lost = processes.alive(state_of(node)["broker"])
     (node.directory / "state.json").write_text('{"ports": {"amqp', encoding="utf-8")
     assert not node.running()
-    node.start(say=quiet)
+    node.start(on_progress=quiet)
     until(lambda: dead(lost), "the lost node to exit")
 
 
 def test_the_node_survives_a_restart_of_the_kernel_that_started_it(node, root):
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     manager, client = start_new_kernel(kernel_name="python3", cwd=str(CHECKOUT), startup_timeout=PATIENCE)
     try:
         code = f"import os; {START.replace('sys.argv[1]', repr(str(root)))}"
@@ -226,13 +226,13 @@ def test_a_copied_checkout_does_not_use_the_originals_broker(node, tmp_path):
         (copy.directory / "state.json").write_text(adapted, encoding="utf-8")
         assert not copy.running()
         assert not copy.in_use()
-        copy.stop(say=quiet)
-        copy.kill(say=quiet)
+        copy.stop(on_progress=quiet)
+        copy.kill(on_progress=quiet)
     assert node.running()
 
 
 def test_a_port_that_is_taken_during_the_start_leads_to_another_attempt(node, monkeypatch):
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     before, spawn, note_end, taken = state_of(node)["ports"], processes.spawn, node._note_end, []
 
     def spawn_late(command, **more):
@@ -247,7 +247,7 @@ def test_a_port_that_is_taken_during_the_start_leads_to_another_attempt(node, mo
     monkeypatch.setattr(processes, "spawn", spawn_late)
     monkeypatch.setattr(node, "_note_end", note_failure)
     try:
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
         assert taken
         assert state_of(node)["ports"]["amqp"] != before["amqp"]
     finally:
@@ -256,17 +256,17 @@ def test_a_port_that_is_taken_during_the_start_leads_to_another_attempt(node, mo
 
 
 def test_a_node_avoids_taken_ports_and_keeps_its_choice(node):
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     before = state_of(node)["ports"]
     said = []
     with socket.create_server(("127.0.0.1", before["amqp"])):
-        node.start(say=said.append)
+        node.start(on_progress=said.append)
         moved = state_of(node)["ports"]
         assert moved["amqp"] != before["amqp"]
         assert any(f"Port {before['amqp']} is not free" in sentence for sentence in said)
-    node.kill(say=quiet)
+    node.kill(on_progress=quiet)
     said.clear()
-    node.start(say=said.append)
+    node.start(on_progress=said.append)
     assert state_of(node)["ports"] == moved, said
 
 
@@ -276,20 +276,20 @@ def test_a_requested_port_that_is_taken_is_refused(tmp_path, monkeypatch):
         monkeypatch.setenv("LABKIT_AMQP_PORT", str(port))
         node = PrivateBroker(root=tmp_path)
         with pytest.raises(PortTakenError, match=f"Port {port} of LABKIT_AMQP_PORT is taken"):
-            node.start(say=quiet)
+            node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_MANAGEMENT_PORT", str(port))
     with pytest.raises(PortTakenError, match=f"Port {port} of LABKIT_MANAGEMENT_PORT is asked for twice"):
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_AMQP_PORT", "amqp")
     with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is not a port"):
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
 
 
 def test_the_error_of_a_failed_boot_has_rabbitmqs_output(tmp_path, monkeypatch):
     monkeypatch.setenv(stub_rabbitmq.BOOT_ERROR, "You've tried to set no_such_setting")
     node = PrivateBroker(root=tmp_path)
     with pytest.raises(BrokerStartError, match="(?s)ended while it was starting.*set no_such_setting"):
-        node.start(say=quiet)
+        node.start(on_progress=quiet)
     assert not node.running()
     assert not node.in_use()
     assert not list(processes.with_environment(ERLANG_PROCESSES, "RABBITMQ_MNESIA_BASE", _base(node)))
@@ -298,7 +298,7 @@ def test_the_error_of_a_failed_boot_has_rabbitmqs_output(tmp_path, monkeypatch):
 def test_labkit_private_restarts_a_node_that_has_the_usual_password(node, monkeypatch):
     before, said = state_of(node), []
     monkeypatch.setenv("LABKIT_PRIVATE", "1")
-    node.start(say=said.append)
+    node.start(on_progress=said.append)
     assert "RabbitMQ restarts with another password, because LABKIT_PRIVATE asks for it." in said
     assert node.login.is_secret
     assert state_of(node)["broker"] != before["broker"]
@@ -310,16 +310,16 @@ def cluster(tmp_path, monkeypatch):
     """Three nodes that are up. The stub has no Erlang that could answer ``rabbitmqctl``."""
     monkeypatch.setattr(PrivateBroker, "ctl", lambda *_, **__: "ok")
     found = PrivateBroker(root=tmp_path, cluster=True)
-    found.start(say=quiet)
+    found.start(on_progress=quiet)
     yield found
-    found.delete(say=quiet)
+    found.delete(on_progress=quiet)
 
 
 def test_a_node_of_a_cluster_is_killed_and_started_while_the_others_run(cluster):
     before = state_of(cluster)
-    cluster.kill("b", say=quiet)
+    cluster.kill("b", on_progress=quiet)
     assert cluster.up() == ("a", "c")
-    cluster.start(say=quiet)
+    cluster.start(on_progress=quiet)
     after = state_of(cluster)
     assert cluster.up() == ("a", "b", "c")
     assert after["ports"] == before["ports"]
@@ -336,7 +336,7 @@ def test_a_node_whose_peer_was_not_up_is_started_again(cluster, monkeypatch):
             command = [sys.executable, "-c", "print('{error,{node_not_running,b@localhost}}')"]
         return spawn(command, **more)
 
-    cluster.kill("b", say=quiet)
+    cluster.kill("b", on_progress=quiet)
     monkeypatch.setattr(processes, "spawn", fail_once)
-    cluster.start("b", say=quiet)
+    cluster.start("b", on_progress=quiet)
     assert failed and cluster.up() == ("a", "b", "c")

@@ -26,7 +26,7 @@ YARN_SETTINGS = "config --json"  # the arguments with which JupyterLab asks Yarn
 def node(tmp_path, monkeypatch):
     """The lab's broker, which ran before."""
     with stub_node(tmp_path, monkeypatch) as node:
-        node.start(say=lambda _: None)
+        node.start(on_progress=lambda _: None)
         yield node
 
 

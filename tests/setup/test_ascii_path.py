@@ -39,7 +39,7 @@ def test_without_a_link_the_error_names_the_directory(tmp_path, monkeypatch):
     root = tmp_path / "漢"
     root.mkdir()
     with pytest.raises(BrokerStartError, match="such characters in its path: .*漢") as caught:
-        PrivateBroker(root=root).start(say=print)
+        PrivateBroker(root=root).start(on_progress=print)
     assert caught.value.setting == "LABKIT_HOME"
 
 

@@ -96,9 +96,9 @@ def running(name):
     with mock.patch.dict(os.environ, ours), contextlib.ExitStack() as undo:
         for variable in OTHERS:
             os.environ.pop(variable, None)
-        broker = brokers.find(say=say)
-        undo.callback(broker.delete, say=say)
-        broker.start(say=say)
+        broker = brokers.find(on_progress=say)
+        undo.callback(broker.delete, on_progress=say)
+        broker.start(on_progress=say)
         os.environ.update(_adapt(broker, kinds))
         yield broker.status().rabbitmq_version
 

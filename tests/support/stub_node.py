@@ -17,4 +17,4 @@ def stub_node(folder, monkeypatch):
     try:
         yield node
     finally:
-        node.delete(say=lambda _: None)
+        node.delete(on_progress=lambda _: None)

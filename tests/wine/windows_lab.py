@@ -55,7 +55,7 @@ def running(folder: Path) -> Iterator[WindowsLab]:
         cleanup.callback(prefix.shut_down)
         prefix.boot()
         broker = PrivateBroker(root=folder)
-        broker.delete(say=lambda _: None)  # the node of a run that was killed
-        cleanup.callback(broker.delete, say=lambda _: None)
-        broker.start(say=say)
+        broker.delete(on_progress=lambda _: None)  # the node of a run that was killed
+        cleanup.callback(broker.delete, on_progress=lambda _: None)
+        broker.start(on_progress=say)
         yield WindowsLab(prefix, broker)
