@@ -161,7 +161,7 @@ def known_settings(*passed_to: Callable[..., object]) -> Callable[[Function], Fu
 
     def decorate(target: Any) -> Any:
         if inspect.isfunction(target):
-            return check_calls(target, target.__qualname__)
+            return check_calls(target, target.__qualname__.removesuffix(".__init__"))
         target.__init__ = check_calls(target.__init__, target.__name__)
         return target
 

@@ -145,9 +145,10 @@ class Program:
             output = output.partition(b"\n")[2] or output
         return output.decode("utf-8", "replace").replace("\r\n", "\n")
 
-    def last_lines(self, most: int = 5) -> str:
+    @earlier_arguments(most="count")
+    def last_lines(self, count: int = 5) -> str:
         """Return the last lines that it printed, for an error message."""
-        lines = self.output.strip().splitlines()[-most:]
+        lines = self.output.strip().splitlines()[-count:]
         return "\n".join(line[:200] for line in lines) or "(nothing)"
 
     def wait(self, timeout: float) -> int:

@@ -16,7 +16,7 @@ from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Scenario
 from labkit.compare.strategy import Strategy
-from labkit.earlier_names import earlier_names
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
@@ -24,6 +24,7 @@ from labkit.tasks import Task
 __all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
 
 
+@earlier_arguments(say="on_progress")
 @checks.known_settings()
 def compare(
     lab: HasWorkers,
@@ -46,7 +47,7 @@ def compare(
     loads: bool = True,
     speed_up: float = 1.0,
     observers: Iterable[RaceObserver] = (),
-    say: Callable[[str], object] = print,
+    on_progress: Callable[[str], object] = print,
 ) -> Comparison:
     """Race the strategies on the same tasks, each with its own queues and workers, and return their results.
 
@@ -109,7 +110,7 @@ def compare(
             field="faults",
         )
     if plan.seconds >= ANNOUNCED_FROM:
-        say(str(plan))
+        on_progress(str(plan))
     rounds = [Race(lab, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
 

@@ -19,6 +19,7 @@ from labkit import brokers
 from labkit.brokers.broker import Broker
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import short_ack_timeout
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import EngineError, LabError, WaitTimeoutError
 from labkit.lab import stale_resources
 from labkit.lab.lab import Lab
@@ -41,7 +42,10 @@ NACK, REJECT, CRASH, TIMEOUT = RETURNS = ("basic_nack", "basic_reject", "crash",
 Counts = dict[tuple[str, str], int | None]
 
 
-def matrix(lab: Lab, versions: Sequence[str] = VERSIONS, say: Callable[[str], object] = print) -> Counts:
+@earlier_arguments(say="on_progress")
+def matrix(
+    lab: Lab, versions: Sequence[str] = VERSIONS, on_progress: Callable[[str], object] = print
+) -> Counts:
     """Return after how many deliveries a message left its queue; None for never.
 
     The keys are (how it was returned, version). The queues have a delivery limit of 1. If a Docker engine has the
@@ -52,7 +56,7 @@ def matrix(lab: Lab, versions: Sequence[str] = VERSIONS, say: Callable[[str], ob
     own_version = short(lab.version)
     others = [each for each in versions if each != own_version and image(each)]
     if others:
-        say(f"With Docker, RabbitMQ {' and '.join(others)} are tried as well, for half a minute.")
+        on_progress(f"With Docker, RabbitMQ {' and '.join(others)} are tried as well, for half a minute.")
     pool = ThreadPoolExecutor(max(1, len(others)))
     try:
         futures = [pool.submit(_try_other_version, version) for version in others]
@@ -61,7 +65,7 @@ def matrix(lab: Lab, versions: Sequence[str] = VERSIONS, say: Callable[[str], ob
             try:
                 counts |= future.result()
             except LabError as error:
-                say(f"RabbitMQ {version} took no part. {error.what.splitlines()[0]}")
+                on_progress(f"RabbitMQ {version} took no part. {error.what.splitlines()[0]}")
     finally:  # after an interrupt nothing waits for them: each ends by itself
         pool.shutdown(wait=False, cancel_futures=True)
     return {cell: counts[cell] for cell in sorted(counts, key=lambda cell: _number(cell[1]))}

@@ -28,7 +28,7 @@ from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import Comparison, RaceObserver, Scenario, Strategy, compare
-from labkit.earlier_names import earlier_names
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
 from labkit.lab.experiment import Experiment, roles
@@ -50,7 +50,6 @@ WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
 
 
-@checks.known_settings()
 @earlier_names(
     check="_session.raise_if_cancelled",
     looking="_session.reuse_connections",
@@ -68,6 +67,8 @@ class Lab:
     closes it, too.
     """
 
+    @earlier_arguments(say="on_progress")
+    @checks.known_settings()
     def __init__(
         self,
         lesson: str = "scratch",
@@ -76,7 +77,7 @@ class Lab:
         nodes: int | None = None,
         seconds_per_dot: float = 0.1,
         progress: bool = True,
-        say: Callable[[str], object] = say,
+        on_progress: Callable[[str], object] = say,
     ) -> None:
         if not isinstance(lesson, str) or not lesson.replace("-", "").replace("_", "").isalnum():
             raise UsageError(
@@ -84,11 +85,11 @@ class Lab:
             )
         checks.text("The name of the lesson", lesson)
         checks.seconds("seconds_per_dot", seconds_per_dot)
-        checks.function("say", say)
+        checks.function("on_progress", on_progress)
         if broker is not None and not isinstance(broker, brokers.Broker):
             raise UsageError(f"broker is {broker!r}.", do="Leave it out: the lab finds it.")
         open_labs.close_previous(lesson)
-        broker = broker or brokers.find(nodes=nodes, lesson=lesson, say=say)
+        broker = broker or brokers.find(nodes=nodes, lesson=lesson, say=on_progress)
         if nodes:
             restore_at_exit(broker, open_labs.close_all)
         self.lesson = lesson
@@ -96,7 +97,7 @@ class Lab:
         self.race_observers: list[RaceObserver] = []  # they follow every comparison
         self.follows_one_experiment = 0  # how many views and scheduled faults need strategies to run in turn
         with waiting("RabbitMQ is starting", shown=progress):
-            self._use_session(LabSession(lesson, broker, say))
+            self._use_session(LabSession(lesson, broker, on_progress))
         self._lanes = Lanes(self, self._session)
         open_labs.add(self)
 
@@ -225,9 +226,10 @@ class Lab:
         self._experiment.use(name, fresh=True, delays=Queue(name, arguments=arguments).delays)
         return name
 
-    def name(self, short: str) -> str:
+    @earlier_arguments(short="name")
+    def name(self, name: str) -> str:
         """Return the name, for a queue or an exchange that a program declares; ``close`` deletes it."""
-        return self._session.reserve(self._session.full_name(short))
+        return self._session.reserve(self._session.full_name(name))
 
     @property
     def has_hash_exchange(self) -> bool:
@@ -365,10 +367,11 @@ class Lab:
         )
 
     @abandon_if_interrupted
+    @earlier_arguments(n="count")
     @checks.known_settings(WorkerSettings)
     def processes(
         self,
-        n: int,
+        count: int,
         queue: str,
         *,
         names: Sequence[str] | None = None,
@@ -390,15 +393,16 @@ class Lab:
         settings = {"seconds_per_dot": self.seconds_per_dot, **settings}
         with waiting("The workers are starting", shown=self.progress):
             return self._experiment.add_processes(
-                n, queue, names=names, loads=loads, timeout=timeout, parameters=parameters, **settings
+                count, queue, names=names, loads=loads, timeout=timeout, parameters=parameters, **settings
             )
 
     @abandon_if_interrupted
+    @earlier_arguments(n="count")
     @checks.known_settings()
     def program(
         self,
         command: str | Path | Sequence[object],
-        n: int | None = None,
+        count: int | None = None,
         *,
         arguments: Sequence[object] = (),
         names: Sequence[str] | None = None,
@@ -426,7 +430,7 @@ class Lab:
         with waiting("The program is starting", shown=self.progress):
             return self._experiment.add_programs(
                 command,
-                n,
+                count,
                 arguments=arguments,
                 names=names,
                 consumers=consumers,
@@ -461,15 +465,16 @@ class Lab:
         return producer
 
     @abandon_if_interrupted
+    @earlier_arguments(at_once="concurrency", hears="on_bytes")
     @checks.known_settings()
     def tap(
         self,
         *,
         port: int = 0,
-        at_once: int | None = None,
+        concurrency: int | None = None,
         loads: bool | None = None,
         certificate: SSLContext | None = None,
-        hears: Callable[[bytes], object] | None = None,
+        on_bytes: Callable[[bytes], object] | None = None,
     ) -> LabTap:
         """Open a proxy to the broker for any AMQP 0-9-1 client, whose tasks are then in the ledger and on the charts.
 
@@ -483,7 +488,7 @@ class Lab:
         ``swallow_ack`` and ``swallow_confirm``. PortTakenError if the port is not free.
         """
         loads = bool(port) if loads is None else loads
-        settings = {"at_once": at_once, "certificate": certificate, "hears": hears}
+        settings = {"concurrency": concurrency, "certificate": certificate, "on_bytes": on_bytes}
         tap = self._taps.open(self._session, self.ledger, port=port, loads=loads, **settings)
         self._experiment.measure_taps()
         return tap
@@ -503,6 +508,7 @@ class Lab:
         return self.finish(name=name, timeout=timeout)
 
     @abandon_if_interrupted
+    @earlier_arguments(say="on_progress")
     @checks.known_settings(compare)
     def compare(
         self,
@@ -547,17 +553,20 @@ class Lab:
         return run
 
     @abandon_if_interrupted
-    def wait(self, condition: Callable[[], object], what: str, timeout: float = 30) -> None:
+    @earlier_arguments(what="description")
+    def wait(self, condition: Callable[[], object], description: str, timeout: float = 30) -> None:
         """Wait until the condition holds. WaitTimeoutError after ``timeout`` seconds says ``what`` was waited for.
 
         An iterator, such as ``ledger.events(…)`` returns, holds if it yields something.
         BrokenProgramError if a program has a mistake; see ``program``.
         """
         checks.function("The condition", condition)
-        with waiting(f"Waiting for this: {what}", shown=self.progress):
+        with waiting(f"Waiting for this: {description}", shown=self.progress):
             experiment = self._experiment
             probes = experiment.programs.probes
-            self._session.wait_until(condition, what, timeout, experiment.state, probes.raise_if_broken)
+            self._session.wait_until(
+                condition, description, timeout, experiment.state, probes.raise_if_broken
+            )
 
     def begin(self) -> None:
         """Start a new experiment: an empty ledger, no workers, lanes or queues in use. Queues keep their messages."""
@@ -571,12 +580,13 @@ class Lab:
             finally:
                 self._experiment = Experiment(self._session, self._taps)
 
-    def at_end(self, act: Callable[[], object]) -> None:
+    @earlier_arguments(act="callback")
+    def at_end(self, callback: Callable[[], object]) -> None:
         """Call this function when the current experiment ends, however that happens.
 
         If it raises, the lab finishes cleaning up, and the call that ended the experiment then raises that error.
         """
-        self._experiment.at_end.callback(checks.function("The callback", act))
+        self._experiment.at_end.callback(checks.function("The callback", callback))
 
     @property
     def ledger(self) -> Ledger:
