@@ -76,17 +76,20 @@ class Call(threading.Thread):
 def call_function(
     function: Callable[..., object], *arguments: object, timeout: float = ANSWER_TIMEOUT
 ) -> Any:
-    """Call a learner's function and return its result.
+    """Call a learner's function with the given arguments, and return its result.
 
-    Raises Wrong if it is not a function, raises an error, or takes longer than ``timeout`` seconds; NotAttempted if it
-    returns ``...``.
+    Raises:
+        Wrong: If it isn't callable, raises an exception, or takes longer than ``timeout`` seconds.
+        NotAttempted: If it returns ``...``.
     """
     expect(callable(function), f"Expected a function, got {brief(function)}. Leave out the parentheses.")
     call = Call(function, *arguments)
     call.join(timeout)
     if not call.ended:
         call.end()
-        raise Wrong(f"{call.label} had not returned after {timeout:g} seconds. Does it wait or loop forever?")
+        raise Wrong(
+            f"{call.label} still hadn't returned after {timeout:g} seconds. Is it blocked, or stuck in a loop?"
+        )
     call.raise_error()
     if call.value is ...:
         raise NotAttempted

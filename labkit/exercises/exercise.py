@@ -31,7 +31,7 @@ UNCHANGED = "You haven't changed the starter code yet. Here's what goes wrong wi
 
 
 class Mark(Enum):
-    """The result of a check."""
+    """The grade that a check gives an answer."""
 
     RIGHT = "right"
     WRONG = "wrong"
@@ -39,19 +39,19 @@ class Mark(Enum):
 
 
 class Wrong(Exception):
-    """Raised by a check for a wrong answer; its message says what is wrong, and does not reveal the answer."""
+    """Raised by a checker for a wrong answer. The message explains the mistake without giving away the solution."""
 
 
 class NotAttempted(Exception):
-    """Raised by a check if the answer is still an empty stub; its message may name another step that is missing."""
+    """Raised by a checker if the answer is still an empty stub. The message may name a step that is missing."""
 
 
 class CheckError(LabError):
-    """The check itself failed, so the answer hasn't been marked. ``__cause__`` is the original error."""
+    """The check itself failed, so the answer hasn't been graded. ``__cause__`` is the original error."""
 
 
 def expect(condition: object, sentence: str) -> None:
-    """Raise Wrong with this sentence unless the condition holds."""
+    """Raise :class:`Wrong` with the given sentence unless the condition is true."""
     if not condition:
         raise Wrong(sentence)
 
@@ -62,18 +62,24 @@ def expect_numbers(answer: object, *names: object) -> dict[Any, float]:
     Raises NotAttempted if one is not filled in yet, and Wrong for anything else.
     """
     if not isinstance(answer, dict) or set(answer) != set(names):
-        raise Wrong(f"Expected a number for each: {{{', '.join(f'{name!r}: …' for name in names)}}}.")
+        template = ", ".join(f"{name!r}: …" for name in names)
+        raise Wrong(f"Expected a dictionary with a number for each key: {{{template}}}.")
     for name, value in answer.items():
         if value is None or value is ...:
             raise NotAttempted
-        expect(is_number(value), f"{name} should be a number, not {value!r}.")
+        expect(is_number(value), f"The value for {name!r} should be a number, not {value!r}.")
     return answer
 
 
 @earlier_names(outcome="mark")
 @dataclass(frozen=True)
 class Graded:
-    """The result of a check, which was already shown."""
+    """The result of :meth:`Exercise.check`.
+
+    Attributes:
+        mark: Whether the answer was right, wrong or not attempted.
+        message: The feedback that the learner was shown.
+    """
 
     mark: Mark
     message: str
@@ -83,11 +89,17 @@ class Graded:
 
 
 class Exercise:
-    """A question with a check, graded hints and a solution.
+    """An exercise with an automatic check, progressively more detailed hints, and a solution.
 
-    ``checker(answer)`` returns a sentence for a right answer, and raises Wrong or NotAttempted for another one. If the
-    solution is a function, it gets only functions with the same arguments; with ``takes_file`` it gets the name of a
-    file that contains the function.
+    Args:
+        title: The name shown with feedback, hints and the solution.
+        checker: Called with the learner's answer. It returns the feedback for a correct answer, and raises
+            :class:`Wrong` or :class:`NotAttempted` otherwise. If the solution is a function, the checker only receives
+            functions that accept the same arguments.
+        hints: The hints, starting with the one that gives away the least.
+        solution: The source code of a correct answer.
+        why: An explanation of the solution.
+        takes_file: Whether the answer is the name of a file that contains the function.
     """
 
     def __init__(
@@ -109,12 +121,17 @@ class Exercise:
         self.why = why
 
     def check(self, answer: object = None) -> Graded:
-        """Show and return whether the answer is right, wrong (and why) or not attempted.
+        """Check an answer and display the feedback.
 
-        A lesson's unchanged starter code counts as not attempted, but the learner still sees how it fails.
+        Unchanged starter code counts as not attempted, but the learner still sees how it fails. If the answer can't
+        be graded, nothing is reported to the class.
 
-        If the answer can't be judged, this raises an error and reports nothing to the class: BrokerDownError or another
-        error of the lab, or CheckError for a bug in the check.
+        Returns:
+            The grade and the feedback.
+
+        Raises:
+            LabError: If the lab couldn't run the check, for example because the broker is down.
+            CheckError: If the check itself has a bug.
         """
         try:
             if _is_stub(answer):
@@ -138,7 +155,7 @@ class Exercise:
         if result.mark is Mark.WRONG and is_starter_code(answer):
             result = Graded(Mark.NOT_ATTEMPTED, f"{UNCHANGED}\n{result.message}")
         style, word = {
-            Mark.RIGHT: ("right", "✔ Right"),
+            Mark.RIGHT: ("right", "✔ Correct"),
             Mark.WRONG: ("wrong", "✘ Not quite"),
             Mark.NOT_ATTEMPTED: ("neutral", "○ Not attempted"),
         }[result.mark]
@@ -155,14 +172,16 @@ class Exercise:
             wanted = "a list" if self._collection[1] == "[" else "a dictionary"
             return f"Expected {wanted}, got {brief(answer)}."
         raise CheckError(
-            f"The check itself failed ({type(error).__name__}: {error}), so your answer hasn't been marked.",
+            f"The check itself failed ({type(error).__name__}: {error}), so your answer hasn't been graded.",
             do="Run the cell again. If the check keeps failing, compare your answer with the solution.",
         ) from error
 
     def hint(self, number: int = 1) -> None:
-        """Show hint 1, 2, …, folded. Each says more than the one before it."""
+        """Display a hint, collapsed. Hints are numbered from 1, and each gives away more than the previous one."""
         if not isinstance(number, int) or not 1 <= number <= len(self.hints):
-            available = f"There are {len(self.hints)} hints. Use .hint(1) to .hint({len(self.hints)})."
+            available = f"There are {len(self.hints)} hints. Use .hint(1) through .hint({len(self.hints)})."
+            if len(self.hints) == 1:
+                available = "There is only one hint. Use .hint(1)."
             show(available, card("hint", available))
             return
         hint = self.hints[number - 1]
@@ -170,7 +189,7 @@ class Exercise:
         show(f"{title}\n{hint}", folded("hint", title, html_lines(hint)))
 
     def solution(self) -> None:
-        """Show a solution, folded, and why it is right."""
+        """Display the solution and its explanation, collapsed."""
         title = f"Solution – {self.title}"
         inside = _code(self.solution_code) + html_lines(self.why)
         show(f"{title}\n\n{self.solution_code}\n\n{self.why}".rstrip(), folded("neutral", title, inside))

@@ -107,15 +107,16 @@ class Trial:
     def _raise_if_broker_failed(self) -> None:
         if self._blocked:
             raise ResourceAlarmError(
-                "RabbitMQ is low on memory or disk space and blocked publishing, so your answer hasn't been marked.",
-                do="Run the cell again when the alarm has cleared. `python3 -m labkit doctor` shows its cause.",
+                "RabbitMQ is low on memory or disk space and has blocked publishing, so your answer hasn't"
+                " been graded.",
+                do="Run the cell again once the alarm has cleared. `python3 -m labkit doctor` shows its cause.",
             )
         raise_after_outage(self._queues)
 
     def _raise_if_unrecorded(self) -> None:
         if problems := self.tap.problems:
             raise CheckError(
-                f"The check itself failed, because {problems[0]}. Your answer hasn't been marked.",
+                f"The check itself failed because {problems[0]}. Your answer hasn't been graded.",
                 do="Run the cell again. If the check keeps failing, compare your answer with the solution.",
             )
 
@@ -270,7 +271,7 @@ class Trial:
         if "delivery tag" in refusal:
             explanation += (
                 " This happens when a message is acknowledged twice, when the tag isn't method.delivery_tag, or when"
-                " you call basic_ack although you subscribed with auto_ack=True."
+                " you call basic_ack after subscribing with auto_ack=True."
             )
         raise Wrong(explanation)
 

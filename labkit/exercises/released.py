@@ -24,7 +24,7 @@ class Replaced:
 
     def check(self, answer: object = None) -> Graded:
         """Name the successor; the answer is not checked."""
-        message = f"Another exercise has replaced it: {self.successor}.check(…), in today's notebook of this lesson."
+        message = f"This exercise has been replaced. The current version of the lesson uses {self.successor}.check(…)."
         show(f"○ {self.title}\n{message}", card("neutral", f"○ {self.title}", html_lines(message)))
         return Graded(Mark.NOT_ATTEMPTED, message)
 

@@ -27,7 +27,7 @@ def read_logs(lab: Lab) -> Iterator[None]:
     tap, and WaitTimeoutError if the workers take longer than FINISH_TIMEOUT.
     """
     if not lab.taps:
-        raise UsageError("The lab isn't recording your programs.", do="Run the set-up cell at the top again.")
+        raise UsageError("The lab isn't recording your programs.", do="Run the setup cell at the top again.")
     tap = lab.taps[-1]
     stopped = threading.Event()
 

@@ -72,8 +72,8 @@ class WorkerTrial(Trial):
             delivered = len(program.wire.all(amqp_events.Delivered))
             expect(
                 program.crashed or delivered >= ready,
-                f"Your worker received {delivered} of {ready} messages and then stalled. Its prefetch limit is used up"
-                " by messages that have never been acknowledged.",
+                f"Your worker received {delivered} of {ready} messages and then stalled. It has reached its prefetch"
+                " limit because it is holding messages that it never acknowledged.",
             )
         finally:
             self.last_wire = program.wire
@@ -117,7 +117,7 @@ class WorkerTrial(Trial):
         if "wait" in self._more_queues:
             for name, times in self.attempts.most_common(1):
                 tried = f"“{self.names([name])}” has been tried {times} times"
-                expect(times <= MAX_ATTEMPTS, f"{tried}, and your worker still does not give up on it.")
+                expect(times <= MAX_ATTEMPTS, f"{tried}, and your worker still hasn't given up on it.")
         expect(deliveries <= len(self.messages) + EXTRA_DELIVERIES, LOOP)
         again = sum(each.routing_key in self._waiting_in for each in self.wire.all(amqp_events.Published))
         answered = deliveries <= len(self.wire.all(amqp_events.Answered))

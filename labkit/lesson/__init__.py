@@ -1,4 +1,4 @@
-"""What lessons are made of: cards, predictions, questions, tasks for the management page, and checked claims."""
+"""The building blocks of a lesson: predictions, quizzes, management UI questions, self-checks and cards."""
 
 from labkit.clients.program_lookup import lesson_version
 from labkit.earlier_names import earlier_arguments

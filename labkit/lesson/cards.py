@@ -1,4 +1,4 @@
-"""Make coloured cards, the boxes in which a lesson shows questions, results and hints."""
+"""Make colored cards, the boxes in which a lesson shows questions, results and hints."""
 
 from __future__ import annotations
 
@@ -15,27 +15,41 @@ _ACCENTS = {
 }
 
 
-@earlier_arguments(look="style")
-def card(style: str, title: str, inside: str = "") -> str:
-    """Return a box as HTML, with text for a projector; it follows the light or dark theme.
+@earlier_arguments(look="style", inside="content")
+def card(style: str, title: str, content: str = "") -> str:
+    """Return the HTML for a colored box that is readable on a projector, in both the light and the dark theme.
 
-    ``style`` is "right", "wrong", "neutral", "question" or "hint". ``title`` and ``inside`` are HTML.
+    Args:
+        style: Selects the color: "right", "wrong", "neutral", "question" or "hint".
+        title: The bold first line, as HTML. It is not escaped.
+        content: What appears below the title, as HTML. It is not escaped.
     """
     accent = _ACCENTS[style]
     css = (
         f"border-left:.45em solid {accent}; background:{accent}22; border-radius:.3em; padding:.6em 1em;"
         " margin:.3em 0; font-size:1.15em; line-height:1.45; max-width:52em"
     )
-    return f'<div style="{css}"><div style="font-weight:700">{title}</div>{inside}</div>'
+    return f'<div style="{css}"><div style="font-weight:700">{title}</div>{content}</div>'
 
 
 def html_lines(text: str) -> str:
-    """Return a text as HTML that keeps its lines."""
+    """Escape plain text and return it as HTML that preserves its line breaks.
+
+    Example:
+        >>> html_lines("1 < 2")
+        '<div style="white-space:pre-line">1 &lt; 2</div>'
+    """
     return f'<div style="white-space:pre-line">{html.escape(text)}</div>' if text else ""
 
 
-@earlier_arguments(look="style")
-def folded(style: str, title: str, inside: str) -> str:
-    """Return a box that shows only its title, a text, until it is clicked; ``inside`` is HTML."""
+@earlier_arguments(look="style", inside="content")
+def folded(style: str, title: str, content: str) -> str:
+    """Return the HTML for a collapsed card, which shows only its title until it is clicked.
+
+    Args:
+        style: Selects the color, as in :func:`card`.
+        title: The line that is always visible, as plain text.
+        content: What a click reveals, as HTML. It is not escaped.
+    """
     summary = f'<summary style="cursor:pointer; font-weight:700">{html.escape(title)}</summary>'
-    return card(style, "", f"<details>{summary}<div style='margin-top:.4em'>{inside}</div></details>")
+    return card(style, "", f"<details>{summary}<div style='margin-top:.4em'>{content}</div></details>")

@@ -107,9 +107,7 @@ class CellHooks:
             self._execution = None
         error = result.error_in_exec
         if self._skipped and error is not None and not interrupted(error):
-            print(
-                "You skipped a step of this experiment. Run this section's cells in order, from its heading down."
-            )
+            print("You skipped a step of this experiment. Run this section's cells in order, from the top.")
 
     def _reset(self) -> None:
         """Forget what concerned the previous cell."""
@@ -183,9 +181,11 @@ class CellHooks:
         execution = self._history.latest(needed)
         first_line = needed.source.strip().partition("\n")[0]
         if execution is not None and not execution.succeeded:
-            advice = "The cell above that starts with this line didn't finish. Run it again, and continue from there:"
+            advice = "An earlier cell didn't finish. Run it again and continue from there. It starts with this line:"
         else:
-            advice = "Run the cell above that starts with this line first, and continue from there:"
+            advice = (
+                "An earlier cell has to run first. Run it and continue from there. It starts with this line:"
+            )
         markup = f"{html_lines(advice)}<code>{html.escape(first_line)}</code>"
         show(f"{NOT_READY}. {advice}\n{first_line}\n", card("hint", html.escape(NOT_READY), markup))
 
@@ -233,14 +233,14 @@ class CellHooks:
         """Run these cells of the section in a new experiment. Their outputs are in the notebook already."""
         from IPython.utils.capture import capture_output
 
-        print("This cell needs a fresh start, so the cells above it are running again first.")
+        print("This cell needs a fresh start, so the lab is rerunning the cells above it first.")
         sources = self._ran
         self._begin(self._section or "")
         for cell in cells:
             with capture_output():
                 succeeded = self._run(lesson, cell, sources[cell.id])
             if not succeeded:
-                self._refusal = "One of them failed, so this cell didn't run."
+                self._refusal = "One of those cells failed, so this cell didn't run."
                 return
             self._ran[cell.id] = sources[cell.id]
 

@@ -122,7 +122,7 @@ def _show_totals() -> None:
         lines.append(current.note())
     else:
         lines.append(f"You {listed(current.changes)}, so the lesson's summary no longer applies.")
-    lines.append("The experiment's output above has the details.")
+    lines.append("See the experiment's output above for details.")
     title = "What happened"
     text = "\n".join(lines)
     show(f"{title}\n{text}", card("neutral", html.escape(title), html_lines(text)))

@@ -6,6 +6,7 @@ import html
 from collections.abc import Mapping
 from typing import Any
 
+from labkit.earlier_names import earlier_arguments
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
@@ -17,37 +18,56 @@ Claims = dict[str, bool | tuple[Any, Any]]  # by statement: whether it holds, or
 
 
 def tested_versions(version: str) -> str:
-    """Return a sentence with the versions of RabbitMQ on which the lessons were run, and if this one is missing."""
+    """Return a sentence that lists the RabbitMQ versions on which the lessons have been tested.
+
+    Args:
+        version: The broker's version, such as "4.2.1". The sentence points out if that series is not on the list.
+    """
     series = ".".join(version.split(".")[:2])
-    return f"The lessons were tried on RabbitMQ {listed(TRIED)}{'' if series in TRIED else f', not on {series}'}."
+    exception = "" if series in TRIED else f", but not on {series}"
+    return f"The lessons have been tested on RabbitMQ {listed(TRIED)}{exception}."
 
 
 class ClaimError(LabError, AssertionError):
-    """Raised for a claim that is not true on this broker; ``sentence`` is the claim, ``found`` what was measured."""
+    """Raised when one of a lesson's statements turns out to be false on this broker.
+
+    Attributes:
+        sentence: The statement that is false.
+        found: The value that was measured.
+        expected: The value that the lesson expected.
+    """
 
     def __init__(self, sentence: str, found: object, expected: object, version: str) -> None:
         self.sentence, self.found, self.expected = sentence, found, expected
         super().__init__(
             f"The lesson expected this, but it didn't happen: {sentence}."
-            f" Found {brief(found, 400)}, expected {brief(expected, 400)}.",
-            do="Run the section again from its heading down. If the error persists, please report it and mention"
+            f" Expected {brief(expected, 400)}, but got {brief(found, 400)}.",
+            do="Run this section again from the top. If the error persists, please report it and mention"
             f" RabbitMQ {version}. {tested_versions(version)}",
         )
 
 
-def claims(lab: Lab, holding: Mapping[str, bool | tuple[Any, Any]]) -> None:
-    """Check the lesson's statements against what was measured, and show the result in one line that can be expanded.
+@earlier_arguments(holding="statements")
+def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
+    """Check a lesson's statements against the measurements, and show the result as one expandable line.
 
-    ``holding`` maps each statement to True or False, or to a pair (what was measured, what is expected). Raises
-    ClaimError for the first false statement, unless the learner has changed the experiment.
+    Args:
+        lab: The lab that ran the experiment.
+        statements: Maps each statement either to True or False, or to a ``(measured, expected)`` pair.
+
+    Raises:
+        ClaimError: If a statement is false, unless the learner has changed the experiment.
+        UsageError: If there are no statements.
     """
     version = ".".join(map(str, lab.version))
-    if not holding:
-        raise UsageError("There are no claims.", do='Give at least one: {"nothing is lost": lost == []}.')
+    if not statements:
+        raise UsageError(
+            "There are no statements to check.", do='Pass at least one: {"nothing is lost": lost == []}.'
+        )
     outcome = changes.current
     items = ""
     true_count = 0
-    for sentence, truth in holding.items():
+    for sentence, truth in statements.items():
         found, expected = truth if isinstance(truth, tuple) else (truth, True)
         if found == expected:
             true_count += 1
@@ -57,9 +77,7 @@ def claims(lab: Lab, holding: Mapping[str, bool | tuple[Any, Any]]) -> None:
         else:
             raise ClaimError(sentence, found, expected, version)
     if outcome.changes:
-        summary = (
-            f"Checks for the original experiment that also hold for yours: {true_count} of {len(holding)}"
-        )
+        summary = f"Checks from the original experiment that still pass: {true_count} of {len(statements)}"
         if not outcome.reported:
             summary = f"You {listed(outcome.changes)}. {summary}"
     else:

@@ -37,8 +37,8 @@ def keep(line: str, cell: str, cell_id: str = "") -> None:
     """
     if not (match := _LINE.fullmatch(line.strip())):
         raise UsageError(
-            f"%%keep does not understand {line!r}.",
-            do="Write the lesson's number and the program's name, as in: %%keep 04 worker.py",
+            f"Invalid arguments for %%keep: {line!r}.",
+            do="Give the lesson number and the file name, for example: %%keep 04 worker.py",
         )
     lesson, program = match.groups()
     own, text = Path(program), cell if cell.endswith("\n") else cell + "\n"
@@ -77,13 +77,13 @@ def _explain(own: Path, file: Path, lesson: str, text: str) -> None:
     """Show why the learner's file stays as it is, and the difference to the lesson's version."""
     present = _read(own)
     origin = LESSONS.get(digest(present))
-    reason = f"{own} comes from lesson {origin}" if origin else f"You have changed {own}"
-    message = f"{reason}, so it was left alone. Lesson {lesson}'s version is saved as {file}"
+    reason = f"Your {own} is from lesson {origin}" if origin else f"You have changed {own}"
+    message = f"{reason}, so it was left alone. Lesson {lesson}'s version has been saved as {file}"
     if text.startswith('"""') and not text.startswith('"""python '):  # a module of an earlier release
-        message += f". Programs that import {own.stem} use yours."
+        message += f". Programs that import {own.stem} will use your version."
     else:
         message += (
-            f", and the lesson will run that. In a terminal, type {file} wherever the lesson says {own}."
+            f", and the lesson will run that file. In a terminal, type {file} wherever the lesson says {own}."
         )
     difference = "\n".join(
         difflib.unified_diff(present.splitlines(), text.splitlines(), str(own), str(file), lineterm="", n=1)

@@ -36,9 +36,19 @@ _solved: dict[str, str] = {}  # by question: the card for its right answer, for 
 
 @earlier_arguments(bench="lab")
 def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
-    """Return the title of a page, as on its tab, and its address without credentials.
+    """Return the title and the URL of a page in the management UI.
 
-    ``page(lab, "queues", queue)`` is the page of one queue. The address is "" if the broker has no management page.
+    Args:
+        lab: The lab whose broker serves the page.
+        name: "overview", "connections", "channels", "exchanges", "queues" or "admin".
+        queue: With "queues", selects the page of this queue instead of the list.
+
+    Returns:
+        The title as it appears on the page's tab, and the URL, which contains no credentials. The URL is an empty
+        string if the broker has no management UI.
+
+    Raises:
+        UsageError: If there is no page with that name.
     """
     if name not in _PAGES:
         raise UsageError(
@@ -79,7 +89,14 @@ def login_advice(broker: brokers.Broker, address: str) -> str:
 
 
 class PageQuestion:
-    """A question about the management page; ``matches(answer)`` checks an answer."""
+    """A question that the learner answers by looking something up in the management UI. Create one with :func:`look`.
+
+    Attributes:
+        question: The text of the question.
+        title: The title of the page that shows the answer.
+        address: The URL of that page, or an empty string if the broker has no management UI.
+        why: The explanation that follows a correct answer.
+    """
 
     def __init__(
         self, question: str, title: str, address: str, answer: Callable[[], object], why: str, hint: str = ""
@@ -88,16 +105,19 @@ class PageQuestion:
         self._answer, self._ended = answer, False
         self._hint = hint
 
-    def matches(self, found: object) -> bool:
-        """Return True if the broker shows this now. Capitals, spaces, and words around one number do not matter."""
-        text = _normalised(found)
+    def matches(self, answer: object) -> bool:
+        """Return True if the answer matches what the broker currently reports.
+
+        Case, extra whitespace and any words around a single number are ignored.
+        """
+        text = _normalized(answer)
         return bool({text, _number_in(text)} & self._accepted())
 
     def _accepted(self) -> set[str]:
-        """Return the right answers, normalised."""
+        """Return the right answers, normalized."""
         right = self._answer()
         many = isinstance(right, Collection) and not isinstance(right, str)
-        return {_normalised(each) for each in right} if many else {_normalised(right)}  # type: ignore[attr-defined]
+        return {_normalized(each) for each in right} if many else {_normalized(right)}  # type: ignore[attr-defined]
 
     def _judged(self, found: str) -> tuple[str, str]:
         """Return the style and the text of the card that answers the learner."""
@@ -118,7 +138,7 @@ class PageQuestion:
             return f"“{typed}” isn't the answer. Take another look at {self.title}."
         number = _number_in(typed)
         if not number:
-            return "The answer is a single whole number."
+            return "Enter a single whole number."
         size = "a different"
         if all(int(answer) > int(number) for answer in accepted):
             size = "a higher"
@@ -130,7 +150,7 @@ class PageQuestion:
         )
 
     def end(self) -> None:
-        """Note that the experiment has ended: from now on a wrong answer may only be late."""
+        """Mark the experiment as over, so that a late answer gets an explanation instead of being marked wrong."""
         self._ended = True
 
     def _ask(self, login: str = "") -> None:
@@ -184,11 +204,23 @@ def look(
     why: str = "",
     hint: str = "",
 ) -> PageQuestion:
-    """Ask for something that the management page shows, with a link to it, and return at once.
+    """Ask the learner to look something up in the management UI, and return without waiting for the answer.
 
-    ``at`` is the page: overview, connections, channels, exchanges, queues (or that of one ``queue``) or admin.
-    ``answer()`` is called when the learner answers. It asks the broker, and returns what is right at that moment: a
-    string, a number, or several of them. ``why`` is shown after a right answer, and ``hint`` after a wrong one.
+    Args:
+        lab: The lab whose broker the learner inspects.
+        question: The text of the question.
+        at: The page to link to: "overview", "connections", "channels", "exchanges", "queues" or "admin".
+        answer: Called each time the learner submits an answer. It queries the broker and returns the answer that is
+            correct at that moment: a string, a number, or a collection of acceptable answers.
+        queue: With ``at="queues"``, links to the page of this queue instead of the list.
+        why: Shown after a correct answer.
+        hint: Shown after a wrong answer.
+
+    Returns:
+        The question, which has already been displayed.
+
+    Raises:
+        UsageError: If ``at`` is not one of the pages above.
     """
     asked = PageQuestion(question, *page(lab, at, queue), answer, why, hint)
     lab.at_end(asked.end)
@@ -202,6 +234,6 @@ def _number_in(text: str) -> str | None:
     return number[1].replace(",", "") if number else None
 
 
-def _normalised(value: object) -> str:
+def _normalized(value: object) -> str:
     """Return the value as a string without capitals and superfluous spaces."""
     return " ".join(str(value).split()).casefold()

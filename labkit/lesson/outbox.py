@@ -66,7 +66,9 @@ class Outbox:
         try:
             return state_directory() / "unsent-results" / quote(self._account, safe="")
         except SetupError:
-            logger.warning("Results for the class can only be kept in memory.", exc_info=True)
+            logger.warning(
+                "Exercise results can't be saved to disk, so they are only kept in memory.", exc_info=True
+            )
             return None
 
     def _save(self, message_id: str, body: str) -> bool:
@@ -76,7 +78,9 @@ class Outbox:
         try:
             write_private(self._folder / f"{message_id}.json", body)
         except OSError:
-            logger.warning("A result for the class can only be kept in memory.", exc_info=True)
+            logger.warning(
+                "An exercise result couldn't be saved to disk, so it is only kept in memory.", exc_info=True
+            )
             return False
         return True
 
@@ -89,7 +93,7 @@ class Outbox:
                 delay = FIRST_RETRY_DELAY
             except Exception:  # whatever went wrong, later messages still need this thread
                 logger.debug(
-                    "The class didn't get all answers; will try again in %g s.", delay, exc_info=True
+                    "Some answers didn't reach the class's broker. Retrying in %g s.", delay, exc_info=True
                 )
                 time.sleep(delay)
                 delay = min(2 * delay, MAX_RETRY_DELAY)
@@ -130,4 +134,4 @@ class Outbox:
             if error.reply_code != pika.spec.PRECONDITION_FAILED:
                 raise
             # The message itself is the problem, such as its size, and it would hold up all later ones forever.
-            logger.warning("The class's broker rejected an answer, which is discarded: %s", error.reply_text)
+            logger.warning("The class's broker rejected an answer, so it was discarded: %s", error.reply_text)

@@ -21,7 +21,13 @@ _open: dict[str, Prediction] = {}
 
 
 class Prediction:
-    """A question about the outcome of a run; ``answer`` is what the learner expects, None before that."""
+    """A learner's prediction of how an experiment will turn out. Create one with :func:`predict`.
+
+    Attributes:
+        question: The text of the question.
+        options: The answers to choose from. Empty for a number or a grid.
+        answer: What the learner predicted, or None if they haven't answered yet.
+    """
 
     def __init__(self, question: str, options: Sequence[str] = ()) -> None:
         self.question, self.options = question, options
@@ -29,9 +35,14 @@ class Prediction:
         self._entries: list[Any] = []  # the widgets for the answer
 
     def reveal(self, outcome: Any, why: str = "") -> None:
-        """Show the ``outcome`` beside the prediction, if there is one, and explain ``why``.
+        """Show the outcome next to the prediction, and lock the prediction.
 
-        The prediction is final from then on. It is not judged if the learner has changed the experiment.
+        If the learner has changed the experiment, the outcome is shown without a verdict.
+
+        Args:
+            outcome: What happened, in the same form as an answer: an option, a number or, for a grid, a dictionary
+                that maps ``(row, column)`` to an option.
+            why: The explanation to show below the outcome.
         """
         _open.pop(self.question, None)
         for entry in self._entries:
@@ -79,7 +90,7 @@ class Prediction:
     def _verdict(self, outcome: Any) -> tuple[str, str]:
         if self._agrees(outcome):
             same = self._as_text(self.answer) == self._as_text(outcome)
-            return f"✔ {'Just as you predicted' if same else 'About as you predicted'}.", "right"
+            return f"✔ {'Just as you predicted' if same else 'Close to what you predicted'}.", "right"
         return "✘ Not what you predicted.", "wrong"
 
     def _agrees(self, outcome: Any) -> bool:
@@ -171,7 +182,7 @@ class _Number(Prediction):
                 self._answered()
             except (ValueError, OverflowError):  # not a number, or infinite
                 self.answer = None
-                self._answered(f"“{html.escape(text)}” is not a number yet.")
+                self._answered(f"“{html.escape(text)}” isn't a valid number.")
 
         entry.observe(typed, "value")
         self._entries = [entry]
@@ -218,7 +229,7 @@ class _Grid(Prediction):
                     answers[row, column] = change["new"]
                 self.answer = answers or None
                 total = len(self.rows) * len(self.columns)
-                self._answered(f"{len(answers)} of {total} predicted.")
+                self._answered(f"You have filled in {len(answers)} of {total}.")
 
             menu.observe(chosen, "value")
             self._entries.append(menu)
@@ -272,17 +283,43 @@ def predict(
     within: float = 0.1,
     unit: str = "",
 ) -> Prediction:
-    """Ask for a prediction, and return it at once; its ``answer`` is None until the learner has answered.
+    """Ask the learner for a prediction, and return without waiting for the answer.
 
-    Use one of these: ``options`` to choose from; ``number=True``, which is right if it differs from the outcome by at
-    most the share ``within``, and is shown with its ``unit``; or ``grid=(rows, columns)``, a table in which each cell
-    has one of the ``options`` (default: kept, lost).
+    There are three kinds of prediction: multiple choice (``options``), a number (``number=True``) and a table
+    (``grid``). Outside a notebook, the question is printed as text.
+
+    Args:
+        question: The text of the question.
+        options: The answers to choose from. In a grid, every cell offers them; the default is "kept" and "lost".
+        number: Whether to ask for a number.
+        grid: The row labels and the column labels of a table to fill in.
+        within: How far off a number may be and still count as correct, as a fraction of the outcome (at most 0.5).
+        unit: The unit to display after a number.
+
+    Returns:
+        The prediction. Its ``answer`` is None until the learner has answered.
+
+    Raises:
+        UsageError: If none of the three kinds was selected, or ``within`` is out of range.
+
+    Example:
+        >>> guess = predict("How many tasks will Ada get?", options=["4", "8"])
+        Predict: How many tasks will Ada get?
+          - 4
+          - 8
+        >>> guess.answer = "4"
+        >>> guess.reveal("4", "The two workers take turns.")
+        How many tasks will Ada get?
+          You predicted: 4
+          What happened: 4
+        ✔ Just as you predicted.
+        The two workers take turns.
     """
     if grid is not None:
         rows, columns = grid
         prediction: Prediction = _Grid(question, list(rows), list(columns), list(options or ("kept", "lost")))
     elif number:
-        checks.number("within", within, most=0.5, unit="(a share of the outcome)")
+        checks.number("within", within, most=0.5, unit="(a fraction of the outcome)")
         prediction = _Number(question, within, unit)
     elif options:
         prediction = Prediction(question, [str(option) for option in options])

@@ -17,10 +17,23 @@ _answers: dict[str, str] = {}  # by question: a cell that is run again shows wha
 
 @dataclass(frozen=True)
 class Question:
-    """A question with its ``options``.
+    """A multiple-choice question with one correct answer.
 
-    ``right`` is one of the options, and ``why`` gives the reason. ``wrong`` has for other options what is wrong about
-    them. The result of ``picture()`` is shown before the question.
+    Attributes:
+        text: The question.
+        options: The answers to choose from.
+        right: The correct option.
+        why: The explanation that follows the correct answer.
+        wrong: Maps incorrect options to the feedback for choosing them.
+        picture: A function whose return value, such as a chart, is displayed above the question.
+
+    Raises:
+        UsageError: If ``right`` is not one of the options, or a key of ``wrong`` is not one of the other options.
+
+    Example:
+        >>> question = Question("Who sends the ack?", ["producer", "worker"], "worker", "It did the work.")
+        >>> question.judge("worker")
+        (True, '✔ Correct. It did the work.')
     """
 
     text: str
@@ -32,20 +45,23 @@ class Question:
 
     def __post_init__(self) -> None:
         if self.right not in self.options or not {*(self.wrong or ())} <= {*self.options} - {self.right}:
-            what = f"The answers to {self.text!r} are not among its options."
-            raise UsageError(what, do="Repeat them exactly.")
+            what = f"The answers given for {self.text!r} don't match its options."
+            raise UsageError(what, do="Spell each answer exactly as it appears in the options.")
 
     def judge(self, answer: str) -> tuple[bool, str]:
-        """Return True if the answer is right, and a text that explains it."""
+        """Return whether the answer is correct, and the feedback to show for it."""
         if answer == self.right:
             return True, f"✔ Correct. {self.why}"
         return False, f"✘ Not quite. {(self.wrong or {}).get(answer, 'Try another answer.')}"
 
     def ask(self) -> None:
-        """Show the question, and return at once. In a terminal it cannot be answered, and the answer is not shown."""
+        """Display the question, and return without waiting for an answer.
+
+        Outside a notebook, this only prints the question and its options.
+        """
         if self.picture is not None:
             _display(self.picture())
-        answer = folded("neutral", "The answer", html_lines(f"{self.right}. {self.why}"))
+        answer = folded("neutral", "Show the answer", html_lines(f"{self.right}. {self.why}"))
         title, static = card("question", html.escape(self.text)), as_html(self.options) + answer
         ask(title, as_text(self.text, self.options), self._widgets, static)
 
@@ -66,13 +82,17 @@ class Question:
 
 
 class Questions:
-    """Several questions, asked one below the other: ``lesson_03.before.ask()``."""
+    """A quiz made up of several questions, such as ``lesson_03.before``.
+
+    Attributes:
+        questions: The questions, in the order in which they are displayed.
+    """
 
     def __init__(self, *questions: Question) -> None:
         self.questions = questions
 
     def ask(self) -> None:
-        """Ask all of them."""
+        """Display all the questions, one below the other."""
         for question in self.questions:
             question.ask()
 

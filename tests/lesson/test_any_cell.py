@@ -146,7 +146,7 @@ def test_before_a_cell_that_uses_up_what_they_made_runs_again_those_above_it_do(
     for _ in range(2):
         assert (
             kernel.run("takes")
-            == "This cell needs a fresh start, so the cells above it are running again first.\na (0, 0)\n"
+            == "This cell needs a fresh start, so the lab is rerunning the cells above it first.\na (0, 0)\n"
         )
 
 

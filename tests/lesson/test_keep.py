@@ -34,7 +34,7 @@ def test_a_program_is_written_if_it_is_missing_or_of_an_earlier_lesson(folder, t
 
 @pytest.mark.parametrize(
     ("there", "why"),
-    [(OLD + "# mine\n", "You have changed worker.py"), (LATER, "worker.py comes from lesson 06")],
+    [(OLD + "# mine\n", "You have changed worker.py"), (LATER, "Your worker.py is from lesson 06")],
 )
 def test_a_changed_program_and_a_later_version_stay(folder, capsys, there, why):
     (folder / "worker.py").write_text(there)

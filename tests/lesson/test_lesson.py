@@ -29,7 +29,12 @@ def test_a_prediction_is_asked_without_waiting(capsys):
             "You predicted: Ben\n  What happened: Ada\n✘ Not what you predicted.\nShe was first.",
         ),
         (OPTIONS, "Ada", "Ada", "✔ Just as you predicted."),
-        (NUMBER, 95, 100, "You predicted: 95 tasks\n  What happened: 100 tasks\n✔ About as you predicted."),
+        (
+            NUMBER,
+            95,
+            100,
+            "You predicted: 95 tasks\n  What happened: 100 tasks\n✔ Close to what you predicted.",
+        ),
         (NUMBER, 80, 100, "✘"),
         (
             GRID,

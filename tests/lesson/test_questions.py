@@ -71,7 +71,7 @@ def test_true_claims_are_counted_in_one_line_with_the_version(lab, capsys):
 
 
 def test_a_false_claim_is_named_with_what_was_found(lab):
-    with pytest.raises(ClaimError, match=r"ten each.*\[9, 11\].*\[10, 10\]") as caught:
+    with pytest.raises(ClaimError, match=r"ten each.*Expected \[10, 10\], but got \[9, 11\]") as caught:
         lesson.claims(lab, {"nothing is lost": True, "ten each": ([9, 11], [10, 10])})
     assert (caught.value.sentence, caught.value.found) == ("ten each", [9, 11])
     with pytest.raises(ClaimError, match="nothing is lost"):
@@ -80,9 +80,9 @@ def test_a_false_claim_is_named_with_what_was_found(lab):
 
 def test_lessons_and_readme_name_the_same_versions():
     versions = "on RabbitMQ 3.10, 4.0, 4.2 and 4.3"
-    known = f"The lessons were tried {versions}"
+    known = f"The lessons have been tested {versions}"
     assert lesson.tested_versions("4.3.6") == f"{known}."
-    assert lesson.tested_versions("4.4.1") == f"{known}, not on 4.4."
+    assert lesson.tested_versions("4.4.1") == f"{known}, but not on 4.4."
     assert versions in README.read_text(encoding="utf-8")
 
 

@@ -319,7 +319,7 @@ def test_letters_choose_from_a_menu_and_shift_enter_goes_on_from_a_text_field(pa
         menu = page.locator(".jp-OutputArea select")
         menu.focus(timeout=READY)
         page.keyboard.press("m")
-        page.get_by_text("1 of 1 predicted").wait_for(timeout=READY)
+        page.get_by_text("You have filled in 1 of 1").wait_for(timeout=READY)
         assert page.locator(".jp-CodeCell").count() >= 1 and menu.input_value() == "messages lost"
         page.get_by_placeholder("a number").click()
         page.keyboard.type("4")
