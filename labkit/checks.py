@@ -25,19 +25,19 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 def refused(what: str, value: object, do: str) -> UsageError:
     """Return the error for an invalid value; ``do`` says which values are valid."""
-    return UsageError(f"{what} is {brief(value)}.", do=do, field=what)
+    return UsageError(f"{what} can't be {brief(value)}.", do=do, field=what)
 
 
 def text(what: str, value: object) -> str:
     """Check a name that is sent by AMQP."""
     if not isinstance(value, str) or not value:
-        raise refused(what, value, "Use a string that is not empty.")
+        raise refused(what, value, "Use a non-empty string.")
     try:
         long = len(value.encode()) > LONGEST_NAME
     except UnicodeEncodeError:  # a surrogate, for example from a file name that is not UTF-8
         raise refused(what, value, "Use a string that can be encoded as UTF-8.") from None
     if long:
-        short = f"{what} is longer than {LONGEST_NAME} bytes: {value[:20]}…."
+        short = f"{what} is longer than {LONGEST_NAME} bytes: {value[:20]}…"
         raise UsageError(short, do="Use a shorter name.", field=what)
     return value
 
@@ -76,11 +76,18 @@ def number(
     least = 0 if above is None else above
     good = is_number(value) and (value > least if above is not None else value >= least)
     if not good or (most is not None and value > most):
-        limit = "0 or more" if above is None else f"more than {above:g}"
-        if most is not None:
-            limit = f"0 to {most:g}" if above is None else f"{limit} and at most {most:g}"
-        raise refused(what, value, f"Use {limit} {unit}".rstrip() + ".")
+        limits = _describe_range(above, most)
+        raise refused(what, value, f"Use a value {limits} {unit}." if unit else f"Use a number {limits}.")
     return int(value) if is_whole(value) else float(value)
+
+
+def _describe_range(above: float | None, maximum: float | None) -> str:
+    """Return the phrase that completes "Use a number …"."""
+    if above is None:
+        return "of at least 0" if maximum is None else f"from 0 to {maximum:,.12g}"
+    if maximum is None:
+        return f"greater than {above:g}"
+    return f"greater than {above:g} and at most {maximum:,.12g}"
 
 
 def seconds(what: str, value: object) -> float:
@@ -122,7 +129,7 @@ def function(what: str, value: object) -> Callable[..., Any]:
 def one_of(what: str, value: Any, known: Collection[str]) -> str:
     """Check that the value is one of the ``known`` strings."""
     if not isinstance(value, str) or value not in known:
-        raise refused(what, value, f"Use one of {', '.join(known)}.")
+        raise refused(what, value, f"Use one of these: {', '.join(known)}.")
     return value
 
 
@@ -131,7 +138,7 @@ def prefetch(value: Any) -> int | None:
     if value is None:
         return None
     if not is_whole(value) or not 1 <= value <= 65535:
-        raise refused("prefetch", value, "Use 1 to 65535, or None for no limit.")
+        raise refused("prefetch", value, "Use a whole number from 1 to 65535, or None for no limit.")
     return int(value)
 
 
@@ -140,8 +147,8 @@ def workers(value: Any) -> list[float]:
     if isinstance(value, Integral):
         value = [1.0] * whole("The number of workers", value, 1, MOST_WORKERS)
     if not isinstance(value, Collection) or isinstance(value, str | bytes | Mapping) or not len(value):
-        raise refused("workers", value, "Say how many, or give a list of their speeds.")
-    return [float(number("The speed of a worker", speed, above=0)) for speed in value]
+        raise refused("workers", value, "Pass the number of workers, or a list of their speeds.")
+    return [float(number("A worker's speed", speed, above=0)) for speed in value]
 
 
 def setting_names(owner: str, names: Iterable[str], known: Collection[str], noun: str = "setting") -> None:
@@ -149,7 +156,7 @@ def setting_names(owner: str, names: Iterable[str], known: Collection[str], noun
     for name in names:
         if name not in known:
             closest = difflib.get_close_matches(name, known, n=1)
-            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of {', '.join(known)}."
+            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of these: {', '.join(known)}."
             raise UnknownSettingError(f"{owner} has no {noun} {name!r}.", do=do, field=name)
 
 

@@ -35,4 +35,4 @@ def wait_until(
     """
     if not becomes_true(condition, timeout, poll=poll):
         limit = max(0.0, round(timeout, 1))
-        raise WaitTimeoutError(f"Waited {limit:g} s for this: {what}.", do=advice(), limit=timeout)
+        raise WaitTimeoutError(f"Timed out after {limit:g} s waiting for {what}.", do=advice(), limit=timeout)

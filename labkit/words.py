@@ -87,7 +87,7 @@ def brief(value: object, most: int = 80) -> str:
     try:
         text = repr(value)
     except Exception:  # a number of thousands of digits, or an object that fails at it
-        return f"a {type(value).__name__} that cannot be written"
+        return f"<unprintable {type(value).__name__}>"
     return text if len(text) <= most else f"{text[:most]}…"
 
 

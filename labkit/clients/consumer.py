@@ -14,7 +14,7 @@ from labkit.clients.intake import Poller, Subscriber, consumer_tags
 from labkit.clients.messages import fingerprint_of, id_of
 from labkit.clients.reconnecting_client import ReconnectingClient
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.errors import LabError, UsageError
+from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.routing import Subscription
 
@@ -51,7 +51,7 @@ class ConsumingClient(ReconnectingClient):
         self.settings = settings
         self.ack, self.prefetch, self.priority = settings.ack, settings.prefetch, settings.priority
         if ledger is not None and not isinstance(ledger, Ledger):
-            raise UsageError(f"ledger is {ledger!r}.", do="Use a labkit.ledger.Ledger, or leave it out.")
+            raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
         self.ledger = ledger if ledger is not None else Ledger()
         self._session = self.ledger.session(name)
         self.subscribed = threading.Event()  # set once it has subscribed to all queues, or is polling
@@ -124,7 +124,9 @@ class ConsumingClient(ReconnectingClient):
     def _subscription_cancelled(self, queue: str) -> None:
         """Called when the broker has ended a subscription."""
         self._close_because(
-            SubscriptionCancelledError(f"The broker cancelled {self._label}'s subscription to {queue}.")
+            SubscriptionCancelledError(
+                f"RabbitMQ canceled {self._label}'s subscription to the queue {queue!r}."
+            )
         )
 
     def _handle_disconnect(self, error: LabError) -> bool:

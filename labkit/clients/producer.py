@@ -27,7 +27,7 @@ from labkit.errors import (
 from labkit.ledger import Kind, Ledger
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY, checked_group, checked_priority
-from labkit.words import brief
+from labkit.words import brief, plural
 
 PUBLISHED, CONFIRMED = int(Kind.PUBLISHED), int(Kind.CONFIRMED)  # an Enum's attributes are slow
 MAX_UNCONFIRMED = 65_535  # messages that may wait for their confirms
@@ -90,14 +90,14 @@ class Producer(ReconnectingClient):
         routes: Mapping[str, Route] | None = None,
     ) -> None:
         if rate is not None:
-            checks.number("rate", rate, above=0, unit="tasks a second, or None")
+            checks.number("rate", rate, above=0, unit="tasks per second, or None")
         if mandatory and not confirms:
             raise UsageError(
-                "mandatory is set, and confirms is not.",
-                do="Set both: returned messages are only recorded together with confirms.",
+                "mandatory=True requires publisher confirms.",
+                do="Turn on confirms, because the producer can only record returned messages when it uses them.",
             )
         if ledger is not None and not isinstance(ledger, Ledger):
-            raise UsageError(f"ledger is {ledger!r}.", do="Use a labkit.ledger.Ledger, or leave it out.")
+            raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
         checks.text("name", name)
         super().__init__(parameters, name=name, reconnect=reconnect)
         self.queue, self.workload = checks.text("queue", queue), _valid_workload(workload)
@@ -147,8 +147,9 @@ class Producer(ReconnectingClient):
             self.raise_if_stuck()
         if self.is_alive():
             raise WaitTimeoutError(
-                f"{self.name} published {self.published} of {len(self.workload)} tasks in {timeout:g} s.",
-                do=str(self.error or "Give it more time, or publish fewer tasks."),
+                f"{self.name} published only {self.published:,} of {plural(len(self.workload), 'task')}"
+                f" in {timeout:g} s.",
+                do=str(self.error or "Increase the timeout, or publish fewer tasks."),
             )
         if self.error is not None:
             raise self.error
@@ -281,7 +282,7 @@ class Producer(ReconnectingClient):
         elif self._may_lack_leader():
             # A quorum queue without a leader refuses messages, and RabbitMQ 3.10 all that follow on this channel.
             self._close_because(
-                NoLeaderError("The queue has no leader at this moment.", do="The next attempt may have one.")
+                NoLeaderError("The queue has no leader right now.", do="Try again once it has elected one.")
             )
             return
         numbers = [last]
@@ -309,20 +310,22 @@ def _valid_workload(workload: Iterable[Task]) -> list[Task]:
         ) from error
     for task in workload:
         if not isinstance(task, Task):
-            raise checks.refused("A task of the workload", task, "Use tasks, for example tasks.equal(10).")
+            raise checks.refused(
+                "An item in the workload", task, "Use Task objects, for example from tasks.equal(10)."
+            )
         if not isinstance(task.body, bytes):
-            raise checks.refused("The body of a task", task.body, "Use bytes: text.encode().")
-        checks.text("The id of a task", task.id)
-        checks.text("The content type of a task", task.content_type)
+            raise checks.refused("A task's body", task.body, "Use bytes, for example text.encode().")
+        checks.text("A task's ID", task.id)
+        checks.text("A task's content type", task.content_type)
         if task.delay:
-            checks.seconds("The delay of a task", task.delay)
+            checks.seconds("A task's delay", task.delay)
         if task.key != "" or task.task_class != "" or task.priority != 0:
-            checked_group("The key of a task", task.key)
-            checked_group("The class of a task", task.task_class)
+            checked_group("A task's key", task.key)
+            checked_group("A task's class", task.task_class)
             checked_priority(task.priority)
     if len({task.id for task in workload}) < len(workload):
         raise UsageError(
-            "Two tasks of the workload have the same id.", do="Let tasks.workload(…) give the ids."
+            "Two tasks in the workload have the same ID.", do="Let tasks.workload(…) assign the IDs."
         )
     return workload
 
@@ -334,8 +337,8 @@ def _valid_routes(routes: Mapping[str, Route], workload: list[Task], exchange: s
     for task_id, route in checks.mapping("routes", routes).items():
         if task_id not in task_ids:
             raise UsageError(
-                f"There is a route for {brief(task_id)}, but no task in the workload has that id.",
-                do="Use the tasks' ids as keys: {task.id: Route(queue)}.",
+                f"There is a route for {brief(task_id)}, but no task in the workload has that ID.",
+                do="Use the tasks' IDs as keys: {task.id: Route(queue)}.",
                 field="routes",
             )
         valid[task_id] = _valid_route(route, f"route for task {task_id}", exchange)

@@ -78,10 +78,10 @@ class Program:
         if report != "started":
             self._guard.wait()
             self._release()
-            why = os.strerror(int(number)) if report == "failed" else "its guard ended"
+            why = os.strerror(int(number)) if report == "failed" else "its supervisor process exited"
             raise ProgramError(
-                f"{self.command[0]} cannot be started: {why}.",
-                do="Check that it is a program that this machine can run.",
+                f"{self.command[0]} couldn't be started: {why}.",
+                do="Check that it's a program that can run on this machine.",
                 name=name,
                 output=self.output,
             )
@@ -186,10 +186,10 @@ class Program:
         becomes_true(line_is_complete, END_OF_LINE_TIMEOUT, poll=SIGNAL_POLL_INTERVAL)
 
     def _printed_last(self) -> str:
-        return f"It printed last:\n{self.last_lines()}"
+        return f"Its last output was:\n{self.last_lines()}"
 
     def _ended(self) -> ProgramError:
-        what, code, output = f"{self.name} has ended.", self.exit_code, self.output
+        what, code, output = f"{self.name} has exited.", self.exit_code, self.output
         return ProgramError(what, do="Start it again.", name=self.name, exit_code=code, output=output)
 
     # --- signals ------------------------------------------------------------------
@@ -224,7 +224,8 @@ class Program:
         checks.seconds("timeout", timeout)
         if self.state == "frozen":
             raise UsageError(
-                f"{self.name} is frozen: it cannot react to {signal_name}.", do="Thaw it first, or kill it."
+                f"{self.name} is frozen, so it can't react to {signal_name}.",
+                do="Resume it with thaw() first, or kill it.",
             )
         self._send(signal_name)
         self.wait(timeout)

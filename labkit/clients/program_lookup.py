@@ -35,28 +35,30 @@ def command_line(command: object, arguments: Sequence[object]) -> list[str]:
     if isinstance(command, str | Path):
         file = with_extension(Path(lesson_version(command)))
         if not command or not file.is_file():
-            do = "Check its name and folder; a command with arguments is a list, as in ['node', 'worker.js']."
-            raise UsageError(f"There is no file {str(command)!r} in {Path.cwd()}.", do=do, field="command")
+            do = "Check the path. To run a command with arguments, pass a list such as ['node', 'worker.js']."
+            raise UsageError(
+                f"There is no file named {str(command)!r} in {Path.cwd()}.", do=do, field="command"
+            )
         words: list[object] = [console_python(), file] if file.suffix == ".py" else [file.absolute()]
     elif isinstance(command, Sequence) and not isinstance(command, bytes) and command:
         words = list(command)
     else:
-        raise checks.refused("command", command, "Use a file, or a list as in ['node', 'worker.js'].")
+        raise checks.refused("command", command, "Use a file name, or a list such as ['node', 'worker.js'].")
     if isinstance(arguments, str | bytes) or not isinstance(arguments, Sequence):
-        raise checks.refused("arguments", arguments, "Give a list of them.")
+        raise checks.refused("arguments", arguments, "Pass the arguments as a list.")
     words += arguments
     for word in words:
         if not isinstance(word, str | Path | int | float) or "\0" in str(word):
-            raise checks.refused("A word of the command", word, "Use texts, paths and numbers.")
+            raise checks.refused("An argument of the command", word, "Use a string, a path or a number.")
     found = list(map(str, words))
     executable = find_executable(found[0])
     if executable is None:
         if Path(found[0]).is_file():
-            what = f"{found[0]} cannot be run: it is neither a .py file nor executable."
-            do = "Make it executable, or name the program that runs it, as in ['node', 'worker.js']."
+            what = f"{found[0]} can't be run, because it's neither a .py file nor executable."
+            do = "Make it executable, or put its interpreter first, as in ['node', 'worker.js']."
             raise UsageError(what, do=do, field="command")
-        do = "Check its name, and that it is installed and in the PATH."
-        raise UsageError(f"There is no command {found[0]!r}.", do=do, field="command")
+        do = "Check the spelling, and make sure that the command is installed and on your PATH."
+        raise UsageError(f"The command {found[0]!r} wasn't found.", do=do, field="command")
     return [executable, *found[1:]]
 
 

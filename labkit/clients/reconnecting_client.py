@@ -74,8 +74,8 @@ class ReconnectingClient(threading.Thread):
         self.join(timeout)
         if self.is_alive():
             raise WaitTimeoutError(
-                f"{self.name} is still at work after {timeout:g} s.",
-                do="It disconnects when its task is done; stop() waits for that again.",
+                f"{self.name} is still busy after {timeout:g} s.",
+                do="It will disconnect once its task is done. Call stop() again to keep waiting.",
                 limit=timeout,
             )
 

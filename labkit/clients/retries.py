@@ -34,7 +34,10 @@ class Retries:
     def __post_init__(self) -> None:
         checks.text("queue", self.queue)
         if not self.delays:
-            raise UsageError("There are no delays.", do="Give one or more, in seconds: delays=(1, 5, 30).")
+            raise UsageError(
+                "delays can't be empty.",
+                do="Pass at least one delay in seconds, for example delays=(1, 5, 30).",
+            )
         for delay in self.delays:
             checks.number("A delay", delay, above=0)
         checks.whole("limit", self.limit, 1, 1000)

@@ -48,7 +48,9 @@ class TaskRunner(ConsumingClient):
         if self.on_error == "dead-letter":
             checks.text("dead_letter_queue", settings.dead_letter_queue)
         if self._retries is not None and not isinstance(self._retries, Retries):
-            raise UsageError(f"retries is {self._retries!r}.", do="Use what lab.retries(queue, …) returned.")
+            raise checks.refused(
+                "retries", self._retries, "Use the object that lab.retries(queue, …) returns."
+            )
         if self._retries is not None and len(self.queues) > 1:
             raise UsageError(
                 f"{self._label} has retries and {len(self.queues)} queues, but every retried task would return"

@@ -31,10 +31,12 @@ class WorkerMetrics(Listener):
         def labelled(kind: Any, metric: str, what: str) -> Any:
             return kind(metric, what, ["worker", "queue"], registry=self.registry).labels(name, queue)
 
-        self._done = labelled(Counter, "worker_tasks_done", "Tasks that were done.")
-        self._failed = labelled(Counter, "worker_tasks_failed", "Attempts that failed.")
-        self._busy = labelled(Counter, "worker_busy_seconds", "Seconds of work.")
-        unacknowledged = labelled(Gauge, "worker_tasks_unacknowledged", "Tasks that it holds now.")
+        self._done = labelled(Counter, "worker_tasks_done", "Tasks completed.")
+        self._failed = labelled(Counter, "worker_tasks_failed", "Failed attempts.")
+        self._busy = labelled(Counter, "worker_busy_seconds", "Time spent processing tasks, in seconds.")
+        unacknowledged = labelled(
+            Gauge, "worker_tasks_unacknowledged", "Tasks received but not yet acknowledged."
+        )
         unacknowledged.set_function(held)
 
     def serve(self, port: int) -> None:
@@ -43,7 +45,8 @@ class WorkerMetrics(Listener):
             start_http_server(port, LOOPBACK, self.registry)
         except OSError as error:
             raise PortTakenError(
-                f"Port {port} cannot be had: {error.strerror}.", do="Give --metrics-port another number."
+                f"Can't listen on port {port}: {error.strerror}.",
+                do="Choose another port with --metrics-port.",
             ) from error
 
     def received(self, task: Task, redelivered: bool) -> None:

@@ -87,28 +87,33 @@ class TeamSettings(CheckedSettings):
 
     prefetch: int | None = setting(
         None,
-        "maximum of unacknowledged messages (default: no limit)",
+        "maximum number of unacknowledged messages (default: no limit)",
         check=lambda _, value: checks.prefetch(value),
         parse=lambda text: None if text.lower() in ("none", "unlimited", "0") else int(text),
         kind="a whole number",
         example="1",
     )
     ack: str = setting(
-        "manual", "automatic: RabbitMQ forgets messages as it sends them; forgotten: never", choices=ACKS
+        "manual",
+        "how messages are acknowledged: by the worker (manual), on delivery (automatic) or never (forgotten)",
+        choices=ACKS,
     )
     ack_when: str = setting(
-        "after", "acknowledge after the work, or before it", choices=("after", "before"), kw_only=True
+        "after",
+        "whether to acknowledge a task after or before processing it",
+        choices=("after", "before"),
+        kw_only=True,
     )
     on_error: str = setting(
         "reject",
-        "what happens to the message of a failed task; dead-letter moves it to Q.dead-letters",
+        "what to do with the message when its task fails; dead-letter moves it to QUEUE.dead-letters",
         choices=ON_ERROR,
         kw_only=True,
     )
     own_thread: bool = boolean(
-        False, "work in a thread of its own, so that heartbeats are answered", kw_only=True
+        False, "process tasks in a separate thread, so that they don't block heartbeats", kw_only=True
     )
-    reconnect: bool = boolean(True, "connect again after a lost connection", kw_only=True)
+    reconnect: bool = boolean(True, "reconnect if the connection is lost", kw_only=True)
 
     def team_settings(self) -> dict[str, Any]:
         """Return these settings as arguments of ``Lab.workers``."""
@@ -135,13 +140,13 @@ class WorkerSettings(TeamSettings):
 
     speed: float = setting(
         1.0,
-        "2 is twice as fast (default: 1)",
+        "the worker's speed; 2 is twice as fast (default: 1)",
         check=functools.partial(checks.number, above=0),
         parse=float,
         kind="a number",
     )
     seconds_per_dot: float = setting(
-        0.1, "seconds of work for each dot (default: 1)", check=checks.seconds, parse=float, kind="a number"
+        0.1, "seconds of work per dot (default: 1)", check=checks.seconds, parse=float, kind="a number"
     )
     handlers: Mapping[str, Handler] = field(
         default_factory=lambda: HANDLERS, metadata={"check": checks.mapping}
@@ -185,7 +190,7 @@ def option_words(settings: Mapping[str, Any]) -> list[str]:
     """Return the command line's options for these settings. UsageError if one is invalid, or has no option."""
     checked, known = WorkerSettings(**settings), {one.name: one for one in options()}
     if unknown := settings.keys() - known.keys():
-        raise checks.refused("A setting", min(unknown), f"A process has {', '.join(known)}.")
+        raise checks.refused("A setting", min(unknown), f"Worker processes support only {', '.join(known)}.")
     words = []
     for name in settings:
         value = getattr(checked, name)

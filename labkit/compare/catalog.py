@@ -34,7 +34,7 @@ class RoundRobin(Strategy):
 
 
 class ConsumerPriorities(Strategy):
-    """The fastest workers get a higher priority, so the others only get a task when those are busy.
+    """The fastest workers get a higher priority, so the others get tasks only when the fastest are busy.
 
     If all workers are equally fast, the first one is preferred. ``priorities`` overrides both rules.
     https://www.rabbitmq.com/docs/consumer-priority
@@ -74,7 +74,7 @@ class SingleActiveConsumer(Strategy):
 
 
 class PriorityQueue(Strategy):
-    """Urgent tasks overtake those still in the queue, but not those that a worker already holds.
+    """Urgent tasks jump ahead in the queue, but can't overtake tasks that a worker already holds.
 
     If the tasks have no priorities, the short ones are the urgent ones. https://www.rabbitmq.com/docs/priority
     """
@@ -94,10 +94,11 @@ class PriorityQueue(Strategy):
             return layout
         if len({priority >= QUORUM_HIGH_PRIORITY for priority in priorities}) == 1:
             raise self.impossible(
-                f"can't tell these tasks apart: on {broker}, a quorum queue has only two priorities",
-                do=f"Use a classic queue, or priorities both below and from {QUORUM_HIGH_PRIORITY} up.",
+                f"can't tell these tasks apart, because a quorum queue has only two priority levels on {broker}",
+                do=f"Use a classic queue, or give urgent tasks a priority of at least {QUORUM_HIGH_PRIORITY}"
+                " and the others a lower one.",
             )
-        note = f"On {broker}, a quorum queue has two priorities, and delivers two urgent tasks for each normal one."
+        note = f"On {broker}, a quorum queue has two priority levels and delivers two urgent tasks per normal task."
         return replace(layout, notes=(note,))
 
     def pika_code(self) -> str:
@@ -131,7 +132,7 @@ class ReservedWorkers(Strategy):
         kind="a whole number",
         example="2",
     )
-    reserved_for: str = setting("", "the class of tasks that the reserved workers take", example=SHORT)
+    reserved_for: str = setting("", "the task class that the reserved workers handle", example=SHORT)
 
     def _queues(self) -> list[str]:
         """Return the reserved queue and the one for all other tasks."""
@@ -151,7 +152,7 @@ class ReservedWorkers(Strategy):
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
         if workers <= self.reserved:
             raise self.impossible(
-                f"reserves {plural(self.reserved, 'worker')} of {workers}, which leaves none for the other tasks",
+                f"reserves {plural(self.reserved, 'worker')} out of {workers}, which leaves none for the other tasks",
                 do=f"Use at least {self.reserved + 1} workers.",
             )
         classes = list(dict.fromkeys(task.task_class for task in tasks))
@@ -184,7 +185,7 @@ class ReservedWorkers(Strategy):
 
 
 class QueuePerCustomer(Strategy):
-    """Each customer has a queue and every worker consumes from all of them, so a backlog delays only its owner.
+    """Each customer has a queue and workers consume from all of them, so a backlog delays only that customer.
 
     The prefetch count applies to each consumer, so a worker can hold that many tasks from every queue.
     """

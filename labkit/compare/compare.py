@@ -105,7 +105,7 @@ def compare(
             check_broker_fault(lab, fault.what)
     elif plan.faults:
         raise UsageError(
-            "Faults can only be scheduled this way for the lab's own workers.",
+            "faults= works only with the lab's own worker threads.",
             do="For other workers, use labkit.playground.happen.",
             field="faults",
         )
@@ -126,7 +126,7 @@ def _obstacle(lab: HasWorkers) -> str:
     if not has_lanes(lab):
         return "only the lab's own worker threads can race"
     if lab.follows_one_experiment:
-        return "a scheduled fault or a custom view follows one run at a time"
+        return "a scheduled fault or a custom view can follow only one run at a time"
     return ""
 
 

@@ -28,7 +28,7 @@ def check_broker_fault(lab: HasLanes, what: str) -> None:
     """Raise NotOurBrokerError if this fault hits a broker that the lab doesn't control."""
     if what in BROKER_FAULTS and not lab.broker.can_restart:
         raise NotOurBrokerError(
-            "This broker can't be restarted or killed from here.",
+            "The lab can't restart or kill this broker.",
             do="Choose another fault, or unset LABKIT_AMQP_URL.",
         )
 
@@ -72,7 +72,7 @@ class FaultClock:
         if what in WORKER_FAULTS and not any(lane.has_worker(worker) for lane in lanes):
             raise UsageError(f"{worker} isn't running.", do="Choose another worker.")
         if what in BROKER_FAULTS and self._broker_is_down.locked():
-            raise UsageError("RabbitMQ is already restarting.", do="Wait until it is back.")
+            raise UsageError("RabbitMQ is already restarting.", do="Wait until it's back up.")
         self._hit(fault)
 
     def _follow_schedule(self) -> None:

@@ -55,11 +55,11 @@ class Fault:
     def problem(self) -> str:
         """Return what is wrong with it, as advice; "" if nothing is."""
         if not isinstance(self.what, str) or self.what not in PHRASES:
-            return f"Use one of {', '.join(PHRASES)}."
+            return f"Use one of these: {', '.join(PHRASES)}."
         if self.what in WORKER_FAULTS and not self.worker:
             return f"Name the worker that should {self.what}."
         if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
-            return f"Use 0 to {MAX_AFTER:g} seconds."
+            return f"Schedule it from 0 to {MAX_AFTER:g} seconds after the first task."
         return ""
 
     def __str__(self) -> str:

@@ -31,7 +31,7 @@ def checked_layout(
     _check_queues(strategy, layout)
     _check_priorities(strategy, layout, broker)
     for settings in own_settings:
-        checks.mapping(f"What {type(strategy).__name__}.settings_for returned", settings)
+        checks.mapping(f"The result of {type(strategy).__name__}.settings_for()", settings)
         _check_worker(strategy, layout, {**strategy.team_settings(), **settings}, broker)
     return layout
 
@@ -39,27 +39,29 @@ def checked_layout(
 def _check_queues(strategy: Strategy, layout: Layout) -> None:
     if len(layout.queues) > MAX_QUEUES:
         raise strategy.impossible(
-            f"needs {len(layout.queues):,} queues for these tasks, and the limit is {MAX_QUEUES}",
-            do="Use fewer keys, or the strategy queue-per-worker, which hashes them.",
+            f"needs {len(layout.queues):,} queues for these tasks, but the limit is {MAX_QUEUES}",
+            do="Use fewer keys, or use the queue-per-worker strategy, which hashes them.",
         )
     for queue, arguments in layout.queues.items():
         if not isinstance(queue, str) or not 0 < len(checks.encodable(queue).encode()) <= MAX_QUEUE_NAME:
             raise strategy.impossible(
-                f"names a queue {brief(queue)}", do=f"Use a string of 1 to {MAX_QUEUE_NAME} bytes."
+                f"uses the invalid queue name {brief(queue)}",
+                do=f"Use a string of 1 to {MAX_QUEUE_NAME} bytes.",
             )
-        checks.mapping(f"What {type(strategy).__name__}.queue_arguments returned", arguments)
+        checks.mapping(f"The result of {type(strategy).__name__}.queue_arguments()", arguments)
     published_to = dict.fromkeys(destination.queue for destination in layout.destinations.values())
     consumed = dict.fromkeys(queue for queues in layout.subscriptions for queue in queues)
     for queue in [*published_to, *consumed]:
         if queue not in layout.queues:
             raise strategy.impossible(
                 f"uses the queue {brief(queue)}, which it doesn't declare",
-                do=f"Its queues are {some([repr(name) for name in layout.queues])}; queue_names() can add more.",
+                do=f"Its queues are {some([repr(name) for name in layout.queues])}."
+                " To add more, override queue_names().",
             )
     for queue in published_to:
         if queue not in consumed:
             raise strategy.impossible(
-                f"publishes to the queue {queue!r}, from which no worker consumes",
+                f"publishes to the queue {queue!r}, but no worker consumes from it",
                 do="Use more workers, or return that queue from queues_for().",
             )
 
@@ -75,7 +77,7 @@ def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures
             continue
         if not checks.is_whole(priority) or not 0 <= priority <= MAX_PRIORITY:
             raise strategy.impossible(
-                f"gives a task the priority {brief(priority)}",
+                f"gives a task the invalid priority {brief(priority)}",
                 do=f"Use a whole number from 0 to {MAX_PRIORITY}.",
             )
         if is_quorum and broker.is_older_than(4, 0):

@@ -108,7 +108,9 @@ class Lane:
         for fault in plan.faults:
             happened[fault.what] -= 1
             if happened[fault.what] < 0:
-                self._notes.append(f"A scheduled fault came too late for at least one run: {fault}.")
+                self._notes.append(
+                    f"At least one run had already finished before this scheduled fault: {fault}."
+                )
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -116,7 +118,7 @@ class Lane:
             "description": plan.description,
             "speed_up": plan.speed_up,
             "latency": plan.latency,
-            "in_turn": plan.in_turn,
+            "in_turn": plan.ran_in_turn,
             "notes": self._notes,
             "faults": [
                 {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}

@@ -55,7 +55,22 @@ class ComparisonPlan:
     focus: str  # "" leaves the choice to the verdict
     notes: tuple[str, ...]
     races: bool
-    in_turn: str  # a sentence that says why several strategies don't race; otherwise ""
+    reason_for_turns: str
+
+    @property
+    def in_turn(self) -> str:
+        """A sentence that explains why the strategies can't race. It is empty if they race, or if there is only one."""
+        return self._explain_turns("run")
+
+    @property
+    def ran_in_turn(self) -> str:
+        """The same sentence as ``in_turn`` in the past tense, for the finished comparison."""
+        return self._explain_turns("ran")
+
+    def _explain_turns(self, verb: str) -> str:
+        if not self.reason_for_turns:
+            return ""
+        return f"The strategies {verb} one after another because {self.reason_for_turns}."
 
     @property
     def strategies(self) -> list[Strategy]:
@@ -72,13 +87,13 @@ class ComparisonPlan:
         """Return how long all runs take, and the speed-up that makes that short."""
         seconds = self.seconds
         runs = plural(self.repeat * len(self.entries), "run")
-        sentence = f"This takes about {duration(seconds)} ({runs})."
+        sentence = f"This will take about {duration(seconds)} ({runs})."
         costs = [task.cost for task in self.tasks if task.cost]
         shortest = min(costs, default=0.0) * self.pace / max(max(entry.speeds) for entry in self.entries)
         factor = float(f"{min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf):.1e}")
         if factor < 1.5:
             return sentence
-        return f"{sentence} With a speed-up of {factor:g} it takes about {duration(seconds / factor)}."
+        return f"{sentence} With a speed-up of {factor:g}, it would take about {duration(seconds / factor)}."
 
 
 @checks.known_settings()
@@ -153,7 +168,7 @@ def plan_comparison(
         focus=base.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
-        in_turn=f"The strategies run one after another because {reason}." if reason else "",
+        reason_for_turns=reason,
     )
 
 
@@ -171,7 +186,7 @@ def _strategies(strategies: Any) -> list[Strategy]:
             )
     if not given or not all(isinstance(strategy, Strategy | str) for strategy in given):
         raise checks.refused(
-            "strategies", strategies, 'Give a list, for example ["round-robin", Strategy(prefetch=1)].'
+            "strategies", strategies, 'Pass a list, for example ["round-robin", Strategy(prefetch=1)].'
         )
     return [Strategy.parse(strategy) if isinstance(strategy, str) else strategy for strategy in given]
 
@@ -186,7 +201,7 @@ def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
         raise checks.refused(
             "workload",
             workload,
-            'Give a list of tasks or costs, such as tasks.alternating(12) or [5, 1, 5], or use scenario="uneven".',
+            'Pass a list of tasks or costs, such as tasks.alternating(12) or [5, 1, 5], or use scenario="uneven".',
         )
     checked = workloads.workload(tasks)  # also refuses invalid keys, classes and priorities
     if not all(isinstance(task, Task) for task in tasks):
@@ -201,10 +216,10 @@ def _team(workers: Any, speeds: Any, default: Sequence[float]) -> list[float]:
     if speeds is None:
         return checks.workers(default if workers is None else workers)
     if not isinstance(speeds, Collection) or isinstance(speeds, str):
-        raise checks.refused("speeds", speeds, "Give one for each worker, for example [1, 3].")
+        raise checks.refused("speeds", speeds, "Pass one speed per worker, for example [1, 3].")
     if workers is not None and workers != len(speeds):
         raise checks.refused(
-            "speeds", speeds, f"Give one for each of {workers} workers, or leave workers out."
+            "speeds", speeds, f"Pass one speed per worker (workers={workers}), or leave out workers=."
         )
     return checks.workers(speeds)
 
@@ -213,7 +228,7 @@ def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tup
     """Return the names of a strategy's workers. A team of its own that outnumbers the names gets numbers."""
     has_own_team = bool(strategy.workers or strategy.speeds)
     if isinstance(names, str) or not isinstance(names, Sequence | None):
-        raise checks.refused("names", names, "Give a list of names, one for each worker.")
+        raise checks.refused("names", names, "Pass a list of names, one for each worker.")
     if names is None or (has_own_team and len(names) < workers):
         return tuple(f"worker-{number}" for number in range(1, workers + 1))
     if not has_own_team and len(names) != workers:
@@ -222,9 +237,11 @@ def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tup
             do="Give one name per worker, or leave out names=.",
             field="names",
         )
-    checked = tuple(checks.text("The name of a worker", name) for name in names[:workers])
+    checked = tuple(checks.text("A worker's name", name) for name in names[:workers])
     if len(set(checked)) < workers:
-        raise UsageError(f"Two workers have the same name: {list(names)}.", do="Give each a name of its own.")
+        raise UsageError(
+            f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
+        )
     return checked
 
 
@@ -235,7 +252,7 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
     given = list(faults) if isinstance(faults, Iterable) else [faults]
     if not all(isinstance(fault, Fault) for fault in given):
         raise checks.refused(
-            "faults", faults, 'Give a list, for example [Fault("crash", "worker-1", after=1)].'
+            "faults", faults, 'Pass a list, for example [Fault("crash", "worker-1", after=1)].'
         )
     for fault in given:
         if problem := fault.problem():
@@ -255,10 +272,10 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
             numbered = [f"worker-{number}" for number in range(1, len(entry.names) + joined + 1)]
             if fault.worker not in (*entry.names, *numbered):
                 raise UsageError(
-                    f"A fault should hit {fault.worker}, but {entry.strategy.label!r} has no such worker.",
+                    f"A fault is scheduled for {fault.worker}, but {entry.strategy.label!r} has no such worker.",
                     do=f"Use {some(entry.names)}."
                     if len(entry.names) == 1
-                    else f"Use one of {some(entry.names)}.",
+                    else f"Its workers are {some(entry.names)}.",
                     field="faults",
                 )
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
@@ -274,10 +291,12 @@ def _reason_for_turns(
     if in_turn is None:
         return obstacle or reason_for_turns(tasks, [entry.speeds for entry in entries], pace)
     if in_turn:
-        return "you asked for that"
+        return "you chose that option"
     if obstacle:
         raise UsageError(
-            f"The strategies can't race because {obstacle}.", do="Let them run in turn.", field="in_turn"
+            f"The strategies can't race because {obstacle}.",
+            do="Let them run one after another.",
+            field="in_turn",
         )
     return ""
 
@@ -289,18 +308,21 @@ def _title(title: object) -> str:
 
 
 def _description(tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float) -> str:
-    """Describe any workload in one sentence."""
+    """Describe the workers, the workload and the latency."""
     shortest = duration(min(task.cost for task in tasks) * pace)
     longest = duration(max(task.cost for task in tasks) * pace)
-    text = plural(len(tasks), "task")
+    text = plural(len(team), "worker")
+    if len(set(team)) > 1:
+        text += " with different speeds"
+    text += " processes" if len(team) == 1 else " process"
+    text += f" {plural(len(tasks), 'task')}"
     if pace and any(task.cost for task in tasks):
         text += f" of {shortest}" if shortest == longest else f" of {shortest} to {longest}"
-    text += " arrives" if len(tasks) == 1 else " arrive"
-    arrivals = sum(task.delay for task in tasks)
-    text += f" over {duration(arrivals)}" if arrivals else " at once"
-    text += f" for {plural(len(team), 'worker')}"
-    if len(set(team)) > 1:
-        text += " of different speeds"
+        if len(tasks) > 1:
+            text += " each"
+    if len(tasks) > 1:
+        arrivals = sum(task.delay for task in tasks)
+        text += f", published over {duration(arrivals)}" if arrivals else ", published all at once"
     if latency:
-        text += f", with a round trip of {duration(2 * latency)} to the broker"
+        text += f". A round trip to the broker takes {duration(2 * latency)}"
     return f"{text}."

@@ -16,7 +16,7 @@ from labkit.results.strategy_result import Result
 from labkit.setup.progress import waiting
 
 POLL_INTERVAL = 0.05  # seconds
-STOPPED = "This comparison was stopped before it was done."
+STOPPED = "This comparison was stopped before it finished."
 
 
 class RaceObserver:

@@ -25,7 +25,7 @@ class Schedule:
         self._speeds = checks.workers(workers)
         checks.number("seconds_per_dot", seconds_per_dot, above=0, unit="seconds")
         if not isinstance(workload, Iterable):
-            raise checks.refused("workload", workload, "Give a list of tasks, or of costs in dots.")
+            raise checks.refused("workload", workload, "Pass a list of tasks, or a list of costs in dots.")
         tasks = [one if isinstance(one, Task) else Task("", b"", one) for one in workload]
         self._durations = [seconds_per_dot * checks.number("A cost", one.cost, unit="dots") for one in tasks]
         self._releases = list(accumulate(one.delay for one in tasks))

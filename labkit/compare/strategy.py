@@ -30,7 +30,7 @@ def _saved_name(strategy_class: type) -> str:
 
 def _team(what: str, value: Any) -> tuple[float, ...]:
     if not isinstance(value, tuple | list):
-        raise checks.refused(what, value, "Give one for each worker, for example (1, 1, 0.5).")
+        raise checks.refused(what, value, "Pass one speed per worker, for example (1, 1, 0.5).")
     return tuple(checks.workers(value)) if value else ()
 
 
@@ -81,7 +81,7 @@ class Strategy(TeamSettings):
     needs: ClassVar[str] = ""  # what it reads from tasks: "key", "class" or "priority"
     controls: ClassVar[tuple[str, ...]] = ("prefetch", "ack", "queue_type")  # see ``options``
 
-    queue_type: str = setting("classic", "the type of the queues", choices=TYPES)
+    queue_type: str = setting("classic", "the queue type", choices=TYPES)
     publish_first: bool = boolean(False, "publish all tasks before the first worker starts")
     priorities: tuple[int, ...] = setting(
         (),
@@ -104,7 +104,9 @@ class Strategy(TeamSettings):
         super().__post_init__()
         if self.workers and self.speeds and self.workers != len(self.speeds):
             raise checks.refused(
-                "speeds", self.speeds, f"Give one for each of {self.workers} workers, or leave workers out."
+                "speeds",
+                self.speeds,
+                f"Pass {plural(self.workers, 'speed')}, one per worker, or leave out workers=.",
             )
 
     # --- override these to define a strategy -------------------------------------------------
@@ -217,7 +219,7 @@ class Strategy(TeamSettings):
         if self.prefetch is None or self.ack == "automatic":
             return "RabbitMQ delivers each task to the next worker in turn, however busy that worker is."
         held = plural(self.prefetch, "unacknowledged task")
-        return f"Each worker holds at most {held}; the rest wait in the queue for whichever worker is free."
+        return f"Each worker holds at most {held}, and the rest wait in the queue for the next free worker."
 
     def pika_code(self) -> str:
         """Return the few lines of plain pika that implement it. They assume ``channel``, ``body`` and ``work``."""
@@ -252,7 +254,7 @@ class Strategy(TeamSettings):
         """
         if not isinstance(name, str) or name not in STRATEGIES:
             closest = difflib.get_close_matches(str(name), STRATEGIES, n=1)
-            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of {', '.join(STRATEGIES)}."
+            do = f"Did you mean {closest[0]!r}?" if closest else f"Use one of these: {', '.join(STRATEGIES)}."
             raise UsageError(f"There is no strategy named {name!r}.", do=do, field="strategies")
         strategy = STRATEGIES[name]
         checks.setting_names(f"The strategy {name!r}", settings, [field.name for field in fields(strategy)])
@@ -277,12 +279,13 @@ class Strategy(TeamSettings):
         name, _, value = (piece.strip() for piece in text.partition("="))
         if "=" not in text and name not in known:
             raise UsageError(
-                f"A strategy has no setting {name!r}.",
-                do=f"Write name=value, with one of {', '.join(known)}; for example prefetch=1,ack=manual.",
+                f"This strategy has no setting {name!r}.",
+                do=f"Write each setting as name=value, as in prefetch=1,ack=manual."
+                f" The settings are {', '.join(known)}.",
             )
-        checks.setting_names("A strategy", [name], known)
+        checks.setting_names("This strategy", [name], known)
         if not value:
-            do = f"Write {name}={known[name]['example']}, for example."
+            do = f"Add a value, as in {name}={known[name]['example']}."
             raise UsageError(f"The setting {name!r} has no value.", do=do)
         try:
             return name, known[name]["parse"](value)

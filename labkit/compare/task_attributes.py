@@ -36,25 +36,25 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     for strategy in strategies:
         if strategy.needs == "key" and not any(task.key for task in tasks):
             raise strategy.impossible(
-                "routes tasks by customer or account, and these tasks have no such key",
-                do='Use the scenario "flood" or "order", or a file with a customer column.',
+                "routes tasks by customer or account, but these tasks don't have a key that identifies one",
+                do='Use the "flood" or "order" scenario, or a file with a customer column.',
             )
         lacks_priorities = strategy.needs == "priority" and len({task.priority for task in tasks}) == 1
         if (lacks_priorities or strategy.needs == "class") and len({task.task_class for task in tasks}) == 1:
             tasks = _with_classes(tasks, strategy)
-            notes.append("Tasks that take less than the average count as short.")
+            notes.append("Tasks that take less time than the average count as short.")
         if lacks_priorities:
             urgent = quickest_class(tasks)
             tasks = [replace(task, priority=URGENT if task.task_class == urgent else 0) for task in tasks]
-            notes.append(f"The tasks had no priorities, so the {urgent} ones were given the higher one.")
+            notes.append(f"The tasks had no priorities, so the {urgent} ones were given a higher priority.")
     return tasks, notes
 
 
 def _with_classes(tasks: list[Task], strategy: Strategy) -> list[Task]:
     if len({task.cost for task in tasks}) == 1:
         raise strategy.impossible(
-            "treats short and long tasks differently, and these tasks are all alike",
-            do=f'Use the scenario "short-behind-long", or tasks that differ in duration or {strategy.needs}.',
+            "treats short and long tasks differently, but these tasks are all alike",
+            do=f'Use the "short-behind-long" scenario, or tasks that differ in duration or {strategy.needs}.',
         )
     average = fmean(task.cost for task in tasks)
     return [replace(task, task_class=SHORT if task.cost < average else LONG) for task in tasks]

@@ -17,15 +17,15 @@ MAX_TASKS_PER_SECOND = 1000  # of all strategies together
 def reason_for_turns(tasks: Sequence[Task], teams: Sequence[Sequence[float]], seconds_per_dot: float) -> str:
     """Return why strategies with these teams (the speeds of their workers) can't race; "" if they can."""
     if any(task.kind in COMPUTING_KINDS for task in tasks):
-        return "these tasks are CPU-bound, and would compete for the processor"
+        return "these tasks are CPU-bound, and a race would make them compete for the CPU"
     workers = sum(map(len, teams))
     if workers > MAX_WORKERS:
-        return f"{workers:,} workers at once would compete for the processor"
+        return f"a race would make {workers:,} workers compete for the CPU"
     average = fmean(task.cost for task in tasks) * seconds_per_dot
     if average / max(map(max, teams)) < MIN_TASK_SECONDS:
-        size = f"of {duration(average)}" if average else "without any work"
-        return f"tasks {size} are so small that the strategies would compete for the broker"
+        size = f"are so short ({duration(average)})" if average else "involve so little work"
+        return f"the tasks {size} that a race would make the strategies compete for the broker"
     rate = sum(map(sum, teams)) / average
     if rate > MAX_TASKS_PER_SECOND:
-        return f"together they would process {rate:,.0f} tasks per second, and compete for the broker"
+        return f"a race at a combined {rate:,.0f} tasks per second would make them compete for the broker"
     return ""

@@ -39,8 +39,8 @@ def _put(session: LabSession, path: str, content: dict[str, str]) -> None:
         session.management.put(path, content)
     except AccessRefusedError as error:
         raise AccessRefusedError(
-            f"User {session.management.username} may make no users and virtual hosts on this broker.",
-            do="That needs the tag administrator. On a broker of your own you have it: unset LABKIT_AMQP_URL.",
+            f"The user {session.management.username} isn't allowed to create users or virtual hosts on this broker.",
+            do="That requires the administrator tag. Unset LABKIT_AMQP_URL to use the lab's own broker instead.",
             reply_code=error.reply_code,
             reply_text=error.reply_text,
         ) from error

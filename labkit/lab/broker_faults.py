@@ -31,10 +31,10 @@ def restart(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> fl
 def kill(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float:
     """Kill the broker (SIGKILL), start it again, and return the seconds in which no connection was possible."""
 
-    def kill_and_start(*, timeout: float, say: Callable[[str], object]) -> None:
+    def kill_and_start(*, timeout: float, on_progress: Callable[[str], object]) -> None:
         _wait_until_queues_persist(lanes)
-        session.broker.kill(say=say)
-        session.broker.start(timeout=timeout, say=say)
+        session.broker.kill(on_progress=on_progress)
+        session.broker.start(timeout=timeout, on_progress=on_progress)
 
     instruction = "kill it now (SIGKILL) and start it again"
     return _measure_outage(session, lanes.ledgers(), kill_and_start, timeout, instruction)
@@ -42,7 +42,7 @@ def kill(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float
 
 def kill_node(session: LabSession, lanes: Lanes[Any], node: str) -> None:
     _wait_until_queues_persist(lanes)
-    session.broker.kill(node, say=session.say)
+    session.broker.kill(node, on_progress=session.say)
 
 
 def _wait_until_queues_persist(lanes: Lanes[Any]) -> None:
@@ -65,18 +65,20 @@ def _measure_outage(
     session.management.close()  # RabbitMQ would wait a second for the end of an idle HTTP connection
     try:
         if broker.can_restart:
-            take_down(timeout=timeout or brokers.START_TIMEOUT, say=session.say)
+            take_down(timeout=timeout or brokers.START_TIMEOUT, on_progress=session.say)
         else:
-            session.say(f"This broker is somebody else's: ask its administrator to {instruction}. Waiting …")
+            session.say(
+                f"The lab doesn't control this broker, so ask its administrator to {instruction}. Waiting…"
+            )
             broker.wait_for_restart(timeout or REMOTE_RESTART_TIMEOUT)
     finally:
         outage.stop()
     now = broker.addresses
     if all(now[node] != address for node, address in addresses.items()):
         raise PortTakenError(
-            "While the broker was away, another program took one of its ports: it has others now, "
-            "and this experiment knows only the old ones.",
-            do="Run the lesson again, from its set-up cell on.",
+            "While the broker was down, another program took one of its ports. The broker has moved to new ports, "
+            "but this experiment is still using the old ones.",
+            do="Run the lesson again, starting from the setup cell.",
         )
     return outage.away
 

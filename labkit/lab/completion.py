@@ -33,7 +33,7 @@ def finish(
     """Wait until nothing more can happen to any task, stop the experiment, and return the run."""
     checks.seconds("timeout", timeout)
     with session.reuse_connections():
-        _wait(session, experiment, timeout, name or "tasks", progress=progress)
+        _wait(session, experiment, timeout, name or "Processing tasks", progress=progress)
         about = _circumstances(session, experiment, seconds_per_dot)
         run = Run(name or session.lesson, experiment.ledger, Loads(), about)
         if experiment.sampler is not None:
@@ -86,7 +86,11 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             counts = ledger.counts()
             left, taken = counts.waiting + counts.in_flight, missing.taken
             done = counts.published - max(0, left - taken)
-            show(done, max(counts.published, 1), f"{plural(taken, 'task')} elsewhere" if taken else "")
+            show(
+                done,
+                max(counts.published, 1),
+                f"{plural(taken, 'task')} taken by other consumers" if taken else "",
+            )
             working = _any_work(session, experiment, left)
             # After the count: a program reports its mistake before it exits.
             experiment.programs.probes.raise_if_broken(grace=0)
@@ -103,12 +107,10 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             if now > deadline:
                 advice = experiment.state()
                 if counts.in_flight and experiment.programs.by_name:
-                    advice += (
-                        " If the tasks need more time, raise the timeout. Otherwise, check for a missing ack."
-                    )
+                    advice += " If the tasks need more time, increase the timeout. Otherwise, check for a missing ack."
                 raise WaitTimeoutError(
-                    f"After {timeout:g} s {plural(counts.waiting, 'task waits', 'tasks wait')}"
-                    f" and {counts.in_flight} {'is' if counts.in_flight == 1 else 'are'} in flight.",
+                    f"Timed out after {timeout:g} s with {plural(counts.waiting, 'task')} still waiting"
+                    f" and {counts.in_flight:,} in flight.",
                     do=advice,
                     limit=timeout,
                 )

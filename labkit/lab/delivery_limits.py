@@ -27,6 +27,7 @@ from labkit.ledger import Ledger
 from labkit.log import ignoring
 from labkit.setup.docker_cli import docker
 from labkit.tap import Tap
+from labkit.words import listed
 
 DELIVERY_LIMIT = 1  # the queue's x-delivery-limit
 MAX_DELIVERIES = 4  # a message that is delivered this often counts as redelivered forever
@@ -56,7 +57,7 @@ def matrix(
     own_version = short(lab.version)
     others = [each for each in versions if each != own_version and image(each)]
     if others:
-        on_progress(f"With Docker, RabbitMQ {' and '.join(others)} are tried as well, for half a minute.")
+        on_progress(f"Also testing RabbitMQ {listed(others)} in Docker. This takes about half a minute.")
     pool = ThreadPoolExecutor(max(1, len(others)))
     try:
         futures = [pool.submit(_try_other_version, version) for version in others]
@@ -65,7 +66,7 @@ def matrix(
             try:
                 counts |= future.result()
             except LabError as error:
-                on_progress(f"RabbitMQ {version} took no part. {error.what.splitlines()[0]}")
+                on_progress(f"Skipped RabbitMQ {version}. {error.what.splitlines()[0]}")
     finally:  # after an interrupt nothing waits for them: each ends by itself
         pool.shutdown(wait=False, cancel_futures=True)
     return {cell: counts[cell] for cell in sorted(counts, key=lambda cell: _number(cell[1]))}
@@ -101,14 +102,14 @@ def _temporary_broker(version: str) -> Iterator[Broker]:
         for old in docker("compose", "ls", "--all", "--quiet").split():
             # One whose kernel was killed is still there.
             if old.startswith(COMPOSE_PREFIX) and not stale_resources.may_be_alive(old.split("_")[-2]):
-                ComposeBroker(root=Path(home), project=old).delete(say=lambda _: None)
+                ComposeBroker(root=Path(home), project=old).delete(on_progress=lambda _: None)
         project = f"{COMPOSE_PREFIX}{stale_resources.owner()}_{version.replace('.', '-')}"
         broker = ComposeBroker(root=Path(home), image=image(version), project=project)
         try:
-            broker.start(say=lambda _: None)
+            broker.start(on_progress=lambda _: None)
             yield broker
         finally:
-            broker.delete(say=lambda _: None)
+            broker.delete(on_progress=lambda _: None)
 
 
 def _try_broker(broker: Broker, version: tuple[int, ...]) -> Counts:
@@ -148,8 +149,8 @@ def _count_deliveries(parameters: pika.ConnectionParameters, how: str) -> int | 
                     deliveries += 1
                 elif time.monotonic() > deadline:
                     raise WaitTimeoutError(
-                        f"{TRIAL_TIMEOUT:g} s after {how} a message is neither in its queue nor dead-lettered.",
-                        do="The broker may be very busy: run the cell again.",
+                        f"The message was neither requeued nor dead-lettered within {TRIAL_TIMEOUT:g} s ({how}).",
+                        do="The broker may be very busy. Run the cell again.",
                     )
                 else:
                     time.sleep(POLL_INTERVAL)

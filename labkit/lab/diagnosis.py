@@ -87,7 +87,7 @@ class ProbedScript:
         if report := reports.get("bad tag"):
             return Diagnosis(
                 f"{self._name} calls {report['call']} without a valid delivery tag.",
-                f"Pass the tag of the message: channel.{report['call']}(method.delivery_tag)."
+                f"Pass the message's delivery tag: channel.{report['call']}(method.delivery_tag)."
                 f"{self._quote(report)}",
             )
         if "early exit" in reports:

@@ -15,7 +15,7 @@ from labkit.brokers.connection import every_node
 from labkit.clients.consumer import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.program import Program
-from labkit.clients.worker import Worker
+from labkit.clients.worker import State, Worker
 from labkit.errors import CancelledError, UsageError, WaitTimeoutError
 from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
@@ -178,12 +178,13 @@ class Experiment:
         for worker in workers:
             worker.start()
             wait_until(
-                partial(_subscribed_or_failed, worker, deadline), f"{worker.name} to consume from {queue}"
+                partial(_subscribed_or_failed, worker, deadline),
+                f"{worker.name} to subscribe to the queue {queue!r}",
             )
             if worker.error:
                 worker.stop()
                 raise worker.error
-        wait_until(shows_consumers, f"the broker to show {wanted} consumers on {queue}")
+        wait_until(shows_consumers, f"RabbitMQ to report {plural(wanted, 'consumer')} on the queue {queue!r}")
         self._start_sampler()
 
     def add_processes(
@@ -249,12 +250,9 @@ class Experiment:
 
     def state(self) -> str:
         """Return a sentence that says what each worker and program is doing, and which producers have failed."""
-        states = ", ".join(
-            f"{worker.name} {worker.state}{f' ({worker.error.what})' if worker.error else ''}"
-            for worker in self.workers
-        )
+        states = ", ".join(_describe_worker(worker) for worker in self.workers)
         failures = "".join(
-            f" {producer.name} has published {producer.published:,} of {plural(len(producer.workload), 'task')}:"
+            f" {producer.name} has published {producer.published:,} of {plural(len(producer.workload), 'task')}."
             f" {producer.error.what}"
             for producer in self.producers
             if producer.error is not None
@@ -269,7 +267,7 @@ class Experiment:
         """Raise CancelledError if another thread has abandoned this experiment, or cancelled what the lab does."""
         self._session.raise_if_cancelled()
         if self.abandoned:
-            raise CancelledError("This experiment was ended before it was done.")
+            raise CancelledError("This experiment was stopped before it finished.")
 
     def stop(self) -> None:
         """Stop everything that takes part, then run the ``at_end`` callbacks. No error skips a step."""
@@ -312,6 +310,15 @@ class Experiment:
                 sampler.stop(timeout=0)
 
 
+def _describe_worker(worker: Worker) -> str:
+    """Return a clause such as "Ada is idle" or "Ben has crashed", followed by the worker's error if it has one."""
+    verb = "has" if worker.state in (State.CRASHED, State.STOPPED) else "is"
+    clause = f"{worker.name} {verb} {worker.state}"
+    if worker.error:
+        return f"{clause} ({worker.error.what.rstrip('.')})"
+    return clause
+
+
 def _subscribed_or_failed(worker: Worker, deadline: float) -> bool:
     """Wait for it briefly, because a worker usually subscribes before the next poll. ``deadline`` is monotonic."""
     patience = min(POLL_INTERVAL, max(0.0, deadline - time.monotonic()))
@@ -327,7 +334,7 @@ def roles(
     """Return what differs between ``count`` workers: name (None: the next number), speed and priority."""
     checks.whole("The number of workers", count, 1, checks.MOST_WORKERS)
     if isinstance(names, str) or not isinstance(names, Sequence | None):
-        raise UsageError(f"names is {names!r}.", do="Give a list of names, one for each worker.")
+        raise checks.refused("names", names, "Pass a list of names, one for each worker.")
     each = {
         one: value if isinstance(value, Sequence) else [value] * count
         for one, value in (("name", names), ("speed", speed), ("priority", priority))
@@ -344,5 +351,7 @@ def roles(
                 field=field,
             )
     if names is not None and len(set(map(str, names))) < count:
-        raise UsageError(f"Two workers have the same name: {list(names)}.", do="Give each a name of its own.")
+        raise UsageError(
+            f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
+        )
     return [dict(zip(each, values, strict=True)) for values in zip(*each.values(), strict=True)]

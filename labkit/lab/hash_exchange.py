@@ -38,7 +38,7 @@ def declare(
     session.raise_if_cancelled()
     if not is_available(session):
         raise UsageError(
-            "This broker has no consistent-hash exchange.",
+            "This broker doesn't have the consistent-hash exchange plugin enabled.",
             do="Enable it with `rabbitmq-plugins enable rabbitmq_consistent_hash_exchange`,"
             " or hash the keys in the producer.",
         )

@@ -89,14 +89,14 @@ class Lab:
         if broker is not None and not isinstance(broker, brokers.Broker):
             raise UsageError(f"broker is {broker!r}.", do="Leave it out: the lab finds it.")
         open_labs.close_previous(lesson)
-        broker = broker or brokers.find(nodes=nodes, lesson=lesson, say=on_progress)
+        broker = broker or brokers.find(nodes=nodes, lesson=lesson, on_progress=on_progress)
         if nodes:
             restore_at_exit(broker, open_labs.close_all)
         self.lesson = lesson
         self.seconds_per_dot, self.progress = seconds_per_dot, progress
         self.race_observers: list[RaceObserver] = []  # they follow every comparison
         self.follows_one_experiment = 0  # how many views and scheduled faults need strategies to run in turn
-        with waiting("RabbitMQ is starting", shown=progress):
+        with waiting("Starting RabbitMQ", shown=progress):
             self._use_session(LabSession(lesson, broker, on_progress))
         self._lanes = Lanes(self, self._session)
         open_labs.add(self)
@@ -172,7 +172,7 @@ class Lab:
         and 600 for a remote broker); WaitTimeoutError or BrokerStartError then. PortTakenError if the broker came back
         at other ports, because another program took one of its own in the meantime.
         """
-        with waiting("RabbitMQ is restarting", shown=self.progress):
+        with waiting("Restarting RabbitMQ", shown=self.progress):
             return broker_faults.restart(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
@@ -182,7 +182,7 @@ class Lab:
         It waits until the newest queue is three seconds old, since RabbitMQ can forget a younger one.
         For a remote broker and ``timeout`` see ``restart_broker``.
         """
-        with waiting("RabbitMQ is killed, and starts again", shown=self.progress):
+        with waiting("Killing RabbitMQ and starting it again", shown=self.progress):
             return broker_faults.kill(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
@@ -212,7 +212,7 @@ class Lab:
         FeatureRefusedError where RabbitMQ refuses queues that are not durable.
         https://www.rabbitmq.com/docs/queues
         """
-        checks.one_of("The queue's type", type, ("classic", "quorum"))
+        checks.one_of("The queue type", type, ("classic", "quorum"))
         if arguments is not None:
             checks.mapping("arguments", arguments)
         arguments = {"x-queue-type": type, **(arguments or {})}  # a virtual host may have another default
@@ -293,7 +293,7 @@ class Lab:
         QueueMissingError if there is no such queue. https://www.rabbitmq.com/docs/policies
         """
         self._session.set_policy(name, queue, definition)
-        self.wait(lambda: self.management.policy_of(queue) == name, f"the policy {name} to be in force")
+        self.wait(lambda: self.management.policy_of(queue) == name, f"the policy {name!r} to take effect")
         for tap in self._taps:
             tap.update_topology()
         return name
@@ -391,7 +391,7 @@ class Lab:
         WaitTimeoutError after ``timeout`` seconds, or ProgramError if one ends before; none is left then.
         """
         settings = {"seconds_per_dot": self.seconds_per_dot, **settings}
-        with waiting("The workers are starting", shown=self.progress):
+        with waiting("Starting the workers", shown=self.progress):
             return self._experiment.add_processes(
                 count, queue, names=names, loads=loads, timeout=timeout, parameters=parameters, **settings
             )
@@ -427,7 +427,7 @@ class Lab:
         exception in its callback, or a wrong queue name. This call, ``wait`` or ``finish`` then ends the experiment and
         raises BrokenProgramError. By default, that applies to "worker.py", "producer.py" and programs from ``%%keep``.
         """
-        with waiting("The program is starting", shown=self.progress):
+        with waiting("Starting the program", shown=self.progress):
             return self._experiment.add_programs(
                 command,
                 count,
@@ -561,7 +561,7 @@ class Lab:
         BrokenProgramError if a program has a mistake; see ``program``.
         """
         checks.function("The condition", condition)
-        with waiting(f"Waiting for this: {description}", shown=self.progress):
+        with waiting(f"Waiting for {description}", shown=self.progress):
             experiment = self._experiment
             probes = experiment.programs.probes
             self._session.wait_until(
@@ -628,7 +628,7 @@ class Lab:
                 self.begin()
             finally:
                 if self.broker.can_restart and not self.broker.running():
-                    self.broker.start(say=self._session.say)
+                    self.broker.start(on_progress=self._session.say)
                 # Purging while another thread closes the lab would re-create its virtual host.
                 with self._begin_lock:
                     self._session.purge(queues)
@@ -682,5 +682,5 @@ class Lab:
         version, address = self._session.overview.rabbitmq_version, self.broker.address()
         return (
             f"Lesson {self.lesson} on RabbitMQ {version} at {address} ({self.broker.kind});"
-            f" management page {self.broker.management_url}"
+            f" management UI: {self.broker.management_url}"
         )

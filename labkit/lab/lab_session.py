@@ -43,7 +43,7 @@ class LabSession:
 
     def __init__(self, lesson: str, broker: brokers.Broker, say: Callable[[str], object]) -> None:
         self.lesson, self.say = lesson, say
-        broker.start(say=say)
+        broker.start(on_progress=say)
         with management.of(broker) as api:
             self.overview = api.overview()  # ManagementError if it is not RabbitMQ's
         self._use_vhost(virtual_host.open_vhost(broker, lesson))
@@ -134,7 +134,7 @@ class LabSession:
 
     def vhosts_for(self, vhost: str) -> dict[str, str]:
         """Return the virtual hosts that programs ask for if they know nothing of the lab's, with what they get."""
-        return dict.fromkeys(("/", self.broker.ordinary_vhost), vhost)
+        return dict.fromkeys(("/", self.broker.default_vhost), vhost)
 
     # --- waiting ----------------------------------------------------------------------------
 
@@ -168,7 +168,7 @@ class LabSession:
 
     def raise_if_cancelled(self) -> None:
         if self._cancelled.is_set():
-            raise CancelledError("This experiment was ended before it was done.")
+            raise CancelledError("This experiment was stopped before it finished.")
 
     # --- queues -----------------------------------------------------------------------------
 
@@ -196,7 +196,7 @@ class LabSession:
         is_ours = self.vhost.is_own or exchange in self._exchanges or exchange in self._reserved
         if not is_ours and exchange in self.management.exchanges(exchange):
             raise UsageError(
-                f"There is already an exchange {exchange!r}, which this lab did not declare.",
+                f"An exchange named {exchange!r} already exists, and this lab didn't declare it.",
                 do="Delete it in the management UI if it isn't needed, or choose another name.",
             )
         with self.channel() as channel:
@@ -217,20 +217,20 @@ class LabSession:
         with ignoring(QueueMissingError):
             self.depth(queue)
             raise ForeignQueueError(
-                f"There is already a queue {queue!r}, which this lab did not declare.",
-                do="Delete it on the management page if its messages are not needed, or choose another name.",
+                f"A queue named {queue!r} already exists, and this lab didn't declare it.",
+                do="Delete it in the management UI if you don't need its messages, or choose another name.",
                 queue=queue,
             )
 
     def set_policy(self, name: str, queue: str, definition: Mapping[str, object]) -> str:
         """Apply a policy to one queue and return its name. It takes effect a moment later."""
         pattern = f"^{re.escape(valid_queue_name(queue))}$"
-        checks.text("The name of the policy", name)
+        checks.text("The policy name", name)
         checks.mapping("definition", definition)
         self.depth(queue)  # QueueMissingError if there is no such queue
         self.check_ours(queue)
         if name not in self._policies and name in self.management.policies():
-            raise UsageError(f"There is already a policy {name!r}.", do="Choose another name.")
+            raise UsageError(f"A policy named {name!r} already exists.", do="Choose another name.")
         self.management.set_policy(name, pattern, definition)
         self._policies.add(name)
         return name
@@ -339,11 +339,11 @@ def close_quietly(closable: pika.BlockingConnection | BlockingChannel | None) ->
 
 def valid_queue_name(value: object) -> str:
     """Return ``value`` if AMQP allows it as the name of a queue; UsageError otherwise."""
-    name = checks.text("The name of the queue", value)
+    name = checks.text("The queue name", value)
     try:
         name.encode()
     except UnicodeEncodeError as error:
         raise UsageError(
-            f"The name of the queue is {name!r}.", do="Use characters that UTF-8 can write."
+            f"The queue name can't be {name!r}.", do="Use a string that can be encoded as UTF-8."
         ) from error
     return name

@@ -97,13 +97,13 @@ def port_taken(port: int, broker: Broker) -> PortTakenError:
     """Return the error for a port that a tap cannot listen on; the lab's own broker may be using it."""
     if broker.can_restart and broker.address().endswith(f":{port}"):
         return PortTakenError(
-            f"Port {port} is the lab's own broker's.",
+            f"Port {port} is in use by the lab's own broker.",
             do=f"To move the broker, run `LABKIT_AMQP_PORT={free_port('amqp', but={port})} python3 -m labkit broker"
             " restart` in a terminal. Then restart the kernels of any open notebooks.",
         )
     return PortTakenError(
-        f"Port {port} is taken by another program.",
-        do="Close it, or leave the port out and give your program the tap's address.",
+        f"Port {port} is in use by another program.",
+        do="Stop that program, or leave out the port and point your program at the tap's address.",
     )
 
 

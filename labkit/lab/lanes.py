@@ -115,9 +115,9 @@ class Lanes(Generic[LabType]):
 
     def open(self, name: str, create: Callable[[LaneSession], LabType]) -> LabType:
         """Return the lane that ``create`` makes from a new session. UsageError if the name can't be used."""
-        if SEPARATOR in checks.text("The name of the lane", name):
+        if SEPARATOR in checks.text("The lane name", name):
             raise UsageError(
-                f"The name of the lane is {name!r}.",
+                f"The lane name can't be {name!r}.",
                 do=f"Leave out the {SEPARATOR!r}, which separates a lane's name from the names of its queues.",
             )
         with self._lock:

@@ -105,7 +105,7 @@ class MissingTasks:
         if len(session.broker.nodes) == 1:
             return False
         try:
-            down = session.management.down()
+            down = session.management.down_nodes()
             return any(one.leader in down for one in session.management.queues() if one.name in self._queues)
         except (BrokerError, ManagementError):
             logger.debug("Could not look up the queues' leaders", exc_info=True)

@@ -45,6 +45,12 @@ POLL_INTERVAL = 0.1  # seconds between two questions to the broker
 DEFAULT_PORT = 5672
 OTHER_THREADS = re.compile(r"thread|concurrent|asyncio|multiprocessing", re.IGNORECASE)
 LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
+_STATE_PHRASES = {
+    "running": "is running",
+    "frozen": "is frozen",
+    "killed": "was killed",
+    "ended": "has exited",
+}
 
 
 class Programs:
@@ -127,19 +133,21 @@ class Programs:
         self, n: int, names: Sequence[str] | None, stem: str, reserved: Collection[str]
     ) -> Sequence[str]:
         """Return n names that no other program or worker has: the given ones, or "stem-1", "stem-2", …"""
-        checks.whole("n", n, 1, MAX_PROGRAMS)
+        checks.whole("count", n, 1, MAX_PROGRAMS)
         others = {*self.by_name, *reserved}
         if names is None:
             numbered = (f"{stem}-{number}" for number in range(1, len(others) + n + 1))
             return [name for name in numbered if name not in others][:n]
         if isinstance(names, str) or not isinstance(names, Sequence) or len(names) != n:
-            raise checks.refused("names", names, f"Give a list of {plural(n, 'name')}, one each.")
+            raise checks.refused("names", names, f"Pass a list of {plural(n, 'name')}, one for each process.")
         for name in names:
             checks.text("A name", name)
         twice = [name for name in names if name in others or names.count(name) > 1]
         if twice:
             raise UsageError(
-                f"The name {twice[0]!r} is taken twice.", do="Give each a name of its own.", field="names"
+                f"The name {twice[0]!r} is used twice.",
+                do="Give each process a different name.",
+                field="names",
             )
         return names
 
@@ -278,8 +286,8 @@ class Programs:
             if not hint and any(map(self._may_be_misdirected, started)):
                 hint = _address_hint(environment)
             raise WaitTimeoutError(
-                f"After {timeout:g} s the broker shows {plural(consumers, 'consumer')} on {queue},"
-                f" not {before + len(started)}.",
+                f"After {timeout:g} s, RabbitMQ reports {plural(consumers, 'consumer')} on the queue {queue!r}"
+                f" instead of {before + len(started)}.",
                 do=f"{hint}{output}",
                 limit=timeout,
             )
@@ -302,7 +310,11 @@ class Programs:
         queues = ", ".join(
             sorted({repr(queue) for one in seen for queue in one.consumers if queue != expected})
         )
-        return f"It consumes from {queues} instead. Make it use the queue {expected!r}.\n" if queues else ""
+        return (
+            f"The program is consuming from {queues} instead. Make it use the queue {expected!r}.\n"
+            if queues
+            else ""
+        )
 
     def _consumers(self, queue: str) -> int:
         with ignoring(QueueMissingError):  # the program may declare it
@@ -338,7 +350,9 @@ class Programs:
 
     def state(self) -> str:
         """Return a sentence that says what each program does; "" if there is none."""
-        states = ", ".join(f"{name} {one.state}" for name, one in self.by_name.items())
+        states = ", ".join(
+            f"{name} {_STATE_PHRASES[program.state]}" for name, program in self.by_name.items()
+        )
         return f" Programs: {states}." if states else ""
 
     def close(self, timeout: float) -> None:

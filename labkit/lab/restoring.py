@@ -27,11 +27,11 @@ def restore_at_exit(broker: Broker, close_labs: Callable[[], None]) -> None:
     def restore() -> None:
         with ignoring(LabError):
             if not existed:
-                broker.delete(say=_silent)
+                broker.delete(on_progress=_silent)
                 return
             close_labs()
             if not up:
-                broker.stop(say=_silent)
+                broker.stop(on_progress=_silent)
 
     atexit.register(restore)
 
@@ -41,7 +41,7 @@ def start_found_nodes(broker: Broker) -> bool:
     up = _found_up.get(_key(broker), ())
     with ignoring(LabError):
         if up:
-            broker.start(*up, say=_silent)
+            broker.start(*up, on_progress=_silent)
     return bool(up)
 
 

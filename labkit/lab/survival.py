@@ -344,7 +344,7 @@ class Survival:
         publisher.start()
         self.lab.wait(
             lambda: publisher.rounds >= self.count_each or not publisher.is_alive(),
-            f"{self.count_each} messages in every queue, without confirms",
+            f"{self.count_each} messages to be published to every queue without confirms",
             timeout,
         )
         return publisher
@@ -424,7 +424,7 @@ def fetch(
                 return None
             if time.monotonic() > deadline:
                 raise WaitTimeoutError(
-                    f"The queue {queue} could not be read for {timeout:g} s.", do=error.what
+                    f"Timed out after {timeout:g} s trying to read the queue {queue!r}.", do=error.what
                 ) from error
         time.sleep(RETRY_INTERVAL)
 

@@ -55,8 +55,8 @@ class ReservedVirtualHost(SharedVirtualHost):
                 super().__init__(broker.in_vhost(name))
                 return
         raise UsageError(
-            f"Other open notebooks use all virtual hosts that you have for lessons ({len(names)}).",
-            do="Close a lesson that you have finished: File → Close and Shut Down Notebook.",
+            f"Other open notebooks are using every virtual host that you have for lessons (you have {len(names)}).",
+            do="Switch to a lesson that you have finished, and choose File → Close and Shut Down Notebook.",
         )
 
     def reopen(self) -> None:
@@ -99,7 +99,7 @@ class OwnVirtualHost(SharedVirtualHost):
         api.timeout = API_TIMEOUT
         content = {"description": OWNED + owner(), **FOR_LESSONS}
         if self._like_ordinary:
-            ordinary = api.get(f"vhosts/{quote(self.broker.ordinary_vhost, safe='')}")
+            ordinary = api.get(f"vhosts/{quote(self.broker.default_vhost, safe='')}")
             if ordinary.get("default_queue_type", "undefined") != "undefined":  # RabbitMQ 3.10 has none
                 content["default_queue_type"] = ordinary["default_queue_type"]
         api.create_vhost(self.broker.vhost, content, user=self.broker.username)
@@ -110,7 +110,10 @@ class OwnVirtualHost(SharedVirtualHost):
         if not self._exists:
             with management.of(self.broker) as api, _one_at_a_time():
                 if self.broker.vhost in api.tenants("vhosts"):
-                    raise UsageError("This lab was closed.", do="Run the notebook's first code cell again.")
+                    raise UsageError(
+                        "This lab has been closed.",
+                        do="Run the notebook's setup cell again, or create a new Lab.",
+                    )
                 self._create(api)
 
     def close(self, delete_all: Callable[[], object] = lambda: None) -> None:
