@@ -87,11 +87,11 @@ def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
         outcome = "up to 15 tasks"
     else:
         outcome = "more than 15 tasks"
-    print("longest queue measured:", peak)
+    print("peak queue length:", peak)
     prediction.reveal(
         outcome,
         "Ada needs 1.5 seconds per burst, so she can clear each one before the next arrives, and"
-        " nothing is turned away."
+        " no task is ever turned away."
         "\nWithout a queue, you need enough workers for your busiest moment. With a queue, you"
         " need enough for the average load, as long as tasks can wait a little.",
     )
@@ -109,7 +109,7 @@ def reveal_by_hand(lab: Lab, prediction: Prediction, body: bytes | None, text: s
         "RabbitMQ only carries bytes, so pika encodes a string as UTF-8 when you publish it."
         " body.decode() turns it back into a string.",
     )
-    lesson.claims(lab, {"the body is the text, encoded as UTF-8": (body, text.encode())})
+    lesson.claims(lab, {"the body is the string, encoded as UTF-8": (body, text.encode())})
 
 
 def reveal_typo(lab: Lab, prediction: Prediction, still_open: bool, waiting: dict[str, int]) -> None:
@@ -129,7 +129,7 @@ def reveal_typo(lab: Lab, prediction: Prediction, still_open: bool, waiting: dic
     )
     claims: Claims = {
         "the channel stayed open": still_open,
-        "the message is in no queue": (sum(waiting.values()), 0),
+        "the message isn't in any queue": (sum(waiting.values()), 0),
     }
     lesson.claims(lab, claims)
 

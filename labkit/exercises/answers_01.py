@@ -35,8 +35,8 @@ def reveal_surprise(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Workers that start late”."""
     prediction.reveal(
         shares.how_many_each(run),
-        "RabbitMQ delivers the whole backlog as soon as anyone subscribes, and at that moment only Ada has."
-        " The tasks stay with her even though Ben is idle. Lesson 05 fixes this with a limit per worker.",
+        "RabbitMQ delivers the whole backlog as soon as anyone subscribes, and Ada subscribed first."
+        " The tasks stay with her even though Ben is idle. Lesson 05 fixes this with a per-worker limit.",
     )
     lesson.claims(lab, {"Ada got all 20 tasks": (shares.delivery_counts(run), {"Ada": 20, "Ben": 0})})
 
@@ -56,7 +56,7 @@ def ask_ui_question(lab: Lab) -> None:
 
 
 def check_more(lab: Lab, runs: dict[str, Run], seconds: dict[str, float]) -> None:
-    """Check the results for “Do more workers finish sooner?”"""
+    """Check the results for “Do more workers finish faster?”"""
     deliveries = [[run.loads.final[name].delivered for name in run.workers] for run in runs.values()]
     lesson.claims(
         lab,
@@ -94,7 +94,7 @@ def reveal_joins(lab: Lab, prediction: Prediction, run: Run) -> None:
     counts = {name: run.loads.final[name].delivered for name in run.workers}
     prediction.reveal(
         counts["Cleo"],
-        "Cleo only shares in what's published after she subscribes: 12 tasks among three workers is 4 each."
+        "Cleo only gets a share of the 12 tasks published after she subscribes, which comes to 4 per worker."
         " She ends up idle while Ada and Ben still hold tasks that they haven't started.",
     )
     lesson.claims(lab, {"Ada and Ben got 8 each, and Cleo got 4": (counts, {"Ada": 8, "Ben": 8, "Cleo": 4})})
@@ -110,8 +110,8 @@ def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> 
         happened = options.get(round(speedup), happened)
     prediction.reveal(
         happened,
-        "One worker already kept up, so there was nothing to share. More workers help only while tasks are"
-        " waiting, so check for a backlog in the management UI first. Lesson 13 works out how many you need.",
+        "One worker was already keeping up, so there was no backlog to share. More workers help only while tasks are"
+        " waiting, so check the management UI first. Lesson 13 shows how to work out how many workers you need.",
     )
     lesson.claims(lab, {"three workers weren't clearly faster": speedup < 1.25})
 

@@ -92,9 +92,9 @@ def reveal_error(lab: Lab, prediction: Prediction, still_open: dict[str, bool], 
     prediction.reveal(
         outcome,
         "RabbitMQ had already deleted the message, so it didn't recognize the delivery tag and closed the"
-        " channel with error 406. basic_ack itself raises nothing, because RabbitMQ never replies to an"
-        " acknowledgement. A worker just stops receiving messages, and the reason appears only in pika's log,"
-        " which logging.basicConfig() turns on.",
+        " channel with error 406. basic_ack itself doesn't raise an exception, because RabbitMQ never replies"
+        " to an acknowledgement. The worker just stops receiving messages, and the reason appears only in pika's"
+        " log, which logging.basicConfig() turns on.",
     )
     reasons = [
         (closure.code, "unknown delivery tag 1" in closure.reason) for closure in lab.ledger.closures()
@@ -136,10 +136,10 @@ def reveal_reads(lab: Lab, prediction: Prediction, ada: Worker, count: int, queu
     ready = lab.depth(queue)[0]
     prediction.reveal(
         str(ready or "none"),
-        "They are all in the memory of Ada's process. Ten times as many would take 1 GB, and a large enough"
-        " backlog gets the worker killed. Every client that keeps reading while it works behaves this way,"
-        " including pika.Connection, aio-pika, and the Java and Go clients. pika's older BlockingConnection"
-        " reads nothing while it works, so it receives only what fits into the network buffers.\nThe usual"
+        "They are all in the memory of Ada's process. Ten times as many would use 1 GB, and a large enough"
+        " backlog would exhaust the worker's memory. Every client that keeps reading while it works behaves this"
+        " way, including pika.Connection, aio-pika, and the Java and Go clients. pika's older BlockingConnection"
+        " doesn't read while it works, so it receives only what fits in the network buffers.\nThe usual"
         " protection is a prefetch limit (lesson 05). But prefetch counts unacknowledged messages, and with"
         " auto_ack=True there aren't any, so it has no effect.",
     )

@@ -97,8 +97,8 @@ def reveal_twice(
     totals = f"list {sum(as_list)}, dictionary {sum(as_dict.values())}"
     prediction.reveal(
         totals,
-        "RabbitMQ never received the ack for payment 1, so it redelivered that payment, and book ran twice"
-        " for it. The second run added another entry to the list, but in the dictionary it only overwrote a"
+        "RabbitMQ never received the ack for payment 1, so it redelivered that payment, and book() ran twice"
+        " for it. The second run added another entry to the list, but in the dictionary it only replaced a"
         " value with the same value. To make work idempotent, store each result under a key that identifies"
         " the task, instead of appending or adding.",
     )
@@ -106,7 +106,7 @@ def reveal_twice(
         "six payments took seven deliveries": (len(run.ledger.deliveries()), 7),
         "one of them was marked as redelivered": (len(lesson_03.redelivered(run)), 1),
         "the list has seven entries": (len(as_list), 7),
-        "the dictionary has six": (len(as_dict), 6),
+        "the dictionary has six entries": (len(as_dict), 6),
         "all six messages were acknowledged": (run.counts.done, 6),
     }
     lesson.claims(lab, claims)
@@ -173,7 +173,7 @@ def reveal_silent(lab: Lab, prediction: Prediction, run: Run, heartbeat: int, si
     claims: Claims = {
         "one connection was silenced": (silenced, 1),
         "the task was redelivered, but not immediately": waited > 0.5,
-        "it was processed in the end": (run.counts.done, 1),
+        "it was eventually processed": (run.counts.done, 1),
     }
     lesson.claims(lab, claims)
 

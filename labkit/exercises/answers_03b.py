@@ -17,7 +17,7 @@ def reveal_whom(lab: Lab, prediction: Prediction, run: Run) -> None:
         lesson_03b.fate_of_failed_task(run.ledger),
         "By default, a rejected message is requeued: it goes back into the queue and is"
         " redelivered immediately. RabbitMQ doesn't remember who rejected it, so Ben kept"
-        " getting it until Ada joined. If no worker can do a task, this loop never ends,"
+        " getting it until Ada joined. If no worker can complete a task, this loop never ends,"
         " and a task that fails instantly is redelivered thousands of times per second.",
     )
     lesson.claims(
@@ -56,8 +56,8 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="tasks",
         answer=lambda: ["Redelivered", "Redeliver", "Redelivered rate"],
-        why="A high Redelivered rate with Consumer ack at 0 is the sign of a requeue loop."
-        " It's worth an alert.",
+        why="A high Redelivered rate with Consumer ack at 0 is the telltale sign of a requeue loop."
+        " It's worth setting up an alert for it.",
     )
 
 
@@ -87,7 +87,7 @@ def reveal_uncaught(lab: Lab, prediction: Prediction, fate: str, run: Run) -> No
         lab,
         {
             "the other two were acknowledged": (run.counts.done, 2),
-            "it was requeued when the worker left": (lab.depth("numbers")[0], 1),
+            "the failed message was requeued when the worker disconnected": (lab.depth("numbers")[0], 1),
         },
     )
 
@@ -125,7 +125,7 @@ def reveal_multiple(lab: Lab, prediction: Prediction) -> None:
         " task 3 is lost. And if the worker crashes before the ack, the whole batch is"
         " redelivered.",
     )
-    lesson.claims(lab, {"only the last two were requeued": (requeued, 2)})
+    lesson.claims(lab, {"only the last two messages were requeued": (requeued, 2)})
 
 
 def reveal_wrong(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -137,7 +137,7 @@ def reveal_wrong(lab: Lab, prediction: Prediction, run: Run) -> None:
     prediction.reveal(
         reaction,
         "Any consumer on that channel stops, and its messages are requeued. The line with"
-        " the second ack raises nothing, because RabbitMQ doesn't reply to acks; the reason"
+        " the second ack doesn't raise an exception, because RabbitMQ doesn't reply to acks. The reason"
         " appears only in pika's log. When you see 406 unknown delivery tag, look for a"
         " double ack, for auto_ack=True, or for an ack on the wrong channel.",
     )
@@ -176,8 +176,8 @@ def reveal_order(lab: Lab, prediction: Prediction, orders: dict[str, str]) -> No
     lesson.claims(
         lab,
         {
-            "classic: in its original position": (orders["classic"], "1223456"),
-            "quorum: next since 4.0, last before that": (
+            "a classic queue puts the message back in its original position": (orders["classic"], "1223456"),
+            "a quorum queue redelivers it next from 4.0 on, and last in earlier versions": (
                 orders["quorum"],
                 "1223456" if lab.version >= (4, 0) else "1234562",
             ),
@@ -198,7 +198,7 @@ def reveal_often(
         how_often = f"{deliveries} times"
     prediction.reveal(
         how_often,
-        "Since RabbitMQ 4.0, a quorum queue has a default delivery limit of 20: the first"
+        "Since RabbitMQ 4.0, a quorum queue has a default delivery limit of 20, which allows the first"
         " delivery plus 20 more. Earlier versions have no limit unless you set one.",
     )
     with_nack = 21 if (4, 0) <= lab.version < (4, 3) else 30
@@ -206,10 +206,10 @@ def reveal_often(
     lesson.claims(
         lab,
         {
-            "classic, nack: no limit": (counts["classic", "basic_nack"], 30),
-            "classic, reject: no limit": (counts["classic", "basic_reject"], 30),
-            "quorum, nack": (counts["quorum", "basic_nack"], with_nack),
-            "quorum, reject": (counts["quorum", "basic_reject"], with_reject),
+            "a classic queue has no limit on nacks": (counts["classic", "basic_nack"], 30),
+            "a classic queue has no limit on rejects": (counts["classic", "basic_reject"], 30),
+            "a quorum queue limits nacks only from 4.0 to 4.2": (counts["quorum", "basic_nack"], with_nack),
+            "a quorum queue limits rejects from 4.0 on": (counts["quorum", "basic_reject"], with_reject),
         },
     )
 
@@ -217,7 +217,7 @@ def reveal_often(
 def explain_often() -> Markdown:
     """Return the explanation for “How many times is a message redelivered?”"""
     return Markdown(
-        "| RabbitMQ | classic queue | quorum queue, nack | quorum queue, reject or a lost connection |\n"
+        "| RabbitMQ | Classic queue | Quorum queue, nack | Quorum queue, reject or lost connection |\n"
         "|---|---|---|---|\n"
         "| 3.10 | forever | forever | forever |\n"
         "| 4.0 to 4.2 | forever | 21 deliveries, then discarded | 21 deliveries, then discarded |\n"
@@ -240,7 +240,7 @@ def reveal_patience(
     elif waited < 30:
         reaction = "it cancels the consumer"
     else:
-        reaction = "nothing within 30 seconds"
+        reaction = "nothing happens within 30 seconds"
     prediction.reveal(
         reaction,
         "After a timeout, the message goes back into the queue. The worker has to notice"
@@ -251,8 +251,8 @@ def reveal_patience(
     lesson.claims(
         lab,
         {
-            "the reaction matches this version": not shortened or reaction == expected,
-            "the message is in the queue": (lab.depth(queue)[0], 1),
+            "RabbitMQ reacted as expected for its version": not shortened or reaction == expected,
+            "the message is back in the queue": (lab.depth(queue)[0], 1),
         },
     )
 
@@ -260,14 +260,14 @@ def reveal_patience(
 def explain_patience() -> Markdown:
     """Return the explanation for “The consumer timeout”."""
     return Markdown(
-        "| RabbitMQ | applies to | what happens | where to set it |\n"
+        "| RabbitMQ | Applies to | What happens | Where to set it |\n"
         "|---|---|---|---|\n"
         "| up to 4.2 | all queues | The **channel** is closed: `406 … delivery acknowledgement on channel 1"
         " timed out`. | the broker's `consumer_timeout`; since 3.12 also `x-consumer-timeout` or a policy"
         " |\n"
         "| 4.3 and later | quorum queues only | The **consumer** is canceled, and the channel stays open."
         " If another of its messages times out later, the channel is closed with 406. | the same places, or"
-        " an argument of the consumer |\n"
+        " a consumer argument |\n"
         "\n"
         "The clock starts **at delivery**, so a message that's waiting in a worker's buffer can time out"
         " before its task has even started. The"

@@ -81,13 +81,13 @@ def reveal_again(lab: Lab, prediction: Prediction, ada: Program, run: Run) -> No
     times_sent = lesson_04.times_sent(ada.output)
     twice = sum(times > 1 for times in times_sent.values())
     print(lesson_04.condensed(ada.output))
-    print(f"Sent twice, according to Ada's own output: {twice} of {run.counts.published}")
+    print(f"Emails sent twice, according to Ada's own output: {twice} of {run.counts.published}")
     prediction.reveal(
         {0: "none", 1: "one"}.get(twice, "more than one"),
         "RabbitMQ had already delivered all twelve emails to Ada's buffer, so she kept sending"
         " them during the outage. Her acks had nowhere to go. When she reconnected, RabbitMQ"
         " redelivered every unacknowledged email, and she sent it again."
-        "\nThe smaller the buffer, the fewer the duplicates. That's what lesson 05's prefetch"
+        "\nA smaller buffer means fewer duplicates. That's what lesson 05's prefetch"
         " limit is for.",
     )
     claims: Claims = {
@@ -136,10 +136,10 @@ def reveal_kill(lab: Lab, prediction: Prediction, killed: SurvivalMatrix) -> Non
         print(survival.RECORDED_NOTE)
     prediction.reveal(
         outcome,
-        "A confirm is a promise. Without one, even a persistent message in a durable queue is"
-        " a matter of luck. A busy classic queue can hold several seconds' worth of messages in"
-        " memory only, and the producer can't tell which ones have reached the disk. Run it"
-        " again, and the unconfirmed numbers may change.",
+        "A confirm is a guarantee. Without one, even a persistent message in a durable queue survives"
+        " only by luck. A busy classic queue can hold several seconds' worth of messages in"
+        " memory only, and the producer can't tell which ones have reached the disk. If you run the experiment"
+        " again, the numbers for unconfirmed messages may change.",
     )
     if not killed.recorded:
         classic = killed["classic queue", "confirmed messages"]
@@ -198,7 +198,7 @@ def reveal_mind(
     else:
         outcome = "nothing"
     prediction.reveal(
-        outcome, "The queue stays as it was. To carry on, the program has to open a new channel."
+        outcome, "The queue is left unchanged. To continue, the program has to open a new channel."
     )
     claims: Claims = {
         "the error is a 406 about 'durable'": mismatch is not None
@@ -212,7 +212,7 @@ def reveal_mind(
 def check_refused(lab: Lab, refusal: pika.exceptions.ConnectionClosedByBroker | None) -> None:
     """Check the results for “Error 541: transient queues”."""
     if refusal is None:
-        print("With its default settings, RabbitMQ 4.3 would have answered:")
+        print("With its default settings, RabbitMQ 4.3 would have responded with:")
         print(lesson_04.REFUSAL)
     else:
         claims: Claims = {

@@ -9,6 +9,7 @@ from labkit.lesson import Prediction
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
+from labkit.words import plural
 
 
 def reveal_prefetch(
@@ -20,7 +21,7 @@ def reveal_prefetch(
     prediction.reveal(
         f"about {matching[0]} seconds" if matching else f"{seconds:.1f} seconds",
         f"Your workers took {seconds:.1f} seconds, compared with {unlimited.makespan:.1f} without a limit."
-        " RabbitMQ delivers nothing to a worker that already has an unacknowledged task. The next task waits"
+        " RabbitMQ doesn't deliver to a worker that already has an unacknowledged task. The next task waits"
         " in the queue and goes to whichever worker becomes free first.",
     )
     long_tasks = {task.id for task in workload[0::2]}
@@ -47,7 +48,7 @@ def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
     prediction.reveal(
         shares.how_many_each(run),
         "basic_qos applies only to consumers that subscribe after it on the same channel, so this call has no"
-        " effect, and there's no error or warning. Swap the two lines in qos_last.py and run it again.\n"
+        " effect, and there's no error or warning. Swap the two lines in qos_last.py and try again.\n"
         "The limit does nothing with auto_ack=True either: it counts unacknowledged messages, and with"
         " automatic acknowledgement there aren't any.",
     )
@@ -82,14 +83,18 @@ def reveal_sweep(
         f"Tiny tasks ran at {rates[0]:,.0f} per second with a prefetch of 1, and at {rates[-1]:,.0f} per second"
         " without a limit. With a prefetch of 1, a worker waits for a round trip after every task: its"
         " acknowledgement travels to RabbitMQ, and the next task travels back. Those 2 ms don't matter for a"
-        " long task, but for a tiny one they're nearly all of the time.",
+        " long task, but they account for nearly all the time spent on a tiny one.",
     )
     lesson.claims(
         lab,
         {
-            "a prefetch of 1 shares long tasks more evenly than no limit": (long[0].spread > long[-1].spread),
-            "with a prefetch of 1, two workers do under 1,000 tiny tasks per second": (rates[0] < 1000),
-            "50, or no limit, does more": max(rates[-2:]) > rates[0],
+            "a prefetch of 1 distributes long tasks more evenly than no limit": (
+                long[0].spread > long[-1].spread
+            ),
+            "with a prefetch of 1, two workers process fewer than 1,000 tiny tasks per second": (
+                rates[0] < 1000
+            ),
+            "a prefetch of 50 or no limit gives higher throughput": max(rates[-2:]) > rates[0],
             "every task was done": all(result.done == result.published for result in (*long, *tiny)),
         },
     )
@@ -103,14 +108,14 @@ def reveal_speeds(lab: Lab, prediction: Prediction, comparison: Comparison) -> N
     prediction.reveal(
         done_by_ben,
         "Without a limit, each worker gets 8 tasks and everyone waits for the slow machine. With a prefetch of"
-        " 1, each worker takes the next task when it's free, so Ben does about three times as many as Ada.",
+        " 1, each worker takes the next task when it's free, so Ben gets about three times as many as Ada.",
     )
     delivered = [unlimited.loads.final[name].delivered for name in unlimited.workers]
     lesson.claims(
         lab,
         {
             "without a limit, RabbitMQ delivered 8 tasks to each worker": (delivered, [8, 8]),
-            "with a prefetch of 1, Ben did more than half": done_by_ben > 8,
+            "with a prefetch of 1, Ben processed more than half of the tasks": done_by_ben > 8,
             "the tasks finished sooner": limited.makespan < unlimited.makespan,
         },
     )
@@ -128,14 +133,14 @@ def reveal_third(lab: Lab, prediction: Prediction, run: Run) -> None:
             happened = "about a third of what's left"
     prediction.reveal(
         happened,
-        f"Cleo did {done_by_cleo} tasks. The backlog was still in the queue when she subscribed, so she could"
-        " start on it immediately.",
+        f"Cleo processed {plural(done_by_cleo, 'task')}. The backlog was still in the queue when she subscribed,"
+        " so she could start on it immediately.",
     )
     lesson.claims(
         lab,
         {
-            "Cleo did at least one task": done_by_cleo >= 1,
-            "she did no more than her share of the rest": done_by_cleo <= 5,
+            "Cleo processed at least one task": done_by_cleo >= 1,
+            "she processed no more than her share of the rest": done_by_cleo <= 5,
             "RabbitMQ's count agrees": (run.loads.final["Cleo"].delivered, done_by_cleo),
         },
     )
@@ -147,8 +152,8 @@ def reveal_crash(lab: Lab, prediction: Prediction, run: Run) -> None:
     redelivered = sum(delivery.redelivered for delivery in deliveries)
     prediction.reveal(
         redelivered,
-        "All of Ada's unacknowledged tasks go back: the one she was working on and those waiting in her buffer."
-        " The higher the prefetch count, the more tasks a crash delays. With a prefetch of 1, it's just one.",
+        "All of Ada's unacknowledged tasks are requeued: the one she was working on and those in her buffer."
+        " The higher the prefetch count, the more tasks a crash delays. With a prefetch of 1, it delays just one.",
     )
     lesson.claims(
         lab,
@@ -211,6 +216,6 @@ def check_puzzle(lab: Lab, run: Run) -> None:
         lab,
         {
             "Ada got at least ten tasks": run.loads.final["Ada"].delivered >= 10,
-            "one worker did nothing": run.ledger.finished_by("Cleo") == [],
+            "one worker got no tasks": run.ledger.finished_by("Cleo") == [],
         },
     )

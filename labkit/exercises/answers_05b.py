@@ -43,12 +43,16 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     wait_after = separate.waits_by_key["Bakery"].median
     prediction.reveal(
         {
-            ("Bakery's typical wait", "with a queue each"): lesson_05b.compared(wait_after, wait_before),
-            ("the total time", "with a queue each"): lesson_05b.compared(separate.makespan, shared.makespan),
+            ("Bakery's typical wait", "with a queue per customer"): lesson_05b.compared(
+                wait_after, wait_before
+            ),
+            ("the total time", "with a queue per customer"): lesson_05b.compared(
+                separate.makespan, shared.makespan
+            ),
         },
         f"Bakery's typical wait went from {wait_before:.2f} s to {wait_after:.2f} s. Prefetch"
         " applies per consumer, and each worker has one consumer per queue, so Bakery's task"
-        " is delivered however long Megastore's queue is. Nobody is reserved: when the small"
+        " is delivered no matter how long Megastore's queue is. No worker is reserved, so when the small"
         " customers have no tasks, all the workers serve Megastore.",
     )
     overtaking = [lesson_05b.overtaking(run, "key", "Megastore") for run in comparison.runs]
@@ -56,7 +60,7 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
         lab,
         {
             "in one queue, the small customers waited for the flood": (overtaking[0], 0),
-            "with a queue each, they overtook it": overtaking[-1] > 0,
+            "with a queue per customer, they overtook it": overtaking[-1] > 0,
             "every worker served Megastore": (lesson_05b.workers_per_key(separate.run)["Megastore"], 4),
             "every task was done": all(result.done == 220 for result in comparison),
         },
@@ -64,14 +68,14 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
 
 
 def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
-    """Show the outcome for “How do I keep order per account?”"""
+    """Show the outcome for “How do I keep each account's tasks in order?”"""
     prediction.reveal(
         {(result.name, "the order is"): "broken" if result.out_of_order else "kept" for result in comparison},
         "RabbitMQ delivers in order, but when two workers have updates for the same account,"
         " the later one can finish first. Order is safe only if one worker handles the account."
         " A single active consumer does that for all accounts at once, at the speed of one"
         " worker. Hashing does it account by account, so several workers can run in parallel."
-        " A hash doesn't look at the load, though, so the workers' shares are uneven.",
+        " A hash doesn't take the load into account, though, so the workers' shares are uneven.",
     )
     shared, single, hashed = comparison
     lesson.claims(
@@ -80,7 +84,7 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
             "with a shared queue, an account's updates went to several workers": (
                 max(lesson_05b.workers_per_key(shared.run).values()) > 1
             ),
-            "the single active consumer did all 120": (
+            "the single active consumer processed all 120 updates": (
                 max(len(single.run.ledger.finished_by(name)) for name in single.run.workers),
                 120,
             ),
@@ -88,7 +92,7 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
                 set(lesson_05b.workers_per_key(hashed.run).values()),
                 {1},
             ),
-            "both kept the order": ((single.out_of_order, hashed.out_of_order), (0, 0)),
+            "both strategies preserved the order": ((single.out_of_order, hashed.out_of_order), (0, 0)),
         },
     )
 
@@ -97,7 +101,7 @@ def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "Expand Consumers. What's the Activity status of the two that get no tasks?",
+        "Expand Consumers. What's the Activity status of the two workers that get no tasks?",
         at="queues",
         queue="updates",
         answer=lambda: "waiting",
@@ -130,12 +134,12 @@ def reveal_urgent(lab: Lab, prediction: Prediction, delivered: list[str], emails
     """Show the outcome for “A priority queue in plain pika”."""
     prediction.reveal(
         ", ".join(delivered[:3]),
-        "Higher priorities go first, and within one priority the oldest message does. If urgent"
+        "Higher priorities go first, and messages with the same priority go in order. If urgent"
         " emails never stop coming, the newsletters wait forever. When that's a risk, two queues"
         " with their own workers are safer.",
     )
     by_priority = sorted(emails, key=lambda email: emails[email], reverse=True)
-    lesson.claims(lab, {"highest priority first, then oldest first": (delivered, by_priority)})
+    lesson.claims(lab, {"the emails were delivered by priority, then by age": (delivered, by_priority)})
 
 
 def reveal_unlimited(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
@@ -148,7 +152,7 @@ def reveal_unlimited(lab: Lab, prediction: Prediction, comparison: Comparison) -
         words.get(positions[-1], f"number {positions[-1]} of {count}"),
         "A priority reorders only the messages that are still in the queue. Without a limit,"
         " RabbitMQ had already delivered every newsletter, and the worker goes through its"
-        f" buffer in order. With a prefetch of 1, the reset was number {positions[0]}. Keep the"
+        f" buffer in order. With a prefetch of 1, the reset was number {positions[0]} of {count}. Keep the"
         " prefetch low on a priority queue.",
     )
     lesson.claims(
@@ -199,18 +203,18 @@ def reveal_crash(lab: Lab, prediction: Prediction, comparison: Comparison, updat
         {(result.name, "the tasks"): lesson_05b.fate_of_tasks(result.run) for result in comparison},
         "RabbitMQ requeued the active consumer's task and made the next consumer active. With a"
         " queue per worker, nobody else is subscribed to the crashed worker's queue, so its"
-        " tasks wait there until it's back. You can combine the two: make every queue single"
-        " active, and subscribe a standby worker to each.",
+        " tasks wait there until it's back. You can combine the two: give every queue a single"
+        " active consumer, and subscribe a standby worker to each.",
     )
     single, hashed = comparison
     lesson.claims(
         lab,
         {
-            "both workers got tasks from the single active queue": all(
+            "with a single active consumer, the second worker took over": all(
                 single.run.ledger.delivered_to(name) for name in single.run.workers
             ),
             "they finished everything": (single.done, len(updates)),
-            "the crashed worker's queue wasn't finished": hashed.done < len(updates),
+            "tasks were left in the crashed worker's queue": hashed.done < len(updates),
             "nothing was lost": ((single.lost, hashed.lost), (0, 0)),
         },
     )
@@ -221,15 +225,15 @@ def reveal_consumers(lab: Lab, prediction: Prediction, comparison: Comparison, s
     counts = {run.name: len(run.ledger.delivered_to("Ada")) for run in comparison.runs}
     prediction.reveal(
         {(name, "Ada gets"): "some" if count else "none" for name, count in counts.items()},
-        "With a prefetch of 1 alone, free workers take turns, so Ada gets tasks while a faster"
-        " worker is idle. With priorities, she gets one only if Ben and Cleo are both busy. Under"
-        " a backlog they always are, and priorities make no difference: try delay=0.",
+        "With just a prefetch of 1, free workers take turns, so Ada gets tasks while a faster"
+        " worker is idle. With priorities, she gets one only if Ben and Cleo are both busy. When there's"
+        " a backlog, they're always busy, so priorities make no difference. Try delay=0 to see that.",
     )
     first_to_ada = [stream[0].id in run.ledger.delivered_to("Ada") for run in comparison.runs]
     lesson.claims(
         lab,
         {
-            "Ada got the first task, but not with priorities": (first_to_ada, [True, False]),
+            "Ada got the first task only when there were no priorities": (first_to_ada, [True, False]),
             "every task was done": all(result.done == 12 for result in comparison),
         },
     )
@@ -243,7 +247,8 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
         f"A typical task waited {waits[0] * 1000:.0f} ms for the subscribed worker and {waits[-1] * 1000:.0f} ms for"
         " the polling one. A task that arrives while the worker sleeps has to wait for the next"
         " poll. A shorter interval means more empty requests, and every task still costs a round"
-        " trip. Polling suits tests and scripts that drain a queue and exit. Workers should subscribe.",
+        " trip. Polling is fine for tests and for scripts that drain a queue and exit, but workers should"
+        " subscribe.",
     )
     lesson.claims(
         lab,

@@ -41,7 +41,7 @@ def all_is_well(lab: Lab) -> None:
         _, _, body = next(channel.consume(queue, inactivity_timeout=MESSAGE_TIMEOUT))
     if body != b"there and back":
         raise WaitTimeoutError(
-            f"A message was not delivered within {MESSAGE_TIMEOUT:g} s.",
+            f"The test message wasn't delivered within {MESSAGE_TIMEOUT:g} s.",
             do="Run `python3 -m labkit doctor` in a terminal to find out why.",
             limit=MESSAGE_TIMEOUT,
         )
@@ -57,7 +57,10 @@ def all_is_well(lab: Lab) -> None:
     style = "color:inherit; text-decoration:underline"
     link = f'<a href="{html.escape(address)}" target="_blank" style="{style}">Open the management UI</a>'
     lines = [html.escape(row) for row in rows] + ([link] if address else [])
-    show("\n".join(["✔ All is well", *rows]), card("right", "✔ All is well", "<br>".join(lines)))
+    show(
+        "\n".join(["✔ Everything is working", *rows]),
+        card("right", "✔ Everything is working", "<br>".join(lines)),
+    )
 
 
 def queue_lengths(lab: Lab, queues: Iterable[str]) -> dict[str, int]:
@@ -98,7 +101,7 @@ def work(answer: Function) -> str:
     for email in emails:
         expect(
             is_printed(email),
-            f"Your function received {email.decode()!r}, but that email was not printed. It's in the last argument.",
+            f"Your function received {email.decode()!r}, but didn't print it. The email is the last argument.",
         )
     expect(
         not acknowledged_early,
@@ -107,12 +110,12 @@ def work(answer: Function) -> str:
     )
     expect(
         not report.refused,
-        "The emails were printed, but then they were rejected, which tells RabbitMQ that the work failed.",
+        "Your function printed the emails but then rejected them, which tells RabbitMQ that the work failed.",
     )
     expect(
         not report.left,
         f"The emails were printed, but {report.left} of {len(emails)} went back to the queue when the worker stopped."
-        " RabbitMQ needs to be told which deliveries are done.",
+        " You need to tell RabbitMQ when each task is done.",
     )
     return f"Your function printed and then acknowledged all {len(emails)} emails, and the queue is empty."
 
@@ -123,7 +126,7 @@ _TASKS = ("email 7", "Grüße …", "")
 def _expect_task(task: str, body: bytes) -> None:
     """Raise Wrong unless the body is this text, plain or as JSON, which earlier versions of the lesson asked for."""
     accepted = (task.encode(), json.dumps(task).encode(), json.dumps(task, ensure_ascii=False).encode())
-    expect(body in accepted, f"{body!r} was published, but it should have been the task, {task!r}.")
+    expect(body in accepted, f"Your function published {body!r} instead of the task, {task!r}.")
 
 
 @texts.exercise

@@ -9,6 +9,7 @@ from labkit.exercises.harness import Receiver, Trial
 from labkit.exercises.released import deal as deal
 from labkit.exercises.released import joined as joined
 from labkit.exercises.texts import Texts
+from labkit.words import plural
 
 texts = Texts("lesson_01")
 before, chart, terminals, pager = texts.questions("before", "chart", "terminals", "pager")
@@ -32,7 +33,7 @@ def take_orders(answer: Function) -> str:
             list(orders),
             until=lambda: min(len(got(email)), len(got(billing))) >= 12,
         )
-    counts = f"Of {len(orders)} orders, email got {len(got(email))} and billing got {len(got(billing))}."
+    counts = f"Of the {len(orders)} orders, email got {len(got(email))} and billing got {len(got(billing))}."
     expect(
         got(email) or got(billing),
         f"{counts} Is a consumer subscribed, and do the published orders reach a queue?",
@@ -45,7 +46,7 @@ def take_orders(answer: Function) -> str:
     for name, service in {"email": email, "billing": billing}.items():
         expect(set(got(service)) == set(orders), f"{counts} Some orders never reach {name}.")
         expect(len(got(service)) == len(orders), f"{counts} Each service should get each order only once.")
-    return f"{counts} Each service has its own queue, and can run as many workers as it needs."
+    return f"{counts} Each service has its own queue and can run as many workers as it needs."
 
 
 @texts.exercise
@@ -61,7 +62,7 @@ def share(answer: Function) -> str:
 
 
 def _judge_share(ada: list[bytes], ben: list[bytes], tasks: list[bytes]) -> str:
-    counts = f"RabbitMQ delivered {len(ada)} to ada and {len(ben)} to ben."
+    counts = f"RabbitMQ delivered {plural(len(ada), 'task')} to ada and {len(ben)} to ben."
     expect(ada or ben, f"{counts} Is a consumer subscribed, and was anything published to the queue?")
     expect(len(ada) + len(ben) == len(tasks), f"{counts} Publish each of the {len(tasks)} tasks once.")
     expect(ada and ben, f"{counts} One of them subscribed too late, or not at all.")

@@ -89,13 +89,13 @@ def risky(answer: Iterable[int]) -> str:
         "The worker can crash while it is sending. But which line let RabbitMQ delete the message before that?",
     )
     expect(12 not in numbers, "Line 12 subscribes correctly. When are the letters acknowledged?")
-    expect(numbers != (2,), "Line 2 is right: it loses letters. Which line loses the emails?")
-    expect(numbers != (13,), "Well spotted: line 13 loses emails. Which line loses the letters?")
+    expect(numbers != (2,), "Yes, line 2 loses letters. Which line loses the emails?")
+    expect(numbers != (13,), "Good catch: line 13 loses emails. Which line loses the letters?")
     expect(
         numbers == (2, 13),
         "RabbitMQ deletes a message once it is acknowledged. Which two lines make that happen too early?",
     )
-    return "Line 2 acknowledges letters before the work. In line 13, the third argument of basic_consume is auto_ack."
+    return "Line 2 acknowledges letters before they're sent. On line 13, the third argument is auto_ack."
 
 
 @texts.exercise
@@ -104,7 +104,7 @@ def gone(answer: Iterable[int]) -> str:
     expect(
         not any(number % 2 for number in numbers), "The odd-numbered tasks are Ada's, and she didn't crash."
     )
-    add_up = "Add up Ben's times, task by task. Which tasks has he finished after 0.9 seconds?"
+    add_up = "Add up the durations of Ben's tasks, one by one. Which tasks has he finished after 0.9 seconds?"
     said = {
         (2, 4, 6, 8, 10, 12): "Not all of them: Ben finished some tasks in those 0.9 seconds.",
         (6,): "That's the task he was working on. What else had RabbitMQ already delivered to him?",
@@ -141,6 +141,6 @@ def peek(answer: Function) -> str:
     )
     expect(
         order == bodies,
-        f"The order is now {order}. A republished message is a new message, so it goes to the back of the queue.",
+        f"The order is now {order}. A republished message counts as a new one, so it goes to the back of the queue.",
     )
     return "You read the first message, and all three are still in the queue in their original order."

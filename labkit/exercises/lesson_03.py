@@ -67,7 +67,7 @@ def keep(answer: Function) -> str:
         cause = "That message was acknowledged too early."
     expect(not missing, f"Your worker crashed during its third task, and {missing}. {cause}")
     report.expect_nothing_left()
-    return "Your worker crashed during its third task and restarted. All six tasks got done, and the queue is empty."
+    return "Your worker crashed during its third task and restarted. All six tasks were done, and the queue is empty."
 
 
 @texts.exercise
@@ -105,7 +105,7 @@ def once(answer: Function) -> str:
         problem = f"Your worker crashed {when}, and {listed(twice)} {'was' if len(twice) == 1 else 'were'} sent twice."
         if not sent:
             problem += (
-                " Your function didn't add anything to sent, and its own variables are gone after a crash."
+                " Your function added nothing to the sent set, and its own variables don't survive a crash."
             )
         expect(not twice, problem)
         report.expect_nothing_left()

@@ -116,7 +116,7 @@ def answer(worker: Function) -> str:
         "email 2" not in missing,
         "Email 2 timed out once, and your worker gave up on it. A second attempt would have succeeded.",
     )
-    expect(not missing, f"{missing}.")
+    expect(not missing, f"Your worker ran, but {missing}.")
     twice = report.names(message for message, times in report.done.items() if times > 1)
     expect(not twice, f"Your worker sent {twice} more than once.")
     attempts = report.attempts_at(invalid)

@@ -41,11 +41,11 @@ def promised(answer: Iterable[str]) -> str:
         "f": "The queue is not durable, and a persistent message is lost along with its queue.",
     }
     letters = {str(item).strip().lower() for item in answer}
-    form = f'Answer with letters from a to f, such as ["a", "f"]. Your answer is {answer!r}.'
+    form = f'Answer with letters from a to f, such as ["a", "f"]. You entered {answer!r}.'
     expect(letters and letters <= {*"abcdef"}, form)
     for letter in sorted(letters & {*not_promised}):
-        raise Wrong(f"Not ({letter}). {not_promised[letter]}")
-    expect(len(letters) == 2, "That case is right, but there is one more. Look at both types of queue.")
+        raise Wrong(f"Case {letter} isn't guaranteed. {not_promised[letter]}")
+    expect(len(letters) == 2, "That case is correct, but there is one more. Consider both queue types.")
     return "The message has to be confirmed, and either persistent in a durable queue or in a quorum queue."
 
 
@@ -63,7 +63,7 @@ def keep(answer: Function) -> str:
             restart_broker(lab)
             found = survival.fetch(lab, queue) or []
         else:
-            print("The lab can't restart this broker, so the checker works out what a restart would leave.")
+            print("The lab can't restart this broker, so the checker will work out what would survive.")
             found = _would_survive(lab, settings)
     kept = {message.body for message in found}
     result = f"After a restart, the queue still holds {len(kept & set(ORDERS))} of {len(ORDERS)} orders."
@@ -88,7 +88,7 @@ def _expect_all_published(lab: Lab, queue: str) -> None:
         ready, _ = lab.depth(queue)
     except QueueMissingError:
         raise Wrong(
-            "Once your connection has closed, the queue is missing, even without a restart. Make sure that you declare"
+            "The queue doesn't exist once your connection has closed, even without a restart. Make sure you declare"
             " it, and that it's neither exclusive nor auto-delete."
         ) from None
     except BrokerError as error:

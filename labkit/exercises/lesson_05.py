@@ -39,7 +39,7 @@ def subscribe(answer: Function) -> str:
         trial.consume(until=lambda: len(busy.bodies + quick.bodies) >= 6, function=both)
         subscribed = trial.wire.all(amqp_events.Subscribed)[0]
     held, done = len(busy.bodies), len(quick.bodies)
-    counts = f"The first worker, which never finishes, got {held} of 6 tasks, and the second did {done}."
+    counts = f"The first worker, which never finishes, got {held} of 6 tasks, and the second got {done}."
     if not subscribed.prefetch:
         why = (
             "The worker had no limit when it subscribed (a prefetch count of 0 means no limit)."
@@ -51,7 +51,7 @@ def subscribe(answer: Function) -> str:
         why = "The limit is set in time, but it counts unacknowledged messages, and this worker has none. Why not?"
     expect(held < 6, f"{counts} {why}")
     expect(held <= 1, f"{counts} The first shouldn't get more than one at a time.")
-    expect(done == 5, f"{counts} The second should do all the others.")
+    expect(done == 5, f"{counts} The second should get all the rest.")
     return f"{counts} RabbitMQ no longer delivers to a busy worker."
 
 
@@ -70,7 +70,9 @@ MEASUREMENTS = 3
 @texts.exercise
 def prefetch(answer: int) -> str:
     if not isinstance(answer, int) or isinstance(answer, bool) or not 0 <= answer <= 65535:
-        raise Wrong(f"A prefetch count is a whole number up to 65535 (0 means no limit), not {answer!r}.")
+        raise Wrong(
+            f"A prefetch count must be a whole number up to 65535 (0 means no limit), not {answer!r}."
+        )
     throughput, ratio = 0.0, float("inf")
     for _ in range(MEASUREMENTS):  # another program on this machine can only make a measurement worse
         measured = _measure(answer)
@@ -79,21 +81,21 @@ def prefetch(answer: int) -> str:
         if fast and fair:
             break
     said = (
-        f"With {f'a prefetch of {answer}' if answer else 'no limit'}, the workers did {throughput:.0f} thumbnails"
+        f"With {f'a prefetch of {answer}' if answer else 'no limit'}, the workers processed {throughput:.0f} thumbnails"
         f" per second (goal: at least {TINY_GOAL}), and the videos took {ratio:.2f} times the best possible time"
         f" (goal: at most {LONG_GOAL:.2f})."
     )
-    again = "If this machine is busy with something else, check again."
+    again = "If this machine is busy with something else, run the check again."
     expect(fast or fair, f"{said} {again}")
     expect(fast, f"{said} The workers spend their time waiting for the next task to arrive. {again}")
-    expect(fair, f"{said} One worker holds tasks that the other could be doing.")
+    expect(fair, f"{said} One worker is holding tasks that the other could be processing.")
     return said
 
 
 def _measure(prefetch: int) -> tuple[float, float]:
     """Return the throughput of tiny tasks, and the total time of uneven ones as a multiple of the best possible."""
     strategy = Strategy(prefetch=prefetch or None, confirms=False)
-    with Lab("05-exercise", progress=False, say=lambda text: None) as lab:
+    with Lab("05-exercise", progress=False, on_progress=lambda text: None) as lab:
         settings: dict[str, Any] = {"workers": 2, "latency": LATENCY, "loads": False}
         waiting = Strategy(prefetch=prefetch or None, confirms=False, publish_first=True)
         tiny = lab.compare([waiting], tasks.equal(TINY_TASKS), seconds_per_dot=TINY_SECONDS, **settings)
@@ -105,14 +107,14 @@ def _measure(prefetch: int) -> tuple[float, float]:
 def idle(answer: Mapping[str, str] | Sequence[str]) -> str:
     answers = list(answer.values()) if isinstance(answer, Mapping) else list(answer)
     if len(answers) != 3 or not all(isinstance(each, str) for each in answers):
-        raise Wrong(f"Give three strings, a name and two letters, not {answer!r}.")
+        raise Wrong(f"Expected three strings (a name and two letters), but got {answer!r}.")
     who, where, cure = (each.strip().lower() for each in answers)
     no_bar = f"It isn't {answers[0]}. Look for the row without a single bar."
     expect(who == "cleo", no_bar)
     letters = "The second and third answers should be letters from the lists."
     wrong_places = {
-        "a": "The queue had none ready, or Cleo would have gotten one immediately. Count the other workers' tasks.",
-        "c": "When Cleo subscribed, most of the tasks were still to be done.",
+        "a": "If any tasks had been ready, Cleo would have gotten one immediately. Count the other workers' tasks.",
+        "c": "When Cleo subscribed, most of the tasks hadn't been processed yet.",
         "d": "All twelve were done in the end, so none was lost.",
     }
     expect(where == "b", wrong_places.get(where, letters))
@@ -123,7 +125,5 @@ def idle(answer: Mapping[str, str] | Sequence[str]) -> str:
     }
     expect(cure in ("b", "e"), wrong_cures.get(cure, letters))
     if cure == "b":
-        return (
-            "Ada would have held one task, and the others would have waited in the queue for any free worker."
-        )
+        return "Ada would have held one task, and the rest would have waited in the queue for a free worker."
     return "Each worker would get four tasks, though Ada's long one would still delay her other three."

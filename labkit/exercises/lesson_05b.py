@@ -98,8 +98,8 @@ def publish(answer: Function) -> str:
         for account, used in first.items():
             expect(
                 len(used) == 1,
-                f"The events of the account {account} went to {len(used)} different queues, so one can"
-                " overtake another. What should decide the queue?",
+                f"The events for account {account} went to {len(used)} different queues, so one can"
+                " overtake another. Which field should determine the queue?",
             )
         with _as_in_another_process(answer):
             second = _queues_used(trial, queues, first_id=1001)
@@ -112,7 +112,7 @@ def publish(answer: Function) -> str:
     idle = len(set(queues).difference(*first.values()))
     expect(
         not idle,
-        f"The order is safe, but {idle} of the {QUEUE_COUNT} queues got no events, which leaves"
+        f"The order is preserved, but {idle} of the {QUEUE_COUNT} queues got no events, which leaves"
         f" {plural(idle, 'worker')} idle. Spread the accounts over all the queues.",
     )
     return (

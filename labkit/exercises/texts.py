@@ -1,7 +1,7 @@
 """Read what a lesson's questions and exercises say from its Markdown file, such as ``lesson_01.md``.
 
 A section ``## before`` has questions with their answers: "[x]" marks the right one, and "→" precedes the reason. A
-question may begin with the chart of a recorded run. A section ``## share: Fair from the start`` has an exercise: its
+question may begin with the chart of a recorded run. A section ``## share: Share the tasks evenly`` has an exercise: its
 hints as a numbered list, its solution as code, and why that is right.
 """
 

@@ -25,7 +25,7 @@ RUNS_EXPERIMENT = re.compile(r"lab\.(run|finish|restart_broker|kill_broker)\(|^%
 REVEALS = re.compile(r"answers_\w+\.reveal_")
 CORE_MINUTES = 25
 WRITES = "%%writefile ", "%%keep "
-BRIDGE = "| here | pika | Celery | dramatiq | aio-pika | RabbitMQ's term |"
+BRIDGE = "| pika | Celery | dramatiq | aio-pika | RabbitMQ's term |"
 SLIDES = {"slide", "subslide", "skip", "notes", None}  # None: on the slide of the cell before
 
 

@@ -20,7 +20,7 @@ GET = "method, properties, body = channel.basic_get(queue, auto_ack=True)"
 def test_all_is_well_confirms_a_working_lab(lab, capsys):
     lesson_00.all_is_well(lab)
     said = capsys.readouterr().out
-    assert said.startswith("✔ All is well\nRabbitMQ ")
+    assert said.startswith("✔ Everything is working\nRabbitMQ ")
     assert "round trip" in said
 
 
@@ -31,7 +31,7 @@ def test_all_is_well_raises_the_error_if_the_management_api_does_not_answer(lab,
     monkeypatch.setattr(lab.management, "overview", refused)
     with pytest.raises(ManagementError):
         lesson_00.all_is_well(lab)
-    assert "All is well" not in capsys.readouterr().out
+    assert "Everything is working" not in capsys.readouterr().out
 
 
 # ---------------------------------------------------------------- work
