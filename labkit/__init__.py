@@ -26,6 +26,7 @@ if sys.version_info < (3, 10):  # noqa: UP036
 
 from typing import TYPE_CHECKING
 
+from labkit.compat import import_hook
 from labkit.lazy import lazy_attributes
 
 __version__ = "0.5.0"
@@ -46,11 +47,12 @@ else:
             "Run": "labkit.results:Run",
             "Strategy": "labkit.compare:Strategy",
             "Task": "labkit.tasks:Task",
-            "schedule": "labkit.compare.released:",
             "survival": "labkit.lab.survival:",
             "tables": "labkit.results.tables:",
         },
     )
+
+import_hook.install()
 
 
 def __dir__():  # type: () -> list[str]

@@ -12,6 +12,7 @@ import pytest
 from support.lessons import LESSONS
 from support.releases import RELEASES, ROOT, WRITES, code_cells, lessons, released
 
+from labkit.compat import renamed
 from labkit.exercises import Mark, lesson_01, lesson_02
 
 pytestmark = pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and shares the processors
@@ -68,13 +69,18 @@ def complaints(errors):
     package = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit").rglob("*.py"))
     # Without nested functions, some of which wrap pika's methods under the same name.
     ours = set(re.findall(r"^ {0,4}(?:class|def) (\w+)", package, re.MULTILINE))
-    earlier = set(re.findall(r"(\w+)=", "".join(re.findall(r"@earlier_\w+\((.*?)\)\n", package, re.DOTALL))))
+    tables = (renamed.NAMES, renamed.ATTRIBUTES, renamed.ARGUMENTS)
+    old_names = {name for table in tables for names in table.values() for name in names}
+    restored = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit" / "compat").glob("*.py"))
+    old_names.update(renamed.MODULES, re.findall(r"^    def (\w+)", restored, re.MULTILINE))
     of_a_name, found = r"has no attribute|Unexpected keyword argument|module named \"labkit", {}
     for name, line in re.findall(rf"[/\\]code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):
         owner, missing = (re.findall(r'"([\w.]+)"', line) * 2)[:2]
         if "argument" in line:
             owner, missing = missing, owner
-        if (owner in ours or "odule" in line) and missing not in earlier:
+        # mypy can't see the old names, which only the released versions may use.
+        is_old_name = name.startswith(tuple(RELEASES)) and missing in old_names
+        if (owner in ours or "odule" in line) and not is_old_name:
             found.setdefault(name, []).append(line)
     return found
 

@@ -22,5 +22,3 @@ __all__ = [
     "named",
     "rules_for",
 ]
-
-Camera = MetricsReader  # its name in an earlier release

@@ -15,7 +15,6 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 from labkit.alerts.queue_activity import FAMILIES, QUEUE, ActivityTracker, QueueActivity
 from labkit.brokers import Broker, connect
 from labkit.brokers.connection import explain
-from labkit.earlier_names import earlier_names
 from labkit.log import ignoring
 from labkit.management import metrics_of
 from labkit.management.prometheus import GLOBAL
@@ -28,7 +27,6 @@ DEAD_LETTERED = tuple(f"{GLOBAL}dead_lettered_{why}_total" for why in ("rejected
 UNROUTABLE = tuple(f"{GLOBAL}unroutable_{what}_total" for what in ("dropped", "returned"))
 
 
-@earlier_names(away="down")
 @dataclass(frozen=True)
 class Snapshot:
     """The metrics at ``time`` (seconds). Counters are those of the whole broker since it started.

@@ -155,6 +155,3 @@ def _rate(ledger: Ledger, count: int, first: Kind, last: Sequence[Kind]) -> floa
     began = next(ledger.events([first])).time
     ended = max(event.time for event in ledger.events(last))
     return count / max(ended - began, 1e-9)
-
-
-Way, Hands = Setting, Workers  # their earlier names, which lessons use

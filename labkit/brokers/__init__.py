@@ -7,6 +7,4 @@ from labkit.brokers.broker import START_TIMEOUT, Broker, ProgressCallback, Statu
 from labkit.brokers.connection import connect
 from labkit.brokers.find import KINDS, find
 
-Say = ProgressCallback  # the name in earlier releases
-
 __all__ = ["KINDS", "START_TIMEOUT", "Broker", "ProgressCallback", "Status", "connect", "find"]

@@ -17,7 +17,6 @@ import pika.exceptions
 
 from labkit.brokers import connection, greeting
 from labkit.brokers.certificates import Certificates
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import BrokerDownError, NotOurBrokerError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
 from labkit.management.prometheus import Raft, raft
@@ -56,7 +55,6 @@ class Status:
     uptime: float | None = None  # seconds; None if it is down, or not known from here
 
 
-@earlier_names(answers="is_up", named="select_nodes", throw_away="delete", ordinary_vhost="default_vhost")
 class Broker(ABC):
     """A RabbitMQ: one node, or a cluster of several. ``find()`` returns one.
 
@@ -76,28 +74,24 @@ class Broker(ABC):
     def addresses(self) -> Mapping[str, Address]:
         """The URLs of each node, by its name."""
 
-    @earlier_arguments(say="on_progress")
     def start(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
         """Start the broker unless it runs; return when it accepts messages."""
         raise self._not_ours("start")
 
-    @earlier_arguments(say="on_progress")
     def stop(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
         """Stop it gracefully; harmless if it is down."""
         raise self._not_ours("stop")
 
-    @earlier_arguments(say="on_progress")
     def restart(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
         """Stop it gracefully and start it again; return when it accepts messages."""
         raise self._not_ours("restart")
 
-    @earlier_arguments(say="on_progress")
     def kill(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
@@ -116,7 +110,6 @@ class Broker(ABC):
         """Return True if it was started before and not deleted since: it may have messages."""
         return True
 
-    @earlier_arguments(say="on_progress")
     def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """End it, and delete its messages and files."""
         raise self._not_ours("delete")

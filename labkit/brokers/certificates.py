@@ -7,13 +7,11 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
-from labkit.earlier_names import earlier_names
 from labkit.setup.paths import write_private
 
 NAMES = ("localhost", "127.0.0.1")
 
 
-@earlier_names(settle="create")
 class Certificates:
     """The certificates of the broker, or the class, whose files are in ``directory``. Only this user can read them."""
 

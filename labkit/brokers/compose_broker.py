@@ -16,7 +16,6 @@ from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, prefix, unclaimed, variable
 from labkit.brokers.state_file import StateFile
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerStartError, EngineError, ImageMissingError, PortTakenError
 from labkit.log import ignoring, logger
 from labkit.setup.docker_cli import ENGINE_TIMEOUT, docker, engine_version, last_line
@@ -122,7 +121,6 @@ class ComposeBroker(LocalBroker):
         if paused := [node for node, container in running.items() if container["State"]["Paused"]]:
             self._compose("unpause", *self._services(paused))
 
-    @earlier_arguments(say="on_progress")
     def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """Delete the containers with their volumes.
 
@@ -148,7 +146,6 @@ class ComposeBroker(LocalBroker):
                 do=f"Update Docker: Compose {'.'.join(map(str, OLDEST_COMPOSE))} or newer is needed.",
             )
 
-    @earlier_arguments(say="on_progress")
     def fetch_image(self, *, timeout: float = PULL_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """Download the image unless the engine has it. Raises ImageMissingError if it cannot be downloaded."""
         with ignoring(EngineError):

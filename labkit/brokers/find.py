@@ -10,7 +10,6 @@ from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import secret_requested
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import (
     BrokerNotInstalledError,
     BrokerTooOldError,
@@ -31,7 +30,6 @@ REMOTE_SETTINGS = (
 )
 
 
-@earlier_arguments(say="on_progress")
 def find(
     *,
     nodes: int | None = None,

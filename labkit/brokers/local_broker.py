@@ -11,7 +11,6 @@ from urllib.parse import quote
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback
 from labkit.brokers.ports import VARIABLES, choose_ports, prefix, requested_ports, require_free
 from labkit.brokers.state_file import StateFile
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerStartError, PortTakenError
 from labkit.setup.ca_file import trusting
 from labkit.setup.ports import LOOPBACK
@@ -62,7 +61,6 @@ class LocalBroker(Broker):
             )
         return found
 
-    @earlier_arguments(say="on_progress")
     def start(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
@@ -74,14 +72,12 @@ class LocalBroker(Broker):
         with self._state.locked(timeout):
             self._start(self.select_nodes(*nodes), timeout, on_progress)
 
-    @earlier_arguments(say="on_progress")
     def stop(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
         with self._state.locked(timeout):
             self._stop(self.select_nodes(*nodes), timeout, on_progress)
 
-    @earlier_arguments(say="on_progress")
     def restart(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:
@@ -91,7 +87,6 @@ class LocalBroker(Broker):
             self._stop(self.select_nodes(*nodes), timeout, on_progress, restarting=True)
             self._start(self.select_nodes(*nodes), timeout, on_progress)
 
-    @earlier_arguments(say="on_progress")
     def kill(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:

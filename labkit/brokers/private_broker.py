@@ -23,7 +23,6 @@ from labkit.brokers.node_control import NodeControl
 from labkit.brokers.ports import CLUSTER as CLUSTER
 from labkit.brokers.ports import FIRST_PORTS, SINGLE_NODE, ports_at, prefix
 from labkit.brokers.state_file import StateFile
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerError, UsageError
 from labkit.log import ignoring
 from labkit.setup import node_version, processes
@@ -103,7 +102,6 @@ class PrivateBroker(LocalBroker):
         for process in self._running(*self.select_nodes(*nodes)).values():
             processes.resume(process)
 
-    @earlier_arguments(say="on_progress")
     def delete(self, *, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print) -> None:
         """End the broker, and delete its messages, its files and its choice of ports."""
         with self._state.locked(timeout):

@@ -9,7 +9,6 @@ from dataclasses import replace
 from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, endpoint
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import BrokerDownError, LabError, ManagementError, UsageError
 from labkit.log import ignoring
 from labkit.management import Management
@@ -97,7 +96,6 @@ class RemoteBroker(Broker):
     def management_credentials(self) -> tuple[str, str]:
         return self._management or super().management_credentials
 
-    @earlier_arguments(say="on_progress")
     def start(
         self, *nodes: str, timeout: float = START_TIMEOUT, on_progress: ProgressCallback = print
     ) -> None:

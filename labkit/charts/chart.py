@@ -25,9 +25,7 @@ from PIL import Image
 
 from labkit import checks
 from labkit.charts.colours import CHALK, FAINT, GREY, INK, PALE, PAPER, SHADE, darkened
-from labkit.charts.released import ManualLayout, key_width
 from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, fit, names_in, without_glyph_warnings
-from labkit.earlier_names import earlier_arguments, earlier_names
 
 WIDTH = 10.0  # inches
 MAX_HEIGHT = 4.9  # inches: 470 pixels, which leaves room for the lines below a chart on a 720-pixel screen
@@ -56,7 +54,6 @@ _THEMES = "".join(
 BROKER_DOWN: dict[str, Any] = {"facecolor": FAINT, "edgecolor": SHADE, "hatch": "\\\\", "linewidth": 0}
 
 
-@earlier_names(key_width=key_width)
 @dataclass(frozen=True)
 class Style:
     """The name, colour and hatch of one thing, the same in every chart."""
@@ -152,27 +149,22 @@ class Panel(Axes):
         return place.width * whole.width / dpi, place.height * whole.height / dpi
 
 
-class Chart(ManualLayout):
+class Chart(Figure):
     """A figure with a title that says what is seen, and a ``sentence`` that says everything in words.
 
     A notebook shows it in the colours of a light or a dark page; the sentence is the alternative text, and unfolds
     below the picture. ``print`` shows both texts. ``savefig`` writes the picture to a file, always the light one.
     """
 
-    @earlier_arguments(text="sentence")
     def __init__(
         self,
         title: str,
         sentence: str,
-        body: float | None = None,
         *,
         compact: bool = False,
         compact_size: tuple[float, float] = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT),
     ) -> None:
-        """``body`` is only for charts that are laid out by hand: the height below the title, in inches.
-
-        A ``compact`` chart doesn't draw its title, and has the width and the maximum height of ``compact_size``.
-        """
+        """A ``compact`` chart doesn't draw its title, and has the width and maximum height of ``compact_size``."""
         self.compact = compact
         width, self._max_height = compact_size if compact else (WIDTH, MAX_HEIGHT)
         self._footer_height = 0.0  # inches
@@ -184,8 +176,6 @@ class Chart(ManualLayout):
         self.below = ""  # HTML to put below the picture, see results.task_popups
         self.playable_runs: Sequence[Any] = ()  # a report and the website can play them below the picture
         self.titled(title)
-        if body is not None:
-            self._fix_body(body)
 
     def __getstate__(self) -> dict[str, Any]:
         return {**super().__getstate__(), "playable_runs": ()}  # type: ignore[dict-item]  # a ledger has locks
@@ -199,7 +189,6 @@ class Chart(ManualLayout):
         lines = "\n".join(fit(title, WIDTH - 3 * PAD, size, bold=True))
         style: dict[str, Any] = {"fontsize": size, "weight": "bold", "color": INK, "family": FONT}
         self._heading = self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)
-        self._pin_heading()
         return self
 
     def panels(self, rows: int = 1, columns: int = 1, **grid: Any) -> list[Panel]:
@@ -215,15 +204,8 @@ class Chart(ManualLayout):
             self.text(PAD, self._footer_height, line, transform=self.dpi_scale_trans, va="bottom", **style)
             self._footer_height += FOOTER_LINE
 
-    @earlier_arguments(styles="entries", looks="entries")
-    def key(self, entries: Iterable[Style | Artist], left: float | None = None, bottom: float = 0.0) -> None:
-        """Write below the panels what colours and hatches mean, in as few lines as possible.
-
-        ``left`` and ``bottom`` are only for charts that are laid out by hand: its position in the body, in inches.
-        """
-        if left is not None:
-            self._key_at(entries, left, bottom)
-            return
+    def key(self, entries: Iterable[Style | Artist]) -> None:
+        """Write below the panels what colours and hatches mean, in as few lines as possible."""
         handles = [entry.in_key() if isinstance(entry, Style) else entry for entry in entries]
         style: dict[str, Any] = {
             "loc": "outside lower left", "frameon": False, "labelcolor": INK, "borderpad": 0.2, "handleheight": 1.0,

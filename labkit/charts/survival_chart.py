@@ -8,7 +8,6 @@ from typing import Any
 from labkit.charts.chart import LABEL_GAP, Chart, Style, empty_chart
 from labkit.charts.colours import ALARM, GREEN, PALE, STONE, VERMILLION
 from labkit.charts.text_metrics import width_of
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
 from labkit.words import listed, plural
@@ -19,7 +18,6 @@ QUEUE_GONE = Style("queue lost, with all its messages", STONE, "xx")
 REFUSED = Style("this RabbitMQ refuses this kind of queue", PALE, "..")
 
 
-@earlier_arguments(matrices="matrix")
 def survival(
     matrix: SurvivalMatrix | Sequence[SurvivalMatrix], predicted: Mapping[tuple[str, str], str] | None = None
 ) -> Chart:

@@ -13,7 +13,6 @@ from pika.spec import Basic, BasicProperties
 
 from labkit import checks
 from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL, ReconnectingClient
-from labkit.earlier_names import earlier_names
 from labkit.errors import (
     AccessRefusedError,
     BrokerDownError,
@@ -54,7 +53,6 @@ class NoLeaderError(BrokerError):
 
 
 @checks.known_settings()
-@earlier_names(check="raise_if_stuck")
 class Producer(ReconnectingClient):
     """Publishes the tasks of ``workload`` to ``queue``, in order, and records that in the ``ledger``.
 

@@ -12,8 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 import psutil
 
 from labkit import checks
-from labkit.clients import program_environment, program_guard, program_lookup
-from labkit.earlier_names import earlier_arguments, earlier_names
+from labkit.clients import program_guard, program_lookup
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
 from labkit.setup import processes
@@ -31,7 +30,6 @@ if sys.platform == "win32":  # a hidden console for the guard and the program, e
     CREATION_FLAGS = subprocess.CREATE_NO_WINDOW
 
 
-@earlier_names(struck="on_freeze")
 class Program:
     """A running command; ``state`` is "running", "frozen", "killed" or "ended".
 
@@ -145,7 +143,6 @@ class Program:
             output = output.partition(b"\n")[2] or output
         return output.decode("utf-8", "replace").replace("\r\n", "\n")
 
-    @earlier_arguments(most="count")
     def last_lines(self, count: int = 5) -> str:
         """Return the last lines that it printed, for an error message."""
         lines = self.output.strip().splitlines()[-count:]
@@ -290,7 +287,6 @@ class Program:
         """Send SIGTERM and return immediately. A frozen program gets SIGKILL, since it cannot react to SIGTERM."""
         self._send("SIGKILL" if self.state == "frozen" else "SIGTERM")
 
-    @earlier_arguments(grace="timeout")
     def close(self, timeout: float = 0.0) -> None:
         """Wait until it ends, and kill it after ``timeout`` seconds. Harmless when repeated."""
         with ignoring(WaitTimeoutError):
@@ -326,16 +322,3 @@ def _ancestors(process: psutil.Process) -> frozenset[int]:
         pids.add(parent.pid)
         process = parent
     return frozenset(pids)
-
-
-# Earlier releases defined these here.
-URL_VARIABLES = program_environment.URL_VARIABLES
-HOST_VARIABLES = program_environment.HOST_VARIABLES
-PORT_VARIABLES = program_environment.PORT_VARIABLES
-VHOST_VARIABLES = program_environment.VHOST_VARIABLES
-environment = program_environment.environment
-url_with_password = program_environment.url_with_password
-address = program_environment.url_with_password
-command_line = program_lookup.command_line
-lesson_version = program_lookup.lesson_version
-lesson_versions = program_lookup.lesson_versions

@@ -14,7 +14,6 @@ from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL
 from labkit.clients.task_runner import TaskRunner
 from labkit.clients.worker_listener import Listener, OnEvent
 from labkit.clients.worker_settings import WorkerSettings, takes_settings
-from labkit.earlier_names import earlier_names
 from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
 from labkit.waiting import becomes_true
@@ -38,7 +37,6 @@ class State(str, Enum):
 
 
 @checks.known_settings()
-@earlier_names(dead_letters="settings.dead_letters")
 class Worker(TaskRunner):
     """Consumes from ``queue``, does the tasks one after the other, and records that in the ``ledger``.
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Callable, Iterable, Sequence
 
 from labkit import checks
@@ -16,7 +15,6 @@ from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Scenario
 from labkit.compare.strategy import Strategy
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
@@ -24,7 +22,6 @@ from labkit.tasks import Task
 __all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
 
 
-@earlier_arguments(say="on_progress")
 @checks.known_settings()
 def compare(
     lab: HasWorkers,
@@ -133,7 +130,3 @@ def _obstacle(lab: HasWorkers) -> str:
 def _rank(result: Result) -> tuple[int, float]:
     """Return a key by which the better result is larger: more tasks done, then less time."""
     return result.done, -result.makespan
-
-
-earlier_names(save=lambda comparison: functools.partial(save, comparison))(Comparison)
-earlier_names(strategy=lambda result: Strategy.from_settings(result.settings))(Result)

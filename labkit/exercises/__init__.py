@@ -14,5 +14,3 @@ __all__ = [
     "call_function",
     "expect",
 ]
-
-attempt = call_function  # its name in an earlier release

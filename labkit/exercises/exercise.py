@@ -16,7 +16,6 @@ from enum import Enum
 from typing import Any
 
 from labkit.checks import is_number
-from labkit.earlier_names import earlier_names
 from labkit.errors import LabError
 from labkit.exercises.learner_errors import describe_error, raised_by
 from labkit.exercises.starter_code import is_starter_code
@@ -71,7 +70,6 @@ def expect_numbers(answer: object, *names: object) -> dict[Any, float]:
     return answer
 
 
-@earlier_names(outcome="mark")
 @dataclass(frozen=True)
 class Graded:
     """The result of :meth:`Exercise.check`.

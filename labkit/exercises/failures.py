@@ -12,7 +12,6 @@ from labkit import tasks
 from labkit.alerts import Detection, Rule, Snapshot, Watcher, rules_for
 from labkit.alerts.metrics_snapshot import COUNTS_DEAD_LETTERS
 from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm
-from labkit.earlier_names import earlier_names
 from labkit.errors import TaskError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -62,7 +61,6 @@ def _raise_alarm(lab: Lab, _: str) -> float:
     return lab.ledger.now() - (time.time() - in_force)
 
 
-@earlier_names(strike="cause")
 @dataclass(frozen=True)
 class Failure:
     """A failure of a system with this number of ``workers``; ``cause(lab, queue)`` causes it.

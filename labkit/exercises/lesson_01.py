@@ -6,8 +6,6 @@ import time
 
 from labkit.exercises.exercise import Function, expect
 from labkit.exercises.harness import Receiver, Trial
-from labkit.exercises.released import deal as deal
-from labkit.exercises.released import joined as joined
 from labkit.exercises.texts import Texts
 from labkit.words import plural
 

@@ -9,7 +9,6 @@ from labkit import tasks
 from labkit.brokers import faults
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.harness import ARRIVAL_TIMEOUT, Trial
-from labkit.exercises.released import lost as lost
 from labkit.exercises.texts import Texts
 from labkit.exercises.worker_logs import read_logs as read_logs
 from labkit.lab import Lab

@@ -99,9 +99,6 @@ def short_ack_timeout(lab: Lab, seconds: int) -> contextlib.AbstractContextManag
     return faults.short_ack_timeout(lab.broker, lab.version, seconds)
 
 
-impatient = short_ack_timeout  # the name in notebooks of earlier releases
-
-
 @texts.exercise
 def answer(worker: Function) -> str:
     busy = b"email 2"

@@ -23,7 +23,6 @@ from labkit.words import listed, plural
 
 texts = Texts("lesson_04")
 before, pager = texts.questions("before", "pager")
-on_call_question = pager  # its name in an earlier release
 ARRIVAL_TIMEOUT = 2.0  # seconds until all published messages must be in the queue
 PUBLISH_TIMEOUT = 20.0  # seconds that a learner's function may take to publish a few messages
 NOT_DURABLE = "The queue is not durable, so a restart would delete it, along with all its orders."

@@ -278,9 +278,6 @@ def recorded_history() -> TaskHistory:
     return task_history(recorded_runs.recorded("06-pager"), "2")
 
 
-recorded_passport = recorded_history  # released notebooks use this name
-
-
 @texts.exercise
 def declare(answer: Function) -> str:
     with Trial(answer) as trial:

@@ -27,7 +27,6 @@ incident = Incident()
 
 texts = Texts("lesson_08")
 before, pager = texts.questions("before", "pager")
-on_call_question = pager  # its name in an earlier release
 
 # ---------------------------------------------------------------- three systems to look at
 

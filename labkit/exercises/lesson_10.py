@@ -12,9 +12,9 @@ from pathlib import Path
 
 import trustme
 
+from labkit.compat.exercises import with_closures_raised_once
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
-from labkit.exercises.released import with_closures_raised_once
 from labkit.exercises.texts import Texts
 from labkit.exercises.tls_parties import (  # noqa: F401 - the notebook finds them here
     Authority,

@@ -30,7 +30,6 @@ orders.do(order_id, json.loads(body))"""
 
 texts = Texts("lesson_11")
 before, pager = texts.questions("before", "pager")
-on_call_question = pager  # its name in an earlier release
 
 
 def describe_damage(effects: Effects, orders: int) -> str:

@@ -7,7 +7,6 @@ from pathlib import Path
 import numpy as np
 
 from labkit import checks
-from labkit.earlier_names import earlier_arguments
 from labkit.exercises.exercise import expect, expect_numbers
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
@@ -23,7 +22,6 @@ FALLS = 30  # per cent by which the consumer capacity falls while a learner look
 SEED = 4  # gives orders that wait about as long as in a very long run
 
 
-@earlier_arguments(lasts="duration")
 def orders(busy: float, duration: float = DURATION, *, workers: int = WORKERS) -> RecordedWorkload:
     """Return ``duration`` seconds of orders that keep the ``workers`` ``busy`` for this share of the time (0.9 is 90%).
 

@@ -12,7 +12,6 @@ from pathlib import Path
 
 from labkit import checks
 from labkit.clients.program import Program
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.exercises.exercise import Exercise, Graded, NotAttempted, Wrong, expect
 from labkit.exercises.outages import watching_for_outage
@@ -209,7 +208,6 @@ class OnCallIncident(Exercise):
         """Return how many events of this kind the ledger has."""
         return sum(1 for _ in self.lab.ledger.events([kind]))
 
-    @earlier_arguments(most="lines")
     def logs(self, lines: int = 6) -> None:
         """Print the last lines of each program."""
         for program in (*self.workers, self.shop):

@@ -22,8 +22,3 @@ __all__ = [
     "speaker_notes",
     "with_working_links",
 ]
-
-# Names from earlier releases.
-Attempt = ExecutedNotebook
-as_left = saved_notebook
-attempt = run_notebook

@@ -14,7 +14,6 @@ from nbconvert import HTMLExporter
 from nbconvert.filters import markdown2html
 from nbformat import NotebookNode
 
-from labkit.earlier_names import earlier_arguments
 from labkit.handout.executed_notebook import CLAIMS, ExecutedNotebook
 from labkit.live.display import VIEW
 
@@ -31,7 +30,6 @@ NOT_TO_READ = re.compile(rf"{CLAIMS.pattern}|<IPython\.lib\.display\.IFrame")
 LINK = re.compile(r'<a\b[^>]*?\bhref="([^"]*)"[^>]*>(.*?)</a>', re.DOTALL)
 
 
-@earlier_arguments(attempt="executed")
 def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = "") -> str:
     """Return the notebook as one HTML file. ``pages`` are the names of the notebooks whose pages are beside it."""
     byline = _byline(executed, author)
@@ -90,7 +88,6 @@ def _working_link(link: re.Match[str], pages: Collection[str]) -> str:
     return text if target.hostname in ("127.0.0.1", "localhost") or target.path.startswith("/") else whole
 
 
-@earlier_arguments(attempts="notebooks")
 def index(notebooks: Sequence[ExecutedNotebook]) -> str:
     """Return a list of the notebooks, with links to their pages in the same folder."""
     items = "".join(

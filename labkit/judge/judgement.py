@@ -8,7 +8,6 @@ from dataclasses import asdict, dataclass
 from typing import Any
 from xml.etree import ElementTree
 
-from labkit.earlier_names import earlier_names
 from labkit.judge.verdicts import Verdict
 from labkit.words import plain, plural
 
@@ -25,7 +24,6 @@ _WORDS = {
 }
 
 
-@earlier_names(figures="counts")
 @dataclass(frozen=True)
 class Finding:
     """The result of one trial.

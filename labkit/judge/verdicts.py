@@ -6,10 +6,7 @@ from enum import Enum
 from functools import partial
 from typing import NamedTuple
 
-from labkit.earlier_names import earlier_names
 
-
-@earlier_names(UNKNOWN="NOT_SHOWN")
 class Verdict(Enum):
     """What a trial has shown of a program.
 

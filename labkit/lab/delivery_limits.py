@@ -19,7 +19,6 @@ from labkit import brokers
 from labkit.brokers.broker import Broker
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import short_ack_timeout
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import EngineError, LabError, WaitTimeoutError
 from labkit.lab import stale_resources
 from labkit.lab.lab import Lab
@@ -43,7 +42,6 @@ NACK, REJECT, CRASH, TIMEOUT = RETURNS = ("basic_nack", "basic_reject", "crash",
 Counts = dict[tuple[str, str], int | None]
 
 
-@earlier_arguments(say="on_progress")
 def matrix(
     lab: Lab, versions: Sequence[str] = VERSIONS, on_progress: Callable[[str], object] = print
 ) -> Counts:

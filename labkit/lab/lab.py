@@ -28,7 +28,6 @@ from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare import Comparison, RaceObserver, Scenario, Strategy, compare
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
 from labkit.lab.experiment import Experiment, roles
@@ -50,13 +49,6 @@ WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
 
 
-@earlier_names(
-    check="_session.raise_if_cancelled",
-    looking="_session.reuse_connections",
-    raise_if_cancelled="_session.raise_if_cancelled",
-    statistics_age="_session.overview.statistics_age",
-    wait_until="_session.wait_until",
-)
 class Lab:
     """A lab for one lesson: ``Lab("01")`` finds the broker, starts it, and deletes what an earlier run left there.
 
@@ -67,7 +59,6 @@ class Lab:
     closes it, too.
     """
 
-    @earlier_arguments(say="on_progress")
     @checks.known_settings()
     def __init__(
         self,
@@ -226,7 +217,6 @@ class Lab:
         self._experiment.use(name, fresh=True, delays=Queue(name, arguments=arguments).delays)
         return name
 
-    @earlier_arguments(short="name")
     def name(self, name: str) -> str:
         """Return the name, for a queue or an exchange that a program declares; ``close`` deletes it."""
         return self._session.reserve(self._session.full_name(name))
@@ -367,7 +357,6 @@ class Lab:
         )
 
     @abandon_if_interrupted
-    @earlier_arguments(n="count")
     @checks.known_settings(WorkerSettings)
     def processes(
         self,
@@ -397,7 +386,6 @@ class Lab:
             )
 
     @abandon_if_interrupted
-    @earlier_arguments(n="count")
     @checks.known_settings()
     def program(
         self,
@@ -465,7 +453,6 @@ class Lab:
         return producer
 
     @abandon_if_interrupted
-    @earlier_arguments(at_once="concurrency", hears="on_bytes")
     @checks.known_settings()
     def tap(
         self,
@@ -508,7 +495,6 @@ class Lab:
         return self.finish(name=name, timeout=timeout)
 
     @abandon_if_interrupted
-    @earlier_arguments(say="on_progress")
     @checks.known_settings(compare)
     def compare(
         self,
@@ -553,7 +539,6 @@ class Lab:
         return run
 
     @abandon_if_interrupted
-    @earlier_arguments(what="description")
     def wait(self, condition: Callable[[], object], description: str, timeout: float = 30) -> None:
         """Wait until the condition holds. WaitTimeoutError after ``timeout`` seconds says ``what`` was waited for.
 
@@ -580,7 +565,6 @@ class Lab:
             finally:
                 self._experiment = Experiment(self._session, self._taps)
 
-    @earlier_arguments(act="callback")
     def at_end(self, callback: Callable[[], object]) -> None:
         """Call this function when the current experiment ends, however that happens.
 

@@ -12,7 +12,6 @@ import pika
 from labkit.brokers import Broker
 from labkit.brokers.node_config import free_port
 from labkit.clients.program import Program
-from labkit.earlier_names import earlier_names
 from labkit.errors import PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
@@ -21,7 +20,6 @@ from labkit.management.topology import Topology
 from labkit.tap import Tap, TapParameters, TappedConnection
 
 
-@earlier_names(over="on_close")
 class LabTap(Tap):
     """A tap for ``with lab.tap() as parameters:``. ``on_close`` is called with it once, when it is closed."""
 
@@ -105,8 +103,3 @@ def port_taken(port: int, broker: Broker) -> PortTakenError:
         f"Port {port} is in use by another program.",
         do="Stop that program, or leave out the port and point your program at the tap's address.",
     )
-
-
-def bindings_of(broker: Broker) -> Callable[[], list[Topology]]:
-    """Return a function for ``Tap(bindings=…)`` that asks the broker. New code passes ``topology=`` instead."""
-    return lambda: [Topology.of(broker)]

@@ -237,9 +237,6 @@ class Survival:
     messages were confirmed.
     """
 
-    _confirmed: Mapping[Cell, int] = {}
-    _unconfirmed: _Publisher | None = None
-
     def __init__(self, lab: Lab, count: int = MESSAGES_OF_EACH_KIND, *, shared: bool = False) -> None:
         self.lab, self.count_each = lab, count
         self.restarts = lab.broker.can_restart or shared
@@ -289,38 +286,6 @@ class Survival:
         return SurvivalMatrix(
             "After kill -9", {cell: self._count_left(cell, sent[cell]) for cell in _KILLED_CELLS}
         )
-
-    # For notebooks of the first release, which restart or kill the broker between these calls.
-
-    def fill(self) -> None:
-        """Publish messages of every kind, each confirmed before the next."""
-        self._confirmed = self._fill(self.cells)
-
-    def publish_unconfirmed(self, pause: float = 0, timeout: float = 60) -> None:
-        """Publish messages of every kind to other queues, without confirms; return ``pause`` seconds after the last.
-
-        Without a pause it continues until its connection breaks. WaitTimeoutError after ``timeout`` seconds.
-        """
-        cells = [(queue, message + UNCONFIRMED) for queue, message in self.cells]
-        self._unconfirmed = self._publish_to(cells, until_cut=not pause, timeout=timeout)
-        time.sleep(pause)
-
-    def count(self, name: str) -> tuple[SurvivalMatrix, SurvivalMatrix]:
-        """Fetch what is left, and return the results for the confirmed and for the unconfirmed messages."""
-
-        def results(sent: Mapping[Cell, int]) -> dict[Cell, SurvivalResult]:
-            refused = [(queue, message) for queue in self.refused for message in MESSAGES if sent]
-            found = {cell: self._count_left(cell, None) for cell in refused}
-            for (queue, message), n in sent.items():
-                found[queue, message.removesuffix(UNCONFIRMED)] = self._count_left((queue, message), n)
-            return found
-
-        confirmed, publisher = self._confirmed, self._unconfirmed
-        self._confirmed, self._unconfirmed = {}, None
-        if publisher is not None:
-            publisher.stop()
-        unconfirmed = {} if publisher is None else publisher.sent
-        return SurvivalMatrix(name, results(confirmed)), SurvivalMatrix(name, results(unconfirmed))
 
     def _fill(self, cells: list[Cell]) -> dict[Cell, int]:
         """Publish ``count`` messages of each kind, each confirmed before the next."""
@@ -486,8 +451,3 @@ class _Publisher(threading.Thread):
                 slow = self._slow_from is not None and self.rounds > self._slow_from
                 connection.process_data_events(SLOW_PUBLISH_INTERVAL if slow else PUBLISH_INTERVAL)
             connection.close()
-
-
-# Names from an earlier release.
-Fate = SurvivalResult
-Matrix = SurvivalMatrix

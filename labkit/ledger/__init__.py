@@ -24,7 +24,3 @@ __all__ = [
     "TaskStates",
     "WorkerRecord",
 ]
-
-# Names from an earlier release.
-Account = TaskStates
-Seat = WorkerRecord

@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, IntEnum
 
-from labkit.earlier_names import earlier_names
-
 
 class Kind(IntEnum):
     """What happened to a task, to a worker, or to the broker."""
@@ -55,7 +53,6 @@ INTO_ITSELF = (
 )
 
 
-@earlier_names(field="counts_field")
 class Outcome(Enum):
     """Where a task is now. Every known task has exactly one."""
 

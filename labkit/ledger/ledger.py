@@ -12,7 +12,6 @@ from itertools import islice
 from typing import Any
 
 from labkit import checks
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.ledger import early_acks, worker_record
 from labkit.ledger.connections import (
     CLOSED_BY_BROKER,
@@ -38,21 +37,9 @@ _TASK_BEGINS = (int(Kind.PUBLISHED), int(Kind.STARTED))
 MAX_GAPS = 100  # a client that reconnects forever must not fill the memory
 
 
-@earlier_names(
-    absent="left_before_first_task",
-    away="downtime",
-    busy="busy_seconds",
-    hold=lambda ledger: lambda: ledger.locked().__enter__(),
-    let_go=lambda ledger: lambda: ledger.locked().__exit__(),
-    nameless="message_ids",
-    note=lambda ledger: lambda number: list(ledger.events())[number].note,
-    of_the_past="from_events",
-    seats="worker_records",
-)
 class Ledger(EventLog):
     """The events of one experiment, and what they add up to. It is safe to use from any thread."""
 
-    @earlier_arguments(nameless="message_ids")
     def __init__(self, message_ids: MessageIds | None = None) -> None:
         """``message_ids``: those of an earlier ledger, whose messages are still in the broker."""
         self.message_ids = MessageIds(message_ids, self._body)

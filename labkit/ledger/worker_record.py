@@ -6,7 +6,6 @@ import heapq
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence
 
-from labkit.earlier_names import earlier_names
 from labkit.ledger.events import Kind, Span
 from labkit.ledger.evidence import Evidence, Mode, mode_of
 
@@ -27,7 +26,6 @@ _FOREIGN_ENDS = {
 _DEFAULT_MODE = Mode()
 
 
-@earlier_names(again="redelivered", begun="started", how="status", settled="acked_early", work="result")
 class Delivery:
     """One delivery of a task to a worker; times in seconds since the ledger began, None for what has not happened."""
 
@@ -53,24 +51,18 @@ class Delivery:
         redelivered: bool = False,
         acked_early: bool = False,
         mode: Mode = _DEFAULT_MODE,
-        *,
-        again: bool = False,
-        settled: bool = False,
     ) -> None:
-        """``again`` and ``settled`` are earlier names. ``earlier_arguments`` would slow down every delivery."""
         self.task, self.worker = task, worker  # their numbers
         self.delivered = delivered
-        self.redelivered = redelivered or again
+        self.redelivered = redelivered
         # Automatically, or before the work was done: a crash loses the task.
-        self.acked_early = acked_early or settled
+        self.acked_early = acked_early
         self.mode = mode  # of the worker at that time: how much is seen of this delivery
         self.lane: int | None = None  # which of its parallel tasks a foreign worker does it as
         self.started: float | None = None
         self.ended: float | None = None
         self.result = 0  # Kind.FINISHED or Kind.FAILED, once the work is over
         self.end = 0  # the Kind of event that took it from the worker; 0 while it is held
-
-    __init__.earlier_arguments = {"again": "redelivered", "settled": "acked_early"}  # type: ignore[attr-defined]
 
     @property
     def status(self) -> str:
@@ -80,21 +72,6 @@ class Delivery:
         return "crashed" if self.end == Kind.CRASHED else "stopped" if self.end else "running"
 
 
-@earlier_names(
-    answers="record_answer",
-    at_least="least_parallel",
-    busy_until="busy_seconds",
-    dots="done_cost",
-    dropped="lost_deliveries",
-    last="last_done",
-    most="most_held",
-    settles="auto_ack",
-    since="holding_since",
-    takes="start_next",
-    unseen="work_hidden",
-    waits="prefetched",
-    word="status",
-)
 class WorkerRecord:
     """What a worker holds and has done, and so what the broker should have counted for it."""
 

@@ -1,7 +1,6 @@
 """The building blocks of a lesson: predictions, quizzes, management UI questions, self-checks and cards."""
 
 from labkit.clients.program_lookup import lesson_version
-from labkit.earlier_names import earlier_arguments
 from labkit.lesson import cell_hooks  # noqa: F401 - it prepares a notebook's kernel
 from labkit.lesson.cards import card, folded, html_lines
 from labkit.lesson.claims import ClaimError, claims, tested_versions
@@ -9,7 +8,7 @@ from labkit.lesson.management_page import PageQuestion, look, page
 from labkit.lesson.predictions import Prediction, predict
 from labkit.lesson.questions import Question, Questions
 
-version = earlier_arguments(program="command")(lesson_version)
+version = lesson_version
 
 __all__ = [
     "ClaimError",
@@ -27,7 +26,3 @@ __all__ = [
     "tested_versions",
     "version",
 ]
-
-# Names from earlier releases.
-lines = html_lines
-tried = tested_versions

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import html
 
-from labkit.earlier_names import earlier_arguments
-
 _ACCENTS = {
     "right": "#009E73",
     "wrong": "#D55E00",
@@ -15,7 +13,6 @@ _ACCENTS = {
 }
 
 
-@earlier_arguments(look="style", inside="content")
 def card(style: str, title: str, content: str = "") -> str:
     """Return the HTML for a colored box that is readable on a projector, in both the light and the dark theme.
 
@@ -42,7 +39,6 @@ def html_lines(text: str) -> str:
     return f'<div style="white-space:pre-line">{html.escape(text)}</div>' if text else ""
 
 
-@earlier_arguments(look="style", inside="content")
 def folded(style: str, title: str, content: str) -> str:
     """Return the HTML for a collapsed card, which shows only its title until it is clicked.
 

@@ -6,7 +6,6 @@ import html
 from collections.abc import Mapping
 from typing import Any
 
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
@@ -47,7 +46,6 @@ class ClaimError(LabError, AssertionError):
         )
 
 
-@earlier_arguments(holding="statements")
 def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
     """Check a lesson's statements against the measurements, and show the result as one expandable line.
 

@@ -10,7 +10,6 @@ from typing import Any
 from urllib.parse import quote, urlsplit
 
 from labkit import brokers, management
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson.asking import ask
@@ -34,7 +33,6 @@ EXPERIMENT_OVER = (
 _solved: dict[str, str] = {}  # by question: the card for its right answer, for a cell that is run again
 
 
-@earlier_arguments(bench="lab")
 def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
     """Return the title and the URL of a page in the management UI.
 
@@ -193,7 +191,6 @@ class PageQuestion:
         return f"<PageQuestion {self.question!r}>"
 
 
-@earlier_arguments(bench="lab")
 def look(
     lab: Lab,
     question: str,

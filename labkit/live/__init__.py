@@ -16,6 +16,3 @@ from labkit.live.playback import Playback, playback
 from labkit.live.race_view import RaceView
 
 __all__ = ["Playback", "RaceView", "Watch", "export", "playback", "race_films", "race_html", "watch"]
-
-replay = playback  # as notebooks of the first release call it
-Replay = Playback

@@ -10,7 +10,6 @@ from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live import captions
 from labkit.live.dispatch import Dispatch, short_name
-from labkit.live.released import ReleasedPicture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
 from labkit.live.whereabouts import REJECTED, RETRYING, Desk, Whereabouts
@@ -45,7 +44,7 @@ STATUS_WORDS = {"gone": "connection lost", "closed": "stopped", "holding": "", "
 Pace = Callable[[WorkerRecord], tuple[float, float] | None]
 
 
-class Picture(ReleasedPicture):
+class Picture:
     """The picture of a state at ``now``, in seconds of the ledger.
 
     ``sample`` has the broker's latest metrics. ``final`` makes it the resting picture, which shows the result.

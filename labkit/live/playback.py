@@ -8,7 +8,6 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, overload
 
-from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.live import display
 from labkit.live.film import Film
@@ -25,7 +24,6 @@ from labkit.results.run import Run
 SLOWEST, FASTEST = 0.5, 10.0
 
 
-@earlier_names(zero="clock_start")
 class Playback(PlayedRun):
     """A run that is played; ``playback`` makes one.
 

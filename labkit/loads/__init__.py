@@ -9,5 +9,3 @@ __all__ = [
     "COUNTED", "Load", "LoadSampler", "Loads", "Reconciliation", "RunningTotal", "Sample", "expected_loads",
     "reconcile", "total",
 ]  # fmt: skip
-
-Meter = RunningTotal  # its name in an earlier release

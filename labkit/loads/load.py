@@ -10,8 +10,6 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from labkit.earlier_names import earlier_arguments
-
 COUNTED = ("delivered", "acknowledged", "redelivered")  # what channels, queues and the ledger all count
 ALL_COUNTS = (*COUNTED, "unacknowledged", "automatic")  # what queues do not count as well
 
@@ -45,7 +43,6 @@ class Load:
         stale, late = self.stale or other.stale, self.late or other.late
         return replace(self, **sums, stale=stale, late=late, prefetch=max(self.prefetch, other.prefetch))
 
-    @earlier_arguments(figures="counts")
     def agrees(self, other: Load, counts: tuple[str, ...] = COUNTED) -> bool:
         """Return True if these counts are equal in both."""
         return all(getattr(self, count) == getattr(other, count) for count in counts)

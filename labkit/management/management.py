@@ -12,7 +12,6 @@ from dataclasses import replace
 from typing import Any, Protocol
 from urllib.parse import quote
 
-from labkit.earlier_names import earlier_names
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
 from labkit.log import ignoring
 from labkit.management.api_client import ApiClient, NotFoundError
@@ -60,7 +59,6 @@ def of(broker: HasManagement) -> Management:
     return Management(broker.management_urls, *broker.management_credentials, broker.vhost)
 
 
-@earlier_names(no_figures="no_metrics", tab="tab_title", down="down_nodes")
 class Management(ApiClient):
     """The management API at ``url`` for one user and one virtual host. Each thread needs its own: see ``copy``."""
 

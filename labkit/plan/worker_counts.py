@@ -10,7 +10,6 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
-from labkit.earlier_names import earlier_arguments
 from labkit.plan.dispatch import MAX_WORKERS, SAFE_TO_HOLD, Replayed, dispatch
 from labkit.plan.target import Target
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
@@ -174,7 +173,6 @@ class TriedSettings:
             held=float(held / min(self.speeds) if prefetch else (replayed.finished - arrivals).max()),
         )
 
-    @earlier_arguments(least="minimum")
     def fewest(self, prefetch: int | None, minimum: int = 1) -> int | None:
         """Return the smallest number of workers, from ``minimum``, that meets the target; None if none does."""
         most, work = min(MAX_WORKERS, len(self.workload)), self.workload

@@ -11,12 +11,11 @@ from collections.abc import Iterable
 from labkit.compare import Strategy
 from labkit.errors import UsageError
 from labkit.playground.playground import Playground
-from labkit.playground.released import Crew, Happening
 from labkit.playground.scheduled_fault import ScheduledFault, happen
 from labkit.playground.settings import Settings
 from labkit.playground.worker_pool import WorkerPool
 
-__all__ = ["Crew", "Happening", "WorkerPool", "ScheduledFault", "Playground", "Settings", "happen", "show"]
+__all__ = ["WorkerPool", "ScheduledFault", "Playground", "Settings", "happen", "show"]
 
 FIRST_SCENARIO = "uneven"
 

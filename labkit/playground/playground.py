@@ -13,7 +13,6 @@ from typing import Any
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
 from labkit.compare.layout import BrokerFeatures
-from labkit.earlier_names import earlier_names
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab
 from labkit.live import Playback, Watch
@@ -30,7 +29,6 @@ END_TIMEOUT = 120.0  # seconds; the broker may have to restart first
 STOPPED = "Stopped."
 
 
-@earlier_names(replay="playback")
 class Playground:
     """Compares strategies, and injects faults along the way.
 

@@ -12,7 +12,6 @@ from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES, is_endless_pause
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.scenarios import scenario_of
-from labkit.earlier_names import earlier_names
 from labkit.errors import SavedRunError, UsageError
 from labkit.lab.program_launcher import MAX_PROGRAMS
 from labkit.live.faults import FAULTS as TAP_FAULTS
@@ -33,7 +32,6 @@ MIN_DOT = 0.001  # seconds; shorter tasks mostly measure the speed of this machi
 MAX_DOT = 60.0  # seconds
 
 
-@earlier_names(check="validate")
 @dataclass(frozen=True)
 class Settings:
     """The settings of a comparison. ``Settings.for_scenario("flood")`` returns those of a scenario.

@@ -45,11 +45,6 @@ class Failover:
         """Its length in seconds."""
         return self.ended - self.began
 
-    @property
-    def reigns(self) -> tuple[LeaderTerm, ...]:
-        """``terms``, by the name that released notebooks use."""
-        return self.terms
-
     @classmethod
     def of(cls, run: Run) -> Failover:
         """Return the failover of a run; UsageError if fewer than two messages were confirmed."""

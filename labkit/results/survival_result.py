@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from labkit.earlier_names import earlier_names
-
 OUTCOMES = ("kept", "messages lost", "queue lost")
 
 Cell = tuple[str, str]  # a kind of queue, a kind of message
@@ -37,7 +35,6 @@ class SurvivalResult:
         return "kept"
 
 
-@earlier_names(fates="results")
 @dataclass(frozen=True)
 class SurvivalMatrix(Mapping[Cell, SurvivalResult]):
     """The results by queue and message; ``name`` says what happened to the broker.

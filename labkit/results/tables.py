@@ -5,7 +5,6 @@ from __future__ import annotations
 import html
 from dataclasses import dataclass
 
-from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
@@ -57,7 +56,6 @@ _STYLES = {
 }
 
 
-@earlier_names(fate="result")
 @dataclass(frozen=True)
 class Cell:
     """One delivery: the task's label, and the result (a key of the styles)."""
@@ -191,6 +189,3 @@ def _sentence(ledger: Ledger) -> str:
             labels = ", ".join(ledger.label(task_id) for task_id in task_ids[:MOST_CELLS])
             text += f" {name}: {labels}{' …' if len(task_ids) > MOST_CELLS else '.'}"
     return f"{text} {warning(counts)}".rstrip()
-
-
-Table = DeliveryTable  # its name in an earlier release

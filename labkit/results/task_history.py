@@ -212,8 +212,3 @@ def _event_text(event: Event, worker: WorkerRecord | None, held: list[Delivery])
     if kind is Kind.DEAD_LETTERED:
         return f"{name} gives it up: {text}"
     return text
-
-
-# Names that released notebooks use.
-Passport = TaskHistory
-passport = task_history

@@ -10,5 +10,3 @@ from labkit.tap.tapped_connection import TapParameters, TappedConnection
 from labkit.tap.tcp_proxy import TcpProxy
 
 __all__ = ["Tap", "TapParameters", "TappedConnection", "TcpProxy"]
-
-Relay = TcpProxy  # its name in an earlier release

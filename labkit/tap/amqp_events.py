@@ -10,9 +10,6 @@ from pika import spec
 
 from labkit.clients.messages import death_history, fingerprint_of, id_of
 from labkit.management.api_objects import Binding, Exchange, Queue
-from labkit.tap.released import Bound as Bound
-from labkit.tap.released import ExchangeDeclared as ExchangeDeclared
-from labkit.tap.released import queue_settings
 from labkit.words import as_text as text
 
 RETRY_HEADER = re.compile(r"(?i)attempt|retr|error|exception|fail")  # in the name of a header
@@ -90,20 +87,11 @@ class HeartbeatAgreed(NamedTuple):
     heartbeat: int
 
 
-class _QueueDeclared(NamedTuple):
-    queue: str
-    settings: Queue
-
-
-class QueueDeclared(_QueueDeclared):
+class QueueDeclared(NamedTuple):
     """A queue exists; ``settings`` are those that the client gave it."""
 
-    def __new__(cls, queue: str, *values: Any, **named: Any) -> QueueDeclared:
-        """Take the ``settings``, or the earlier arguments that ``released.queue_settings`` lists."""
-        settings = values[0] if values else named.get("settings")
-        if not isinstance(settings, Queue):
-            settings = queue_settings(queue, *values, **named)
-        return super().__new__(cls, queue, settings)
+    queue: str
+    settings: Queue
 
 
 class QueueEmptied(NamedTuple):

@@ -136,6 +136,3 @@ def _without_directory(name: str, java: bool) -> str:
     """Return a script without its directory, or a Java class without its package."""
     name = Path(name).name
     return name if not java or name.endswith((".jar", ".java", ".war")) else name.rpartition(".")[2]
-
-
-called = name_of_command  # its earlier name

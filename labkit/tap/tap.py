@@ -11,7 +11,6 @@ from typing import Any
 import pika
 
 from labkit import checks
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
@@ -23,7 +22,6 @@ from labkit.tap.fault_steps import Struck, check_rate, checked_step
 from labkit.tap.missing_tasks import DepthCheck
 from labkit.tap.names import ClientProgram, program_on_port
 from labkit.tap.proxied_connection import EventListener, ProxiedConnection
-from labkit.tap.released import with_bindings
 from labkit.tap.tapped_connection import TapParameters, TappedConnection
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tap.traffic_recorder import TrafficRecorder
@@ -47,8 +45,6 @@ class Tap(TcpProxy):
     ``heartbeat``    seconds that are proposed to clients instead of what the broker proposes
     ``vhosts``       other virtual hosts that clients get, by the one that they ask for
     ``topology``     returns the broker's queues, exchanges and bindings: some were declared elsewhere, or have a policy
-    ``bindings``     the earlier form of ``topology``: returns the same as events (see ``released``)
-    ``dead_letters`` ``dead_letters(queue)`` is True if a queue has a dead-letter exchange that ``topology`` omits
 
     Faults strike the connections of one ``name``, or all, and return how many that were; UsageError if no connection
     has that name. ``struck`` lists them. https://www.rabbitmq.com/docs/connections
@@ -65,8 +61,6 @@ class Tap(TcpProxy):
         concurrency: int | None = None,
         queues: Iterable[str] = (),
         topology: Callable[[], Topology] = Topology,
-        bindings: Callable[[], Iterable[Any]] = tuple,
-        dead_letters: Callable[[str], bool] = lambda _: False,
         certificate: ssl.SSLContext | None = None,
         on_bytes: Callable[[bytes], object] | None = None,
         on_event: EventListener | None = None,
@@ -83,8 +77,7 @@ class Tap(TcpProxy):
         self._recorder = TrafficRecorder(
             ledger, parallel=concurrency, queues=self.only, request_topology=self._request_topology
         )
-        self._recorder.queues.has_dead_letter_policy = dead_letters
-        self._read_topology = lambda: with_bindings(topology(), bindings())
+        self._read_topology = topology
         self._topology_read = 0.0  # when it was read last, by the loop's clock
         self._topology_request: asyncio.Task[None] | None = None
         self.update_topology()
@@ -139,7 +132,6 @@ class Tap(TcpProxy):
         found = self.call(lambda: [TappedConnection.of(one) for one in self.open_connections])
         return sorted(found, key=lambda one: one.name)
 
-    @earlier_arguments(tags="consumer_tags")
     def worker(self, consumer_tags: Iterable[str]) -> str | None:
         """Return the name in the ledger of the client with one of these consumer tags; None if there is none."""
         wanted = set(consumer_tags)
@@ -305,6 +297,3 @@ class Tap(TcpProxy):
 
     def __repr__(self) -> str:
         return f"<Tap at {LOOPBACK}:{self.port}>"
-
-
-Tap.__init__ = earlier_arguments(hears="on_bytes", at_once="concurrency")(Tap.__init__)  # type: ignore[method-assign]

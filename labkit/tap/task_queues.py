@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from fnmatch import fnmatchcase
 
 from labkit.management.api_objects import Queue
@@ -27,9 +27,6 @@ class TaskQueues:
         self.topology = Topology()
         self.left_out: dict[str, str] = {}  # queues in use that hold no tasks, and why not
         self.only = tuple(only)
-        self.has_dead_letter_policy: Callable[[str], bool] = lambda _: (
-            False
-        )  # asked if the topology shows none
         self._reply_queues: set[str] = set()  # named in a message's reply_to
         self._routing_keys: dict[str, set[str]] = {}  # of the messages that exchanges routed to the queue
         self._holds_tasks: dict[str, bool] = {}  # decided, until something new is known of the queue
@@ -86,9 +83,7 @@ class TaskQueues:
     def dead_letters(self, queue: str) -> bool:
         """Return True if a message that is rejected in this queue is dead-lettered."""
         known = self.topology.queues.get(queue)
-        if known is not None and known.dead_letter_exchange is not None:
-            return True
-        return self.has_dead_letter_policy(queue)
+        return known is not None and known.dead_letter_exchange is not None
 
     def deleted_with(self, queue: str) -> str:
         """Return when RabbitMQ deletes the queue by itself; "" if it does not."""

@@ -16,7 +16,6 @@ import pika
 
 from labkit import checks
 from labkit.brokers.connection import NodeParameters, check_parameters, every_node
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import BrokerDownError, PortTakenError, UsageError, WaitTimeoutError
 from labkit.log import ignoring, logger
 from labkit.setup.ports import LOOPBACK
@@ -38,7 +37,6 @@ class _Refusal(asyncio.Protocol):
 
 
 @checks.known_settings(ProxiedConnection)
-@earlier_names(ask="call", seconds=lambda proxy: proxy._options["delay"], wires="open_connections")
 class TcpProxy:
     """Forward connections to the broker of ``parameters``, with ``delay`` seconds more latency each way.
 
@@ -47,7 +45,6 @@ class TcpProxy:
 
     _decodes = False  # True: it decodes what passes, and so speaks TLS with a broker that wants that
 
-    @earlier_arguments(seconds="delay")
     def __init__(
         self,
         parameters: pika.connection.Parameters,
@@ -135,7 +132,6 @@ class TcpProxy:
             found.ssl_options = pika.SSLOptions(tls.context, tls.server_hostname or parameters.host)
         return found
 
-    @earlier_arguments(question="function")
     def call(self, function: Callable[[], Result], timeout: float = START_TIMEOUT) -> Result:
         """Call the function in the proxy's thread and return its result; WaitTimeoutError after ``timeout`` seconds."""
         future: Future[Result] = Future()
@@ -251,6 +247,3 @@ class TcpProxy:
             with ignoring(OSError):
                 return await connect(node)
         return await connect(last)
-
-
-TcpProxy.__init__ = earlier_arguments(hears="on_bytes")(TcpProxy.__init__)  # type: ignore[method-assign]

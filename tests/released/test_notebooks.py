@@ -14,8 +14,8 @@ from support import kernels
 from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
+from labkit.compat.exercises import _raise_closures_once
 from labkit.exercises import lesson_10
-from labkit.exercises.released import _raise_closures_once
 
 
 def is_run_elsewhere(commit, lesson):

@@ -48,7 +48,7 @@ def broken_calls(name, before, now):
         return now["renamed"].get(parameter, parameter)
 
     for keyword in (*before["keywords"], *before["renamed"]):
-        if current(keyword) not in now["keywords"]:
+        if current(keyword) not in (*now["keywords"], *now["restored"]):
             yield f"{name}({keyword}=)"
     for position, parameter in enumerate(before["positional"]):
         moved = now["positional"][position : position + 1] != [current(parameter)]

@@ -58,6 +58,7 @@ def parameters(function, *, is_method=False):
         "keywords": [parameter.name for parameter in named if parameter.kind != parameter.POSITIONAL_ONLY],
         "required": [parameter.name for parameter in named if parameter.default is parameter.empty],
         "renamed": getattr(function, "earlier_arguments", {}),
+        "restored": getattr(function, "removed_arguments", ()),
     }
 
 

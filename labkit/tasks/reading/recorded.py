@@ -11,7 +11,6 @@ import numpy as np
 import numpy.typing as npt
 
 from labkit import checks
-from labkit.earlier_names import earlier_arguments
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.task import MAX_COST, Task, timed
@@ -45,7 +44,6 @@ class RecordedWorkload(Sequence[Task]):
     stand_in_share: float = 0.0
     waits: Seconds | None = None
 
-    @earlier_arguments(times="factor")
     def faster(self, factor: float) -> RecordedWorkload:
         """Return the workload ``factor`` times as fast: ``faster(20)`` turns a minute into 3 s."""
         checks.number("factor", factor, above=0)

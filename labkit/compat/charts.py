@@ -11,9 +11,10 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Rectangle
 from matplotlib.text import Text
 
+from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import GREY, INK
 from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, width_of
-from labkit.earlier_names import earlier_names
+from labkit.compat.aliases import adds_to, replaces
 
 MARGIN = 0.22  # inches around everything
 TITLE_GAP = 0.12  # inches between the title and the body
@@ -37,18 +38,24 @@ class _Sentence(str):
         return self.write(*args, **options)
 
 
-def _sentence(chart: Any) -> _Sentence:
-    sentence = _Sentence(chart.sentence)
-    sentence.write = functools.partial(Figure.text, chart)
-    return sentence
+@adds_to(Style)
+class _Style:
+    key_width = property(key_width)
 
 
-@earlier_names(text=_sentence)
-class ManualLayout(Figure):
+@adds_to(Chart)
+class _ManualLayout(Figure):
     """The part of ``Chart`` that draws at fixed positions, measured in inches from the bottom left corner."""
 
-    _heading: Text  # set by ``Chart``
+    sentence: str
+    _heading: Text
     _body_height: float | None = None  # None if matplotlib lays out the chart
+
+    @property
+    def text(self) -> _Sentence:  # type: ignore[override]
+        sentence = _Sentence(self.sentence)
+        sentence.write = functools.partial(Figure.text, self)
+        return sentence
 
     @property
     def body(self) -> tuple[float, float, float, float]:
@@ -114,3 +121,34 @@ class ManualLayout(Figure):
             label_x = x + style.key_box + KEY_LABEL_GAP
             self.text_at(label_x, y + KEY_BOX_HEIGHT / 2, style.label, verticalalignment="center", color=INK)
             x += key_width(style)
+
+
+@replaces(Chart, "__init__", "body")
+def _create(create: Callable[..., None], chart: _ManualLayout, /, *args: Any, **options: Any) -> None:
+    """Accept ``body``, the height below the title in inches, also as the third positional argument."""
+    body = args[2] if len(args) > 2 else options.pop("body", None)
+    create(chart, *args[:2], **options)
+    if body is not None:
+        chart._fix_body(body)
+
+
+@replaces(Chart, "titled")
+def _titled(titled: Callable[..., Chart], chart: _ManualLayout, title: str) -> Chart:
+    result = titled(chart, title)
+    chart._pin_heading()
+    return result
+
+
+@replaces(Chart, "key", "left", "bottom")
+def _key(
+    key: Callable[..., None],
+    chart: _ManualLayout,
+    entries: Iterable[Any],
+    left: float | None = None,
+    bottom: float = 0.0,
+) -> None:
+    """Accept the position of the key in the body, in inches."""
+    if left is None:
+        key(chart, entries)
+    else:
+        chart._key_at(entries, left, bottom)

@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
+from labkit.compat.aliases import adds_to
+from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, WorkerRow
 from labkit.live.scene_text import scene_text, still
 
 
-class ReleasedPicture(ABC):
+@adds_to(Picture)
+class _SceneViews:
     """Views of a picture's scene."""
 
     state: RunState
-
-    @abstractmethod
-    def scene(self) -> Scene:
-        """Return the picture as plain data."""
+    scene: Callable[[], Scene]
 
     @property
     def counts(self) -> list[int]:
