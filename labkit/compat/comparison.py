@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 from labkit.compare.saving import save
@@ -13,9 +14,9 @@ from labkit.results.strategy_result import Result
 
 @adds_to(Comparison)
 class _Saving:
-    def save(self: Any, *args: Any, **options: Any) -> Any:
+    def save(self: Any, directory: str | Path) -> list[Path]:
         """Call ``labkit.compare.save`` with this comparison."""
-        return save(self, *args, **options)
+        return save(self, directory)
 
 
 @adds_to(Result)
