@@ -1,4 +1,4 @@
-# The lab with a RabbitMQ of its own, for one learner: for `docker run`, Binder and JupyterHub on Kubernetes.
+# A single-learner image of the lab, with its own RabbitMQ. Use it with `docker run`, Binder or JupyterHub on Kubernetes.
 FROM debian:bookworm-slim
 RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates git procps python3 python3-venv \
@@ -11,7 +11,7 @@ ENV JUPYTER_PATH=/home/$NB_USER/lab/labkit/setup/jupyter JUPYTER_CONFIG_PATH=/ho
 COPY --chown=$NB_UID . /home/$NB_USER/lab
 USER $NB_USER
 WORKDIR /home/$NB_USER/lab
-# The first start fetches the packages and RabbitMQ. A hub runs jupyterhub's program in place of CMD.
+# Starting the broker once downloads the packages and RabbitMQ. A hub runs the jupyterhub package's program instead of CMD.
 RUN python3 -m labkit broker start \
  && python3 -m labkit broker stop \
  && python3 -m pip install --no-cache-dir jupyterhub \

@@ -1,36 +1,37 @@
-# The lab's broker in a container, for people who have Docker (Compose 2.23.1 or newer):
+# Runs the lab's broker in a container. You need Docker with Compose 2.23.1 or later.
 #
-#   docker compose up --wait            start it; then amqp://guest:guest@localhost and http://localhost:15672
+#   docker compose up --wait            start it, at amqp://guest:guest@localhost and http://localhost:15672
 #   docker compose stop                 stop it gracefully; its queues are kept
-#   docker compose kill                 end it as a crash would
-#   docker compose down --volumes       delete it with its messages
+#   docker compose kill                 kill it, to simulate a crash
+#   docker compose down --volumes       delete it, along with its messages
 #
-# And a cluster of three nodes, which need each other to start (lesson 09). Commands without its profile do not affect it:
+# This file also defines the three-node cluster for lesson 09, whose nodes have to be started together. Commands
+# without the "cluster" profile don't affect it.
 #
 #   docker compose -p rabbitmq-lab-cluster up --wait rabbitmq-a rabbitmq-b rabbitmq-c
 #   docker compose -p rabbitmq-lab-cluster --profile cluster stop
 #   docker compose -p rabbitmq-lab-cluster --profile cluster down --volumes
 #
-# Variables, each with its default:
+# Environment variables and their defaults:
 #
-#   RABBITMQ_IMAGE=rabbitmq:4.3-management   any -management image from 3.10 on; before you change to an older one, delete
-#                                            the broker: the older one cannot read its data
-#   LABKIT_AMQP_PORT=5672                    ports of this machine, on loopback only
+#   RABBITMQ_IMAGE=rabbitmq:4.3-management   any -management image, 3.10 or later; delete the broker before you switch
+#                                            to an older version, which can't read the newer version's data
+#   LABKIT_AMQP_PORT=5672                    the ports on the host, published on loopback only
 #   LABKIT_MANAGEMENT_PORT=15672
 #   LABKIT_PROMETHEUS_PORT=15692
-#   LABKIT_PERMIT_TRANSIENT=true             false: refuse non-durable queues, as RabbitMQ 4.3 does by default;
-#                                            takes effect with `docker compose up --wait --force-recreate`
-#   LABKIT_AMQP_PORT_A=6172                  the same for the cluster's nodes, _A, _B and _C
+#   LABKIT_PERMIT_TRANSIENT=true             set to false to refuse non-durable queues, as RabbitMQ 4.3 does by default;
+#                                            apply the change with `docker compose up --wait --force-recreate`
+#   LABKIT_AMQP_PORT_A=6172                  the ports of the cluster's nodes, with the suffix _A, _B or _C
 #   LABKIT_MANAGEMENT_PORT_A=16172
 #   LABKIT_PROMETHEUS_PORT_A=16192
-#   COMPOSE_PROJECT_NAME=rabbitmq-lab        another name is another broker, with a volume of its own
+#   COMPOSE_PROJECT_NAME=rabbitmq-lab        a different name gives you a separate broker with its own volume
 
 name: ${COMPOSE_PROJECT_NAME:-rabbitmq-lab}
 
 x-rabbitmq: &rabbitmq
   image: ${RABBITMQ_IMAGE:-rabbitmq:4.3-management}
   healthcheck:
-    # AMQP is the last thing that RabbitMQ opens. (rabbitmq-diagnostics would cost a second of CPU each time.)
+    # RabbitMQ opens its AMQP port last. Using rabbitmq-diagnostics would cost a second of CPU time per check.
     test: [CMD, bash, -c, exec 3<>/dev/tcp/127.0.0.1/5672]
     interval: 2s
     timeout: 5s
@@ -52,7 +53,7 @@ x-node: &node
       target: /etc/rabbitmq/enabled_plugins
 
 x-unbound: &unbound
-  # By default each node binds its threads to cores, and most work of all nodes is then done by the first core.
+  # By default, each node binds its threads to specific cores, so the first core ends up doing most of the work.
   RABBITMQ_SCHEDULER_BIND_TYPE: u
 
 x-cookie: &cookie
@@ -62,7 +63,7 @@ x-cookie: &cookie
 services:
   rabbitmq:
     <<: *rabbitmq
-    # RabbitMQ stores its data under the node's name, which has the host's name in it.
+    # RabbitMQ stores its data under the node's name, which includes the host name.
     hostname: rabbitmq-lab
     environment: *unbound
     ports:
@@ -123,8 +124,8 @@ volumes:
 
 configs:
   rabbitmq.conf:
-    # The same as for a private node (labkit/brokers/node_config.py): statistics of the management API that are
-    # about a second old. All three retention policies must be there.
+    # As on a private node (labkit/brokers/node_config.py), these settings keep the management API's statistics about
+    # a second old. All three retention policies are required.
     content: |
       collect_statistics_interval = 1000
       management.sample_retention_policies.global.minute = 5
@@ -140,10 +141,10 @@ configs:
       cluster_formation.classic_config.nodes.2 = b@rabbitmq-b
       cluster_formation.classic_config.nodes.3 = c@rabbitmq-c
   enabled_plugins:
-    # The two that the image enables, and the consistent-hash exchange, which every image ships.
+    # The two plugins that the image enables by default, plus the consistent-hash exchange, which every image ships.
     content: |
       [rabbitmq_management,rabbitmq_prometheus,rabbitmq_consistent_hash_exchange].
   advanced.config:
-    # Not in rabbitmq.conf, because a RabbitMQ that does not know these settings refuses to boot with them there.
+    # These settings aren't in rabbitmq.conf, because a RabbitMQ version that doesn't know them would refuse to boot.
     content: |
       [{rabbit, [{permit_deprecated_features, #{transient_nonexcl_queues => ${LABKIT_PERMIT_TRANSIENT:-true}}}, {consumer_disconnected_timeout, 1000}, {quorum_tick_interval, 500}]}].

@@ -25,9 +25,9 @@ OF_KERNELS = (
     "ipykernel.kernelapp, ipykernel.debugger, anywidget, pandas, labkit.setup.fast_jupyter, jupyterlab.labapp"
 )
 MORE = """
-These were the quick tests. For more:
-  python3 -m labkit test --all          everything, about 18 minutes on two cores
-  python3 -m labkit test tests/ledger   one folder, file or test; takes every argument of pytest"""
+Those were the quick tests. To run more:
+  python3 -m labkit test --all          everything (about 18 minutes on two cores)
+  python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
 
 
 def run(args):
@@ -78,7 +78,7 @@ def default_files():
 def compile_once():
     """In a fresh clone, import what the tests need: otherwise each of their processes compiles it at the same time."""
     if not (ROOT / "tests" / "tasks" / "__pycache__").exists():
-        say("Compiling the tests and their packages, once…")
+        say("Compiling the tests and their packages (first time only)…")
         parts = (["-m", "pytest", "--collect-only"], ["-c", f"import {OF_KERNELS}"])
         quietly = {"cwd": ROOT, "stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         for child in [subprocess.Popen([sys.executable, *part], **quietly) for part in parts]:

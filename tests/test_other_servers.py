@@ -72,10 +72,10 @@ def test_producers_and_workers_end_with_an_error_if_the_server_is_no_broker(case
 )
 def test_a_lab_does_not_open_if_the_broker_refuses_access(broker, url, error):
     with pytest.raises(error):
-        Lab("bad-input-2", broker=RemoteBroker(url.format(broker.address())), say=lambda _: None)
+        Lab("bad-input-2", broker=RemoteBroker(url.format(broker.address())), on_progress=lambda _: None)
 
 
 def test_a_lab_does_not_open_if_the_management_api_is_broken(broker):
     """tests/management has all ways in which it can be broken."""
-    with Server(cut_off) as broken, pytest.raises(ManagementError, match="cut off"):
-        Lab("bad-input-2", broker=RemoteBroker(broker.amqp_url, broken.url), say=lambda _: None)
+    with Server(cut_off) as broken, pytest.raises(ManagementError, match="was interrupted"):
+        Lab("bad-input-2", broker=RemoteBroker(broker.amqp_url, broken.url), on_progress=lambda _: None)

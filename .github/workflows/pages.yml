@@ -1,4 +1,4 @@
-# The course as a website, on GitHub Pages: docs/website.md.
+# Publishes the course as a website on GitHub Pages. See docs/website.md.
 name: Website
 
 on:
@@ -29,7 +29,7 @@ jobs:
           python-version: "3.13"
       - run: python -m labkit site --yes --repository "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         env:
-          LABKIT_BROKER: node # several, so that lessons run at the same time
+          LABKIT_BROKER: node # private nodes let several lessons run at the same time
       - uses: actions/upload-pages-artifact@v5
         with:
           path: site

@@ -48,8 +48,8 @@ jobs:
         env:
           LABKIT_BROKER: ${{ matrix.broker }}
 
-  # Private nodes from earlier releases keep RabbitMQ 3.10. Each change runs the core claims on it, and each night
-  # everything that needs a broker.
+  # Private nodes from earlier releases keep RabbitMQ 3.10. The core tests run on it for every change, and all the tests
+  # that need a broker run on it every night.
   rabbitmq-3-10:
     name: RabbitMQ 3.10
     runs-on: ubuntu-24.04

@@ -141,10 +141,10 @@ class Broker(ABC):
         """Return True if this node answers a client with an AMQP greeting."""
         return self.greeting(node) is not None
 
-    def _not_ours(self, action: str, because: str = "", do: str = "") -> NotOurBrokerError:
+    def _not_ours(self, action: str, details: str = "", do: str = "") -> NotOurBrokerError:
         return NotOurBrokerError(
-            f"The lab cannot {action} the broker at {self.address()}: it runs elsewhere{because}.",
-            do=do or "Ask its administrator; or unset LABKIT_AMQP_URL to use a broker of your own.",
+            f"The lab can't {action} the broker at {self.address()}, because it runs elsewhere.{details}",
+            do=do or "Ask its administrator, or unset LABKIT_AMQP_URL to use the lab's own broker.",
         )
 
     # ---- addresses ----------------------------------------------------------------------------
@@ -243,8 +243,8 @@ class Broker(ABC):
             found = pika.URLParameters(self.addresses[node].amqp)
         except (ValueError, TypeError, AttributeError, ArithmeticError, SyntaxError, OSError) as error:
             raise UsageError(  # pika's own message may contain the password
-                "The address in LABKIT_AMQP_URL has something in it that pika does not understand.",
-                do="Set it like this, with user and password or without: amqp://user:password@host:5672/%2F.",
+                "pika can't parse the URL in LABKIT_AMQP_URL.",
+                do="Use the form amqp://user:password@host:5672/%2F. The username and password are optional.",
             ) from error
         from_url = ("host", "port", "credentials", "ssl_options", "heartbeat")
         settings = {setting: getattr(found, setting) for setting in from_url} | {
@@ -337,10 +337,10 @@ class Broker(ABC):
             or connection.wait_until_closed(parameters, time.monotonic() + STABLE_FOR)
         ):
             if time.monotonic() > deadline:
-                what = "was stopped and not started again" if stopped else "was not restarted"
+                what = "stopped, but didn't come back" if stopped else "wasn't restarted"
                 raise WaitTimeoutError(
                     f"The broker at {self.address()} {what} within {timeout:.0f} s.",
-                    do="Restart it (or have it restarted), and run this again.",
+                    do="Run this again, and restart the broker (or ask its administrator to) while the lab is waiting.",
                     limit=timeout,
                 )
             time.sleep(0.1)

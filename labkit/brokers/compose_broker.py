@@ -37,7 +37,9 @@ class ComposeBroker(LocalBroker):
     """The container of ``compose.yaml``, or its ``cluster`` of three. It may have been started by hand."""
 
     kind = "compose"
-    _start_empty = "If it has data of a newer RabbitMQ, `docker compose down --volumes` deletes the data."
+    _start_empty = (
+        "If a newer RabbitMQ wrote the broker's data, delete it with `docker compose down --volumes`."
+    )
     _running_interval = 1.0
 
     def __init__(
@@ -143,7 +145,7 @@ class ComposeBroker(LocalBroker):
         if tuple(map(int, re.findall(r"\d+", output)[:3])) < OLDEST_COMPOSE:
             raise EngineError(
                 f"Docker Compose {output.strip()} is too old for compose.yaml.",
-                do=f"Update Docker: Compose {'.'.join(map(str, OLDEST_COMPOSE))} or newer is needed.",
+                do=f"Update Docker. The lab needs Compose {'.'.join(map(str, OLDEST_COMPOSE))} or later.",
             )
 
     def fetch_image(self, *, timeout: float = PULL_TIMEOUT, on_progress: ProgressCallback = print) -> None:
@@ -151,7 +153,7 @@ class ComposeBroker(LocalBroker):
         with ignoring(EngineError):
             docker("image", "inspect", "--format", "{{.Id}}", self.image)
             return
-        on_progress(f"Downloading the image {self.image} (about 100 MB, once) ...")
+        on_progress(f"Downloading the image {self.image} (about 100 MB, first time only)…")
         began = time.monotonic()
         try:
             docker("pull", "--quiet", self.image, timeout=timeout)
@@ -159,9 +161,9 @@ class ComposeBroker(LocalBroker):
             raise ImageMissingError(
                 f"The image {self.image} is not on this machine and could not be downloaded"
                 f" ({last_line(str(error.__cause__ or error.what))}).",
-                do="Check the internet connection and RABBITMQ_IMAGE, or bring the image with `docker load`.",
+                do="Check your internet connection and RABBITMQ_IMAGE, or import the image with `docker load`.",
             ) from error
-        on_progress(f"The image was downloaded ({time.monotonic() - began:.0f} s).")
+        on_progress(f"Downloaded the image in {time.monotonic() - began:.0f} s.")
 
     # ---- for LocalBroker ----------------------------------------------------------------------
 
@@ -208,8 +210,8 @@ class ComposeBroker(LocalBroker):
             message = str(error.__cause__ or error)
             if "already allocated" in message or "address already in use" in message:
                 raise PortTakenError(
-                    f"A port that the container needs was taken by another program ({last_line(message)}).",
-                    do="Close it, or set LABKIT_AMQP_PORT or LABKIT_MANAGEMENT_PORT to another port.",
+                    f"Another program is using a port that the container needs ({last_line(message)}).",
+                    do="Close that program, or set LABKIT_AMQP_PORT or LABKIT_MANAGEMENT_PORT to another port.",
                 ) from error
             raise BrokerStartError(
                 f"The RabbitMQ container could not be started: {last_line(message)}", do=self._start_empty

@@ -21,15 +21,16 @@ LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"
 QUEUE_NAME = re.compile(r"queue '(.*)' in vhost '")
 # Why the broker closes a channel or an open connection: the code and the words of its reply, and the lab's error.
 REFUSALS: tuple[tuple[int, str, type[BrokerError], str, str], ...] = (
-    (404, "NOT_FOUND - no exchange", errors.ExchangeMissingError, "The broker says",
+    (404, "NOT_FOUND - no exchange", errors.ExchangeMissingError, "The broker can't find the exchange",
      "Declare the exchange first, or check its name."),
-    (404, "", errors.QueueMissingError, "The broker says", "Declare it first, or check its name."),
-    (406, "inequivalent arg", errors.QueueMismatchError, "The queue exists with other settings",
-     "Declare it as it is, take another name, or delete it first."),
-    (541, "deprecated", errors.FeatureRefusedError, "This RabbitMQ refuses a deprecated feature",
-     "Declare the queue durable or exclusive, or permit the feature in the broker's configuration."),
-    (403, "", errors.AccessRefusedError, "The broker refuses",
-     "Ask the broker's administrator for the permission (to configure, write or read)."),
+    (404, "", errors.QueueMissingError, "The broker can't find the queue",
+     "Declare the queue first, or check its name."),
+    (406, "inequivalent arg", errors.QueueMismatchError, "The queue already exists with different settings",
+     "Declare it with the same settings, use another name, or delete it first."),
+    (541, "deprecated", errors.FeatureRefusedError, "This RabbitMQ doesn't permit a deprecated feature",
+     "Declare the queue as durable or exclusive, or permit the feature in the broker's configuration."),
+    (403, "", errors.AccessRefusedError, "The broker denied access",
+     "Ask the broker's administrator for the missing permission (configure, write or read)."),
 )  # fmt: skip
 
 
@@ -56,8 +57,9 @@ def _refused_connection(
     where, facts = _address(parameters), _facts(root, parameters)
     if isinstance(root, pika.exceptions.ConnectionBlockedTimeout):
         return errors.ResourceAlarmError(
-            "The broker blocks publishing because its disk or its memory runs low.",
-            do="Free some disk space (RabbitMQ resumes by itself), or see `python3 -m labkit doctor`.",
+            "The broker is blocking publishers because it is low on disk space or memory.",
+            do="Free up some disk space or memory, and RabbitMQ will resume automatically."
+            " For details, run `python3 -m labkit doctor`.",
             **facts,
         )
     facts["setting"] = "LABKIT_AMQP_URL"
@@ -67,9 +69,9 @@ def _refused_connection(
     ):
         user = getattr(getattr(parameters, "credentials", None), "username", "")
         return errors.AccessRefusedError(
-            f"The broker at {where} refuses the user {user!r} with this password.",
-            do="Check the user and the password in LABKIT_AMQP_URL"
-            + (" (guest may log in from the broker's own machine only)." if user == "guest" else "."),
+            f"The broker at {where} refused the login for user {user!r}.",
+            do="Check the username and password in LABKIT_AMQP_URL"
+            + (" (guest can only log in from the broker's own machine)." if user == "guest" else "."),
             **facts | {"reply_code": 403},
         )
     # The name of the virtual host may also be too long for AMQP.
@@ -79,7 +81,7 @@ def _refused_connection(
     ):
         vhost = getattr(parameters, "virtual_host", "")
         return errors.VirtualHostError(
-            f"The broker at {where} has no virtual host {vhost!r}, or this user may not enter it.",
+            f"The broker at {where} has no virtual host {vhost!r}, or this user doesn't have access to it.",
             do="Check the path at the end of LABKIT_AMQP_URL (%2F stands for the default virtual host /).",
             **facts | {"reply_code": 530},
         )
@@ -95,13 +97,14 @@ def _refused_operation(root: BaseException, parameters: pika.connection.Paramete
     if code:
         return BrokerError(
             f"The broker closed the connection or the channel: {code} {text}.",
-            do="Fix what it names; `python3 -m labkit broker logs` may say more.",
+            do="Fix the problem it reports. For more details, run `python3 -m labkit broker logs`.",
             **_facts(root, parameters),
         )
     if isinstance(root, (pika.exceptions.ShortStringTooLong, pika.exceptions.UnsupportedAMQPFieldException)):
         return errors.UsageError(
-            f"AMQP cannot carry this: {str(root)[:80]}.",
-            do="Names have at most 255 bytes; arguments and headers are strings, numbers, lists and dictionaries.",
+            f"AMQP can't encode this value: {str(root)[:80]}.",
+            do="Keep names to 255 bytes or fewer. In arguments and headers, use strings, numbers, lists and"
+            " dictionaries.",
         )
     return None
 
@@ -113,17 +116,17 @@ def _no_connection(root: BaseException, parameters: pika.connection.Parameters |
     where = _address(parameters)
     facts: dict[str, Any] = {"address": where, "setting": "LABKIT_AMQP_URL"}
     if isinstance(root, (socket.gaierror, UnicodeError)):
-        what = f"There is no machine of this name: {parameters.host}."
-        do = "Check the host in LABKIT_AMQP_URL, and the network."
+        what = f"The host name {parameters.host} can't be resolved."
+        do = "Check the host name in LABKIT_AMQP_URL, and your network connection."
     elif isinstance(root, ssl.SSLCertVerificationError):
         facts["setting"] = "LABKIT_CA"
-        what = f"The certificate of {where} is refused: {why_refused(root)}."
+        what = f"The certificate of {where} was rejected: {why_refused(root)}."
         do = (
-            "If an authority of your own signed it, set LABKIT_CA to that authority's file; and use a host name that"
-            " the certificate has."
+            "If your own certificate authority (CA) signed it, set LABKIT_CA to the CA's certificate file. Also make"
+            " sure that you connect with a host name that the certificate lists."
         )
     elif isinstance(root, ssl.SSLError):
-        what = f"{where} does not speak TLS as it should ({root.reason or root})."
+        what = f"The TLS handshake with {where} failed ({root.reason or root})."
         do = "Use amqp:// instead of amqps://, or check the port and the broker's certificate."
     else:
         return _wrong_server(parameters, where, facts)
@@ -134,28 +137,28 @@ def _wrong_server(parameters: pika.connection.Parameters, where: str, facts: dic
     """Ask the address what it is, and explain."""
     answer = first_bytes(parameters) if parameters.ssl_options is None else b"AMQP"
     if answer is None:
-        return BrokerDownError(f"No broker answers at {where}.", do=_how_to_start(), address=where)
+        return BrokerDownError(f"No broker is listening at {where}.", do=_how_to_start(), address=where)
     if not answer:  # a web server waits for a complete request
         answer = first_bytes(parameters, hello=HTTP_REQUEST) or b""
     if not answer:
-        what = f"Something accepts connections at {where} but does not answer as a broker."
+        what = f"Something is accepting connections at {where}, but it isn't responding like a broker."
         return BrokerDownError(
-            what, do="Wait if the broker is just starting; otherwise check the port.", **facts
+            what, do="If the broker is still starting, wait a moment. Otherwise, check the port.", **facts
         )
     if answer[:2] == b"\x15\x03":
         return BrokerDownError(
             f"{where} expects an encrypted connection (TLS).",
-            do="Use amqps:// instead of amqp:// in LABKIT_AMQP_URL, or the port without TLS (5672).",
+            do="Use amqps:// instead of amqp:// in LABKIT_AMQP_URL, or connect to the non-TLS port (5672).",
             **facts,
         )
     if not answer.startswith((b"\x01", b"AMQP")):
         program = "a web server" if answer.startswith((b"HTTP", b"<")) else "another program"
         return errors.PortTakenError(
-            f"At {where} answers {program}, not RabbitMQ.",
-            do="Check the port (AMQP is 5672, 15672 is the management page), or close that program.",
+            f"Found {program} at {where} instead of RabbitMQ.",
+            do="Check the port (5672 is for AMQP, 15672 for the management UI), or close that program.",
             **facts,
         )
-    what = f"The connection to the broker at {where} was lost, or closed during the handshake."
+    what = f"The connection to the broker at {where} was lost, or was closed during the handshake."
     return BrokerDownError(what, do=_how_to_start(), address=where)
 
 
@@ -191,5 +194,5 @@ def _address(parameters: pika.connection.Parameters | None) -> str:
 
 def _how_to_start() -> str:
     if os.environ.get("LABKIT_AMQP_URL"):
-        return "Check the address in LABKIT_AMQP_URL, and that the broker runs there."
-    return "Start it with `python3 -m labkit broker start`."
+        return "Check the address in LABKIT_AMQP_URL, and make sure that the broker is running there."
+    return "Start the broker with `python3 -m labkit broker start`."

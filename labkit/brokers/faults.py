@@ -56,8 +56,8 @@ def memory_alarm(broker: Broker, seconds: float = 10.0) -> Iterator[float]:
     checks.number("seconds", seconds, above=0, unit="seconds")
     if not isinstance(broker, LocalBroker) or seconds > LONGEST:
         raise UsageError(
-            "An alarm blocks everybody who publishes.",
-            do=f"Raise it on the lab's own broker, for {LONGEST:.0f} seconds at most.",
+            "A memory alarm blocks every publisher on the broker.",
+            do=f"Raise it only on the lab's own broker, and for at most {LONGEST:.0f} seconds.",
         )
     queue = f"labkit-alarm-{uuid.uuid4().hex}"
     connection = connect(broker.parameters("alarm", heartbeat=0))
@@ -103,8 +103,8 @@ def cut_off(broker: Broker, node: str) -> Iterator[None]:
     """
     if not isinstance(broker, LocalBroker):
         raise UsageError(
-            "The lab does not partition a cluster that it has not started.",
-            do="Unset LABKIT_AMQP_URL to use a cluster of your own.",
+            "The lab can only partition a cluster that it started itself.",
+            do="Unset LABKIT_AMQP_URL to use the lab's own cluster.",
         )
     broker.select_nodes(node)
     mnesia = broker.ctl("eval", "whereis(mnesia_sup).", node=node, timeout=CTL_LIMIT).strip()

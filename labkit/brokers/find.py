@@ -64,8 +64,8 @@ def find(
     secret = secret_requested()
     if secret and forced == "compose":
         raise UsageError(
-            "LABKIT_PRIVATE asks for a secret password, which the broker of compose.yaml cannot have.",
-            do="Unset LABKIT_BROKER to have a private node, or LABKIT_PRIVATE.",
+            "LABKIT_PRIVATE requests a secret password, but the broker in compose.yaml doesn't support one.",
+            do="Unset LABKIT_BROKER to use a private node, or unset LABKIT_PRIVATE.",
         )
     cluster = (nodes or requested_nodes()) > 1
     node, compose = PrivateBroker(root=root, cluster=cluster), ComposeBroker(root=root, cluster=cluster)
@@ -86,8 +86,8 @@ def _remote(nodes: int | None) -> RemoteBroker:
     remote = RemoteBroker.from_environment()
     if nodes is not None and nodes > len(remote.nodes):
         raise UsageError(
-            f"This needs a cluster of {nodes} nodes, and LABKIT_AMQP_URL has the address of one.",
-            do="Set it to the addresses of all nodes, separated by commas; or unset it to have a cluster here.",
+            f"This needs a cluster of {nodes} nodes, but LABKIT_AMQP_URL lists only {len(remote.nodes)}.",
+            do="Set it to the URLs of all the nodes, separated by commas, or unset it to run a cluster locally.",
         )
     return remote
 
@@ -113,9 +113,10 @@ def _available(
     try:
         node.require_program()
     except (BrokerNotInstalledError, BrokerTooOldError) as error:
-        raise type(error)(f"{error.what} {no_compose.what}", do=f"{error.do} Or: {no_compose.do}") from error
+        advice = f"{error.do} Alternatively, {no_compose.do[:1].lower()}{no_compose.do[1:]}"
+        raise type(error)(f"{error.what} {no_compose.what}", do=advice) from error
     if isinstance(no_compose, ImageMissingError):
-        on_progress(f"{no_compose.what} The lab uses a private node of the installed RabbitMQ instead.")
+        on_progress(f"{no_compose.what} The lab will run the installed RabbitMQ as a private node instead.")
     return node
 
 
@@ -130,5 +131,7 @@ def requested_nodes() -> int:
     """Return the number of nodes in ``LABKIT_NODES``, or 1. Raises UsageError for a bad value."""
     text = os.environ.get("LABKIT_NODES", "").strip() or "1"
     if text not in map(str, NODE_COUNTS):
-        raise UsageError(f"LABKIT_NODES is {text!r}.", do="Set it to 3 for a cluster, or unset it.")
+        raise UsageError(
+            f"LABKIT_NODES must be 1 or 3, not {text!r}.", do="Set it to 3 for a cluster, or unset it."
+        )
     return int(text)

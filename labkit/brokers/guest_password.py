@@ -21,8 +21,8 @@ def secret_requested() -> bool | None:
     value = os.environ.get("LABKIT_PRIVATE", "").strip().lower()
     if value not in VALUES:
         raise UsageError(
-            f"LABKIT_PRIVATE is {value!r}.",
-            do="Set it to 1 for a password of the broker's own, or to 0 for guest.",
+            f"LABKIT_PRIVATE must be 1 or 0, not {value!r}.",
+            do="Set it to 1 to give the broker a secret password, or to 0 to use the default password, guest.",
             field="LABKIT_PRIVATE",
         )
     return VALUES[value]

@@ -97,7 +97,7 @@ class LocalBroker(Broker):
                 restarting = True
                 self._state.update(restarting=True, last_up=list(self._running()))
                 self._end(running, timeout, gracefully=False)
-                on_progress(f"Killed with SIGKILL: {self._describe(running)}.")
+                on_progress(f"Killed {self._describe(running)} with SIGKILL.")
             self._note_end(nodes, restarting=restarting)
 
     @abstractmethod
@@ -150,7 +150,7 @@ class LocalBroker(Broker):
             return
         program = self._prepare_launch(on_progress)
         began = time.monotonic()
-        on_progress(f"Starting {program} ...")
+        on_progress(f"Starting {program}…")
         refused: set[int] = set()
         for attempt in range(1, START_ATTEMPTS + 1):
             running = self._running(*nodes)
@@ -172,7 +172,7 @@ class LocalBroker(Broker):
         if len(self.nodes) > 1:
             self.ctl("eval", AWAIT_STARTUP, node=nodes[0])
         self._state.update(restarting=False, started=True)
-        on_progress(f"RabbitMQ answers at {self.address()} ({seconds(time.monotonic() - began)}).")
+        on_progress(f"RabbitMQ is ready at {self.address()} (took {seconds(time.monotonic() - began)}).")
 
     def _are_running(self, nodes: Sequence[str]) -> bool:
         return set(nodes) <= set(self._running(*nodes))
@@ -196,8 +196,8 @@ class LocalBroker(Broker):
             for node in nodes:
                 if not self._wait_until_ready(node, deadline):
                     raise BrokerStartError(
-                        f"{self._describe([node])} ended while it was starting. Its output:\n{self._last_output(node)}",
-                        do=f"Fix what it names. {self._start_empty}",
+                        f"{self._describe([node])} exited during startup. Its output:\n{self._last_output(node)}",
+                        do=f"Fix the problem shown in the output. {self._start_empty}",
                     )
         except BaseException as error:  # also Ctrl-C: nothing can use a broker that is half started
             if running := self._running(*nodes):
@@ -220,9 +220,9 @@ class LocalBroker(Broker):
                 checked = time.monotonic()
             if time.monotonic() > deadline:
                 raise BrokerStartError(
-                    f"{self._describe([node])} did not answer in time at {self.address(node)}. Its output:\n"
+                    f"{self._describe([node])} didn't respond at {self.address(node)} in time. Its output:\n"
                     f"{self._last_output(node)}",
-                    do="Try again (a very busy machine needs longer), after `python3 -m labkit broker kill`.",
+                    do="Run `python3 -m labkit broker kill` and try again. Startup is slower on a very busy machine.",
                 )
             time.sleep(0.1)
         self.wait_ready(max(1.0, deadline - time.monotonic()), node=node)
@@ -243,13 +243,13 @@ class LocalBroker(Broker):
     ) -> None:
         if running := self._running(*nodes):
             began = time.monotonic()
-            on_progress(f"Stopping {self._describe(running)} ...")
+            on_progress(f"Stopping {self._describe(running)}…")
             self._state.update(last_up=list(self._running()))  # without a node that died by itself
             if restarting:
                 self._state.update(restarting=True)
             self.resume(*running)  # a frozen process does not react
             self._end(running, timeout)
-            on_progress(f"RabbitMQ is stopped ({seconds(time.monotonic() - began)}).")
+            on_progress(f"Stopped {self._describe(running)} (took {seconds(time.monotonic() - began)}).")
         self._note_end(nodes, restarting=restarting)
 
     def _describe(self, nodes: Collection[str]) -> str:
@@ -278,5 +278,5 @@ class LocalBroker(Broker):
         ports = choose_ports(self.nodes, kept, fixed=fixed, refused=refused, claim=self._claim)
         for name, port in ports.items():
             if port != kept[name] and name not in fixed and name.endswith(("amqp", "management")):
-                on_progress(f"Port {kept[name]} is not free; this broker takes {port}.")
+                on_progress(f"Port {kept[name]} is in use, so this broker will use {port} instead.")
         return ports

@@ -90,7 +90,7 @@ def rabbitmq_conf(
         for number, name in enumerate(cluster, 1)
     ]
     return f"""\
-# Written by the lab at every start of its broker: changes made here do not last.
+# The lab rewrites this file every time it starts the broker, so any changes you make here will be lost.
 listeners.tcp.1 = 127.0.0.1:{amqp}
 listeners.ssl.1 = 127.0.0.1:{amqps}
 management.tcp.ip = 127.0.0.1

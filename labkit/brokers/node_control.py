@@ -64,7 +64,7 @@ class NodeControl:
                 timeout=timeout,
             )
         except (OSError, subprocess.TimeoutExpired) as error:
-            raise BrokerError(f"rabbitmqctl {name} did not work: {error}.") from error
+            raise BrokerError(f"rabbitmqctl {name} didn't complete: {error}.") from error
         if done.returncode:
             raise BrokerError(f"rabbitmqctl {name} failed:\n{(done.stdout + done.stderr).strip()}")
         return done.stdout

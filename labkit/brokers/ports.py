@@ -76,12 +76,14 @@ def require_free(requested: Mapping[str, int], *, ours: Container[int] = ()) -> 
     for name, port in requested.items():
         twice = port in seen
         if twice or (port not in ours and not port_free(port)):
-            raise PortTakenError(
-                f"Port {port} of {variable(name)} is {'asked for twice' if twice else 'taken by another program'}.",
-                do=f"Set {variable(name)} to another port, or unset it"
-                + ("." if twice else ", or close that program."),
-                setting=variable(name),
-            )
+            setting = variable(name)
+            if twice:
+                what = f"{setting} requests port {port}, but so does another variable."
+                do = f"Set {setting} to another port, or unset it."
+            else:
+                what = f"{setting} requests port {port}, which is in use by another program."
+                do = f"Close that program, set {setting} to another port, or unset it."
+            raise PortTakenError(what, do=do, setting=setting)
         seen.add(port)
 
 
@@ -106,8 +108,8 @@ def choose_ports(
         if all_differ and not set(new.values()).intersection(refused) and claim(ports, new):
             return ports
     raise PortTakenError(
-        f"No port from {FIRST_PORTS['amqp']} on is free together with those that belong to it.",
-        do="Close the programs that listen there, and try again.",
+        f"The lab couldn't find a free set of ports for the broker, starting from port {FIRST_PORTS['amqp']}.",
+        do="Close the programs that are using those ports, and try again.",
     )
 
 
@@ -128,5 +130,5 @@ def free_port(name: str, *, but: Container[int] = ()) -> int:
             return port
     raise PortTakenError(
         f"None of the ports from {first} to {first + PORTS_TRIED - 1} is free.",
-        do="Close the programs that listen there, and try again.",
+        do="Close the programs that are using those ports, and try again.",
     )

@@ -49,7 +49,7 @@ class PrivateBroker(LocalBroker):
     def __init__(self, *, root: Path | None = None, cluster: bool = False) -> None:
         """``root`` is the folder that has ``.labkit`` (default: ``LABKIT_HOME``, or the checkout)."""
         self.directory = state_directory(root) / ("cluster" if cluster else "node")
-        self._start_empty = f"To start with an empty broker, move {self.directory} away."
+        self._start_empty = f"To start with an empty broker, rename or move {self.directory}."
         self._names = CLUSTER if cluster else (SINGLE_NODE,)
         self._usual_ports = ports_at(0, self._names)
         self._state = StateFile(
@@ -122,12 +122,12 @@ class PrivateBroker(LocalBroker):
     def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         if (before := self._state.moved_from) and self._running():
             on_progress(
-                "This checkout was moved while its RabbitMQ ran. RabbitMQ restarts, to find its files."
+                "The lab's folder was moved while RabbitMQ was running. Restarting RabbitMQ so that it finds its files."
             )
             self._stop(self._names, timeout, on_progress, restarting=True)
             remove_link(before)
         if self._running() and not self.login.is_as_requested():
-            on_progress("RabbitMQ restarts with another password, because LABKIT_PRIVATE asks for it.")
+            on_progress("Restarting RabbitMQ to change its password, as LABKIT_PRIVATE requests.")
             self._stop(self._names, timeout, on_progress, restarting=True)
 
     def _prepare_launch(self, on_progress: ProgressCallback) -> str:
@@ -216,8 +216,8 @@ class PrivateBroker(LocalBroker):
             if time.monotonic() > deadline:
                 pid = next(iter(alive.values())).pid
                 raise BrokerError(
-                    f"RabbitMQ (process {pid}) did not end within {timeout:.0f} s.",
-                    do="End it with `python3 -m labkit broker kill`.",
+                    f"RabbitMQ (process {pid}) didn't exit within {timeout:.0f} s.",
+                    do="Kill it with `python3 -m labkit broker kill`.",
                 )
             time.sleep(0.02)
         # A killed process has ended a moment before the last of its threads releases the ports. On Windows,
@@ -238,7 +238,7 @@ class PrivateBroker(LocalBroker):
                 if processes.running(process):
                     raise BrokerError(
                         f"{self._describe([node])} didn't accept the request to stop. {error.what}",
-                        do="Try again, or end it with `python3 -m labkit broker kill`.",
+                        do="Try again, or kill it with `python3 -m labkit broker kill`.",
                     ) from error
             return
         with ignoring(BrokerError, UsageError):  # a node can be stopped even if its program is gone

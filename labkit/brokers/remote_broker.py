@@ -69,8 +69,8 @@ class RemoteBroker(Broker):
         url = os.environ.get("LABKIT_AMQP_URL", "").strip()
         if not url:
             raise UsageError(
-                "LABKIT_BROKER is remote, but LABKIT_AMQP_URL does not say where the broker is.",
-                do="Set it, for example to amqp://user:password@host:5672/%2F.",
+                "LABKIT_BROKER is set to remote, but LABKIT_AMQP_URL isn't set.",
+                do="Set LABKIT_AMQP_URL to the broker's URL, such as amqp://user:password@host:5672/%2F.",
             )
         management, prometheus = (
             None if (value := os.environ.get(name)) is None else value.strip()
@@ -103,7 +103,7 @@ class RemoteBroker(Broker):
         try:
             self.wait_ready(min(timeout, READY_TIMEOUT))
         except BrokerDownError as error:
-            raise self._not_ours("start", because=f" ({error.what})", do=error.do) from error
+            raise self._not_ours("start", details=f" {error.what}", do=error.do) from error
         with ignoring(ManagementError):  # the first request to the API raises it again
             self.locate_management()
 
@@ -124,7 +124,7 @@ class RemoteBroker(Broker):
             if found is None:
                 raise ManagementError(
                     f"The management API of the broker at {self.address(node)} was not found at {' or '.join(pages)}.",
-                    do="Set LABKIT_MANAGEMENT_URL to its address, or switch its plugin on: "
+                    do="Set LABKIT_MANAGEMENT_URL to its URL, or enable the management plugin: "
                     "rabbitmq-plugins enable rabbitmq_management",
                     url=pages[0],
                 )
@@ -162,7 +162,7 @@ def _parse(url: str, variable: str, schemes: tuple[str, ...], example: str) -> S
         valid = False
     if not valid:
         raise UsageError(
-            f"{variable} is not an address that starts with {' or '.join(f'{each}://' for each in schemes)}.",
-            do=f"Set it like this: {example}.",
+            f"{variable} is not a valid URL that starts with {' or '.join(f'{each}://' for each in schemes)}.",
+            do=f"Use the form {example}.",
         )
     return parts

@@ -89,7 +89,7 @@ class StateFile:
         except filelock.Timeout as error:
             raise WaitTimeoutError(
                 f"Another process has been starting or stopping this broker for {timeout:.0f} s.",
-                do="Wait until it has finished, or end it, and try again.",
+                do="Wait for that process to finish, or stop it, and then try again.",
                 limit=timeout,
             ) from error
         except OSError as error:

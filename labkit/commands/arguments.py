@@ -45,18 +45,23 @@ def add_option(
 
 def add_queue(parser: argparse.ArgumentParser) -> None:
     """Declare the queue and the broker for `send` and `worker`."""
-    add_option(parser, "--queue Q", "used as it is; declared durable if it does not exist", name, QUEUE)
+    add_option(
+        parser, "--queue Q", "the queue to use; it is declared as durable if it doesn't exist", name, QUEUE
+    )
     parser.add_argument(
         "--queue-type",
         choices=QUEUE_TYPES,
-        help="its type if it has to be declared (default: quorum, as in RabbitMQ's tutorial)",
+        help="the queue's type, if it has to be declared (default: quorum, as in RabbitMQ's tutorial)",
     )
     add_url(parser)
 
 
 def add_url(parser: argparse.ArgumentParser) -> None:
     """Declare ``--url``, for commands that work with any broker."""
-    broker = "any broker: amqp://user:password@host:5672/%%2F (default: LABKIT_AMQP_URL, or the lab's own)"
+    broker = (
+        "the broker's URL, such as amqp://user:password@host:5672/%%2F"
+        " (default: LABKIT_AMQP_URL, or the lab's own broker)"
+    )
     add_option(parser, "--url URL", broker, url)
 
 
@@ -104,7 +109,7 @@ def running_broker(url: str | None) -> Broker:
     broker = find_broker(install=False, url=url)
     if broker.can_restart and broker.uptime() is None:
         raise BrokerDownError(
-            "The lab's broker is not running.", do="Start it with `python3 -m labkit broker start`."
+            "The lab's broker isn't running.", do="Start it with `python3 -m labkit broker start`."
         )
     return broker
 
@@ -141,15 +146,15 @@ def create_folder(folder: Path, names: Iterable[str] = ()) -> None:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise UsageError(
-            f"{folder} cannot be made: {error.strerror}.", do="Name another directory."
+            f"The folder {folder} can't be created: {error.strerror}.", do="Choose another folder."
         ) from error
     if not os.access(folder, os.W_OK):
-        raise UsageError(f"You may not write in {folder}.", do="Name another directory.")
+        raise UsageError(f"You don't have permission to write to {folder}.", do="Choose another folder.")
     record = state_path() / WRITTEN_FILES
     known = record.read_text(encoding="ascii").split() if record.exists() else []
     if changed := [name for name in names if (folder / name).exists() and _hash(folder / name) not in known]:
-        what = f"{folder} has {listed(changed)} already, which would be overwritten."
-        raise UsageError(what, do="Name another directory.")
+        what = f"{folder} already contains {listed(changed)}, which would be overwritten."
+        raise UsageError(what, do="Choose another folder.")
 
 
 def remember_files(paths: Iterable[Path]) -> None:
@@ -165,14 +170,14 @@ def _hash(path: Path) -> str:
 def name(text: str) -> str:
     """Return the name of a queue or of a worker (for argparse)."""
     if not 1 <= len(text.encode("utf-8", "surrogateescape")) <= 255:
-        raise argparse.ArgumentTypeError("a name has 1 to 255 bytes")
+        raise argparse.ArgumentTypeError("a name must be 1 to 255 bytes long")
     return text
 
 
 def url(text: str) -> str:
     """Return the URL of a broker (for argparse). An error does not repeat it: it may have a password."""
     if not text.startswith(("amqp://", "amqps://")):
-        raise argparse.ArgumentTypeError("an address begins with amqp:// or amqps://")
+        raise argparse.ArgumentTypeError("the URL must start with amqp:// or amqps://")
     return text
 
 
@@ -188,6 +193,6 @@ def _number(kind: Callable[[str], N], what: str, is_valid: Callable[[N], bool]) 
     return read
 
 
-positive = _number(int, "a whole number above 0", lambda number: number > 0)
+positive = _number(int, "a whole number greater than 0", lambda number: number > 0)
 port = _number(int, "a port from 1 to 65535", lambda number: 1 <= number <= 65535)
-above_zero = _number(float, "a number above 0", lambda number: 0 < number < float("inf"))
+above_zero = _number(float, "a number greater than 0", lambda number: 0 < number < float("inf"))

@@ -1,4 +1,4 @@
-"""Start, stop, restart, kill or look at the lab's RabbitMQ."""
+"""Start, stop, restart, kill or inspect the lab's RabbitMQ."""
 
 from __future__ import annotations
 
@@ -24,18 +24,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "action",
         choices=["start", "stop", "restart", "kill", "pause", "resume", "status", "logs"],
-        help="restart is graceful; kill is SIGKILL (start brings the broker back); pause freezes it;"
-        " status exits with 3 if it is down",
+        help="stop and restart shut the broker down gracefully; kill sends SIGKILL (use start to bring it back);"
+        " pause freezes it until you resume it; status exits with 3 if the broker is down",
     )
     parser.add_argument(
         "--nodes",
         type=int,
         choices=[1, 3],
-        help="3: a cluster of three, beside the single broker (default: LABKIT_NODES, or 1)",
+        help="use 3 for the three-node cluster, which is a separate broker (default: LABKIT_NODES, or 1)",
     )
-    arguments.add_option(parser, "--node NAME", "one node of the cluster: a, b or c")
-    arguments.add_option(parser, "--lines N", "lines of logs", arguments.positive, 100)
-    parser.add_argument("--yes", action="store_true", help="install RabbitMQ without asking if it is missing")
+    arguments.add_option(parser, "--node NAME", "act on only one node of the cluster: a, b or c")
+    arguments.add_option(parser, "--lines N", "how many lines of the log to show", arguments.positive, 100)
+    parser.add_argument(
+        "--yes", action="store_true", help="if RabbitMQ is missing, install it without asking"
+    )
 
 
 def run(args: argparse.Namespace) -> int:
@@ -59,7 +61,7 @@ def run(args: argparse.Namespace) -> int:
             say(_why_down(broker))
             return DOWN
         getattr(broker, args.action)(*nodes)
-        say("RabbitMQ is paused." if args.action == "pause" else "RabbitMQ runs again.")
+        say("RabbitMQ is paused." if args.action == "pause" else "RabbitMQ is running again.")
         return 0
     ran = broker.running()
     if args.action == "start":
@@ -70,19 +72,19 @@ def run(args: argparse.Namespace) -> int:
     if len(broker.nodes) > 1:
         _print_nodes(broker)
     elif args.action == "kill":
-        say("`python3 -m labkit broker start` starts it again.")
+        say("To start it again, run `python3 -m labkit broker start`.")
     elif args.action == "stop":
-        say("RabbitMQ is down." if ran else "RabbitMQ was down already.")
+        say("RabbitMQ is down." if ran else "RabbitMQ was already down.")
     else:
-        management = broker.management_url or "no known address"
-        running = "runs already" if ran and args.action == "start" else "runs"
-        say(f"RabbitMQ {running}: AMQP at {broker.address()}, management page at {management}")
+        management = broker.management_url or "an unknown address"
+        running = "is already running" if ran and args.action == "start" else "is running"
+        say(f"RabbitMQ {running}: AMQP at {broker.address()}, management UI at {management}")
     return 0
 
 
 def _print_nodes(broker: Broker) -> int:
     """Print a line for each node of a cluster; return the exit status."""
-    rows = [("node", "", "AMQP", "management", "RabbitMQ", "uptime")]
+    rows = [("Node", "State", "AMQP", "Management UI", "RabbitMQ", "Uptime")]
     for node in broker.nodes:
         one = broker.status(node)
         state, uptime = "up" if one.running else "down", _uptime(one, unknown="")
@@ -104,7 +106,7 @@ def _print_table(rows: Sequence[tuple[str, ...]]) -> None:
 def _why_down(broker: Broker) -> str:
     """Return what to print about a broker that is down; "" if a slow remote one answers after all."""
     if broker.can_restart:
-        return f"RabbitMQ ({broker.kind}) is down. `python3 -m labkit broker start` starts it."
+        return f"RabbitMQ ({broker.kind}) is down. To start it, run `python3 -m labkit broker start`."
     try:
         broker.wait_ready(timeout=0)
     except LabError as error:
@@ -119,14 +121,14 @@ def _print_status(broker: Broker) -> int:
         return DOWN
     status = broker.status()
     rows = [
-        ("kind:", status.kind),
+        ("Kind:", status.kind),
         ("RabbitMQ:", status.rabbitmq_version or "unknown"),
         ("Erlang:", status.erlang_version or "unknown"),
         ("AMQP:", status.amqp),
-        ("management:", status.management or "none"),
-        ("uptime:", _uptime(status, unknown="unknown")),
+        ("Management UI:", status.management or "none"),
+        ("Uptime:", _uptime(status, unknown="unknown")),
     ]
     if broker.password_file:
-        rows.append(("password:", f"that of {broker.username} is in {broker.password_file}"))
+        rows.append(("Login:", f"user {broker.username}; the password is in {broker.password_file}"))
     _print_table(rows)
     return 0

@@ -39,7 +39,7 @@ def release(broker: Broker) -> None:
     except FileNotFoundError:  # the user wants it to keep running
         return
     if any(processes.alive(json.loads(file.read_text(encoding="utf-8"))) for file in folder.iterdir()):
-        say_if_possible("RabbitMQ keeps running for the lab in another terminal.")
+        say_if_possible("RabbitMQ will keep running, because the lab is still using it in another terminal.")
         return
     broker.stop(on_progress=say_if_possible)
     forget(broker)

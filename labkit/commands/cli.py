@@ -24,26 +24,26 @@ from labkit.typed_commands import as_typed
 from labkit.words import plain
 
 COMMANDS = {
-    "start": "set the lab up and open JupyterLab on the first notebook (what `labkit` alone does)",
-    "editor": "set the lab up for VS Code or another editor, without opening JupyterLab",
-    "reset": "copy a lesson again; yours is kept beside it",
-    "broker": "start, stop, restart, kill or look at the lab's RabbitMQ",
+    "start": "set up the lab and open the first lesson in JupyterLab (the default command)",
+    "editor": "set up the lab for VS Code or another editor, without opening JupyterLab",
+    "reset": "get a fresh copy of a lesson, and keep yours as a backup",
+    "broker": "start, stop, restart, kill or inspect the lab's RabbitMQ",
     "send": "publish messages from this terminal",
     "worker": "process messages in this terminal",
-    "shell": "a shell in which your own programs find the lab's Python and broker",
-    "metrics": "print the state of queues, workers and counters once, with alerts",
+    "shell": "open a shell in which your own programs use the lab's Python and broker",
+    "metrics": "print a snapshot of the queues, workers and counters, with any alerts",
     "tap": "watch the traffic of any AMQP program, and inject faults",
-    "judge": "test a worker program of your own under real faults",
-    "compare": "run strategies on the same tasks and print a table",
-    "plan": "find out which prefetch and how many workers your own workload needs",
-    "playground": "compare strategies on a page of its own, without code",
-    "class": "start a broker for a class, and a JupyterLab for each learner behind one address",
-    "join": "join a class from a lab of your own",
-    "report": "run lessons and save a page of each, to read, to print and to hand in",
-    "site": "run all lessons, and write a website of the course and the manual",
-    "bench": "measure the lab against bare pika and other clients",
-    "doctor": "check this machine and say how to fix what is wrong",
-    "test": "set up what the tests need and run them with pytest",
+    "judge": "test your own worker program under real faults",
+    "compare": "run several dispatch strategies on the same tasks and compare the results",
+    "plan": "find the prefetch count and the number of workers that your workload needs",
+    "playground": "compare strategies in your browser, without writing code",
+    "class": "host a class, with a shared broker and a JupyterLab for each learner at a single address",
+    "join": "join a class from your own copy of the lab",
+    "report": "run lessons and save each one as a web page that you can read, print or hand in",
+    "site": "run all the lessons and build a website from the course and the manual",
+    "bench": "benchmark the lab against plain pika and other clients",
+    "doctor": "check this machine for problems and explain how to fix them",
+    "test": "install what the tests need and run them with pytest",
 }
 
 WITHOUT_JUPYTER = ("broker", "doctor", "judge", "metrics", "plan", "send", "shell", "tap", "worker")
@@ -86,7 +86,7 @@ def _require_packages(command: str) -> None:
     needed = "pandas" if command == "plan" else "" if command in WITHOUT_JUPYTER else "jupyterlab"
     if INSTALLED and needed and importlib.util.find_spec(needed) is None:
         raise SetupError(
-            f"`labkit {command}` needs {needed}, which the small package leaves out.",
+            f"`labkit {command}` needs {needed}, which isn't included in the minimal package.",
             do='Install "labkit[plan] @ git+URL#subdirectory=labkit" for `labkit plan`, or git+URL for everything.',
         )
 
@@ -106,7 +106,7 @@ def _interrupt(number: int, _frame: object) -> None:
 def _parse(argv: list[str]) -> argparse.Namespace:
     parser = help_text.Parser(
         prog="labkit",
-        description="See how RabbitMQ work queues behave: a Jupyter teaching lab on a real broker.",
+        description="A Jupyter teaching lab that shows how RabbitMQ work queues behave on a real broker.",
         allow_abbrev=False,
     )
     parser.add_argument("--version", action="version", version=f"labkit {__version__}")

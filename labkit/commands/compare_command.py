@@ -8,13 +8,15 @@ examples:
   labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
   labkit compare --code priority-queue
 
-A strategy is a name from --list, settings, or both: priority-queue,prefetch=5.
-The settings include prefetch=1, ack=automatic, queue_type=quorum,
-publish_first=yes, priorities=10/0, confirms=no, workers=4 and speeds=1/1/0.5.
+To choose a strategy, give a name from --list, some settings, or both, as in
+priority-queue,prefetch=5. The settings include prefetch=1, ack=automatic,
+queue_type=quorum, publish_first=yes, priorities=10/0, confirms=no, workers=4
+and speeds=1/1/0.5.
 
-A workload is a list of costs in dots ("5,1,5,1" or "12x10 60x0.2"), a file with
-a row for each task, or equal, growing, alternating, random, bursts or steady,
-with settings after a colon: alternating:count=20,heavy=8.
+A workload can be a list of task costs in dots ("5,1,5,1" or "12x10 60x0.2"), a
+file with one row per task, or a built-in workload: equal, growing, alternating,
+random, bursts or steady. Put a built-in workload's settings after a colon, as
+in alternating:count=20,heavy=8.
 """
 
 from __future__ import annotations
@@ -59,33 +61,44 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
     what = parser.add_argument_group("what to compare (a scenario supplies whatever you leave out)")
     option = partial(arguments.add_option, what)
-    option("--scenario NAME", "ready-made tasks, workers, faults and strategies; see --list")
-    option("--strategy S", "a strategy; repeat for more (default: round-robin and prefetch)", action="append")
-    option("--workload W", f"costs, a file or a name (default: {DEFAULT_WORKLOAD}, heavy and light tasks)")
-    option("--workers N", "number of workers (default: 2); a strategy can have its own")
-    add_speeds(what, "the speed of each worker instead of their number")
+    option("--scenario NAME", "a ready-made set of tasks, workers, faults and strategies; see --list")
     option(
-        "--fault F", "crash:worker-1@1.5, join@2, restart-broker@1 or none; repeat for more", action="append"
+        "--strategy S",
+        "a strategy to run; can be repeated (default: round-robin and prefetch)",
+        action="append",
     )
-    option("--latency TIME", "delay each way between the workers and the broker: 25ms or 0.025")
-    option("--focus F", "what the verdict is about: time, class, key, order or safety")
-    option("--seconds-per-dot X", "seconds of work for each dot (default: 0.1)", arguments.above_zero)
+    option(
+        "--workload W",
+        f"a list of costs, a file or a built-in workload (default: {DEFAULT_WORKLOAD} heavy and light tasks)",
+    )
+    option("--workers N", "the number of workers, unless a strategy sets its own (default: 2)")
+    add_speeds(what, "each worker's speed, as an alternative to --workers")
+    option(
+        "--fault F",
+        "a fault to inject, such as crash:worker-1@1.5, join@2, restart-broker@1 or none; can be repeated",
+        action="append",
+    )
+    option("--latency TIME", "the one-way delay between the workers and the broker, such as 25ms or 0.025")
+    option("--focus F", "what the verdict focuses on: time, class, key, order or safety")
+    option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.above_zero)
 
     how = parser.add_argument_group("how to run it")
     option = partial(arguments.add_option, how)
     turns = how.add_mutually_exclusive_group()
-    turns.add_argument("--in-turn", action="store_const", const=True, help="run one strategy after another")
+    turns.add_argument(
+        "--in-turn", action="store_const", const=True, help="run the strategies one after another"
+    )
     turns.add_argument(
         "--race",
         dest="in_turn",
         action="store_const",
         const=False,
-        help="run them at the same time, even if they would disturb each other",
+        help="run them at the same time, even if they would interfere with each other",
     )
     option("--speed-up X", "make work, pauses and faults X times as fast", arguments.above_zero)
-    option("--repeat N", "run each strategy N times; its best run counts", arguments.positive)
-    option("--save DIR", "write the runs, the table (CSV) and every chart (PNG and SVG) there", Path)
-    how.add_argument("--yes", action="store_true", help="start without asking, however long it takes")
+    option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
+    option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
+    how.add_argument("--yes", action="store_true", help="don't ask for confirmation before a long comparison")
 
     instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
     instead.add_argument("--list", action="store_true", help="list the strategies and scenarios")
@@ -94,7 +107,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         nargs="?",
         const="",
         metavar="S",
-        help="print the plain pika code of this strategy, of those you selected, or of all",
+        help="print the plain pika code for strategy S (default: the strategies you selected, or all of them)",
     )
     add_reading(parser)
 
@@ -120,9 +133,9 @@ def run(args: argparse.Namespace) -> int:
         _ask(str(plan))
     with (
         arguments.broker_meanwhile(install=False) as broker,
-        Lab("compare", broker=broker, say=say) as lab,
+        Lab("compare", broker=broker, on_progress=say) as lab,
     ):
-        comparison = lab.compare(**settings, say=say)
+        comparison = lab.compare(**settings, on_progress=say)
     _print_results(comparison)
     if args.save is not None:
         paths = save(comparison, args.save)
@@ -163,7 +176,7 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
         return _file_settings(args)
     if args.key or args.task_class or args.priority:
         raise UsageError(
-            "--key, --class and --priority name columns of a file, but the workload isn't a file.",
+            "--key, --class and --priority refer to columns in a file, but the workload isn't a file.",
             do="Add --workload FILE. A strategy's settings go after its name: --strategy NAME,SETTING=VALUE.",
         )
     if text is None and args.scenario is not None:
@@ -205,17 +218,18 @@ def _workers(text: str | None) -> int | None:
         return None if text is None else int(text)
     except ValueError as error:
         raise UsageError(
-            f"--workers is {text!r}.", do="Give a number, or each worker's speed with --speeds 1,1,2."
+            f"--workers must be a whole number, not {text!r}.",
+            do="To set each worker's speed, use --speeds 1,1,2.",
         ) from error
 
 
 def _ask(estimate: str) -> None:
     """Ask whether to start something that takes long. UsageError if the answer is no, or if nobody can answer."""
-    do = "Start it with --yes, or make it shorter with --speed-up."
+    do = "Add --yes to run it anyway, or shorten it with --speed-up."
     if not sys.stdin.isatty():
         raise UsageError(estimate, do=do)
     if ask(f"{estimate} Start it? [y/N] ") not in ("y", "yes"):
-        raise UsageError("Nothing was started.", do=do)
+        raise UsageError("The comparison wasn't started.", do=do)
 
 
 def _print_plan(plan: ComparisonPlan) -> None:

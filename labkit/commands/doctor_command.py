@@ -1,4 +1,4 @@
-"""Check this machine: one line for each check, and what to do if it fails. Works before anything is installed."""
+"""Check this machine for problems and explain how to fix them. This works even before anything is installed."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from labkit import __version__
 from labkit.commands import arguments
 from labkit.errors import EngineError, LabError
 from labkit.log import logger
@@ -19,11 +20,12 @@ from labkit.setup.jupyter_settings import FIRST_PORT
 from labkit.setup.paths import INSTALLED
 from labkit.setup.ports import port_free, wanted_port
 from labkit.setup.progress import say
+from labkit.words import plural
 
 KERNEL_ATTEMPTS = 3  # another program may take one of its ports between the choice and the start
 CLUSTER_NEEDS = 1_500_000_000  # bytes of memory for three nodes, with a reserve
 KERNEL_TIMEOUT = 60  # seconds until a kernel must answer
-INSTALL_ADVICE = "Run `python3 -m labkit`: it installs what is missing."
+INSTALL_ADVICE = "Run `python3 -m labkit` to install what's missing."
 
 
 @dataclass(frozen=True)
@@ -55,15 +57,22 @@ def run(args: argparse.Namespace) -> int:
         except Exception as error:  # the other checks must run
             findings = [Diagnosis(f"the check itself failed: {type(error).__name__}: {error}", failed=True)]
         if not findings:
-            say(f"[ -- ] {name + ':':<16} not checked, because something above is missing or down")
+            say(f"[ -- ] {name + ':':<16} skipped, because something above is missing or down")
         for finding in findings:
             failures += finding.failed
             mark = "FAIL" if finding.failed else "note" if finding.do else " ok "
             say(f"[{mark}] {name + ':':<16} {finding.found}")
             if finding.do:
                 say(f"{'':<7}→ {finding.do}")
-    say(f"\n{'Everything the lab needs is there.' if not failures else f'{failures} to fix.'}")
-    return 1 if failures else 0
+    if failures:
+        say(f"\nFound {plural(failures, 'problem')} to fix.")
+        return 1
+    say("\nThe lab has everything it needs.")
+    return 0
+
+
+def _labkit() -> Iterator[Diagnosis]:
+    yield Diagnosis(__version__)
 
 
 def _python() -> Iterator[Diagnosis]:
@@ -76,9 +85,9 @@ def _environment() -> Iterator[Diagnosis]:
         return
     reason_to_rebuild = bootstrap.reason_to_rebuild()
     if reason_to_rebuild and bootstrap.missing([bootstrap.REQUIREMENTS]):
-        yield Diagnosis(reason_to_rebuild, "Run `python3 -m labkit`: it makes the environment.", failed=True)
+        yield Diagnosis(reason_to_rebuild, "Run `python3 -m labkit` to create the environment.", failed=True)
     elif reason_to_rebuild:
-        yield Diagnosis("this Python has the packages itself; no .venv is needed")
+        yield Diagnosis("this Python already has the packages, so no .venv is needed")
     else:
         yield Diagnosis(str(bootstrap.VENV))
 
@@ -86,7 +95,7 @@ def _environment() -> Iterator[Diagnosis]:
 def _packages() -> Iterator[Diagnosis]:
     absent = bootstrap.missing([bootstrap.REQUIREMENTS])
     if absent:
-        yield Diagnosis(f"missing, or in another version: {', '.join(absent)}", INSTALL_ADVICE, failed=True)
+        yield Diagnosis(f"missing or the wrong version: {', '.join(absent)}", INSTALL_ADVICE, failed=True)
     else:
         yield Diagnosis("every package that the lab needs is installed")
 
@@ -104,7 +113,7 @@ def _docker() -> Iterator[Diagnosis]:
 
 def _rabbitmq() -> Iterator[Diagnosis]:
     if os.environ.get("LABKIT_AMQP_URL"):
-        yield Diagnosis("the broker of LABKIT_AMQP_URL is used")
+        yield Diagnosis("using the broker at LABKIT_AMQP_URL")
         return
     try:
         yield _diagnose_version(find_rabbitmq(arguments.node_directory()))
@@ -120,9 +129,7 @@ def _diagnose_version(program: RabbitMQ) -> Diagnosis:
         advice = "Install 3.10 or later to see dead letters counted in lesson 08; see docs/brokers.md."
         return Diagnosis(text, advice)
     if program.version < conda_forge.SERIES and node_version.has_data(arguments.node_directory()):
-        text += (
-            "; the node keeps the version that wrote its messages (docs/brokers.md explains how to switch)"
-        )
+        text += "; the node stays on the version that wrote its data (docs/brokers.md explains how to switch)"
     return Diagnosis(text)
 
 
@@ -132,12 +139,12 @@ def _broker() -> Iterator[Diagnosis]:
         return
     if broker.can_restart and not broker.running():
         down = f"the {broker.kind} broker at {broker.address()} is down"
-        yield Diagnosis(f"{down}; `python3 -m labkit broker start` starts it")
+        yield Diagnosis(f"{down}; to start it, run `python3 -m labkit broker start`")
     else:
         # Raises the reason: a refused certificate, another program at that port, a wrong password or virtual host.
         broker.wait_ready(timeout=10 if broker.running() else 0)
         status = broker.status()
-        yield Diagnosis(f"RabbitMQ {status.rabbitmq_version} runs at {status.amqp} ({status.kind})")
+        yield Diagnosis(f"RabbitMQ {status.rabbitmq_version} is running at {status.amqp} ({status.kind})")
 
 
 def _management() -> Iterator[Diagnosis]:
@@ -147,9 +154,10 @@ def _management() -> Iterator[Diagnosis]:
 
         api = management.of(broker)
         yield Diagnosis(f"RabbitMQ {api.overview().rabbitmq_version} at {broker.management_url}")
-        do = "Free disk space or memory: RabbitMQ blocks publishers until then."
+        do = "Free up some disk space or memory. Until you do, RabbitMQ will block publishers."
         for alarm in api.alarms():
-            yield Diagnosis(f"node {alarm.node} has little {alarm.resource} left", do, failed=True)
+            resource = "disk space" if alarm.resource == "disk" else alarm.resource
+            yield Diagnosis(f"node {alarm.node} is low on {resource}", do, failed=True)
 
 
 def _ports() -> Iterator[Diagnosis]:
@@ -166,7 +174,7 @@ def _ports() -> Iterator[Diagnosis]:
         elif chosen:
             yield Diagnosis(f"{port} ({use}) is in use", f"Set {variable} to another port.", failed=True)
         else:
-            yield Diagnosis(f"{port} ({use}) is in use; the next lab takes the next free one")
+            yield Diagnosis(f"{port} ({use}) is in use; the lab will pick another port if it needs one")
 
 
 def _kernel() -> Iterator[Diagnosis]:
@@ -179,30 +187,37 @@ def _kernel() -> Iterator[Diagnosis]:
             break
         except Exception as error:
             if attempt == KERNEL_ATTEMPTS:
-                do = "Remove .venv and run `python3 -m labkit`."
-                yield Diagnosis(f"does not start: {error}", do, failed=True)
+                do = "Delete .venv and run `python3 -m labkit`."
+                yield Diagnosis(f"failed to start: {error}", do, failed=True)
                 return
     client.stop_channels()
     manager.shutdown_kernel(now=True)
-    yield Diagnosis("the Python kernel starts and answers")
+    yield Diagnosis("the Python kernel starts and responds")
 
 
 def _disk() -> Iterator[Diagnosis]:
     free = shutil.disk_usage(bootstrap.ROOT).free
-    short = free < bootstrap.ROOM_NEEDED
-    yield Diagnosis(
-        f"{free / 1e9:.1f} GB free", "Free some: RabbitMQ blocks publishers on a full disk." * short, short
-    )
+    found = f"{free / 1e9:.1f} GB free"
+    if free < bootstrap.ROOM_NEEDED:
+        yield Diagnosis(
+            found, "Free up some space. RabbitMQ blocks publishers when the disk is full.", failed=True
+        )
+    else:
+        yield Diagnosis(found)
 
 
 def _memory() -> Iterator[Diagnosis]:
     import psutil
 
     free = psutil.virtual_memory().available
-    do = "The lessons on one broker go well; for a cluster (lesson 09) close some programs."
-    yield Diagnosis(
-        f"{free / 1e9:.1f} GB free; a cluster of three needs about 1", do * (free < CLUSTER_NEEDS)
-    )
+    found = f"{free / 1e9:.1f} GB free; a three-node cluster needs about 1 GB"
+    if free < CLUSTER_NEEDS:
+        yield Diagnosis(
+            found,
+            "Close some programs before you start the cluster in lesson 09. The other lessons will run fine.",
+        )
+    else:
+        yield Diagnosis(found)
 
 
 def _find_broker():
@@ -217,6 +232,7 @@ def _find_broker():
 
 
 CHECKS: dict[str, Callable[[], Iterator[Diagnosis]]] = {
+    "labkit": _labkit,
     "Python": _python,
     "environment": _environment,
     "packages": _packages,

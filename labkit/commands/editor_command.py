@@ -1,4 +1,4 @@
-"""Set the lab up for VS Code or another editor: install the packages, copy the lessons to mine/, start RabbitMQ.
+"""Set up the lab for VS Code or another editor: install the packages, copy the lessons to mine/ and start RabbitMQ.
 
 RabbitMQ keeps running until you stop it with `labkit broker stop`.
 """
@@ -15,7 +15,7 @@ from labkit.setup.progress import say, waiting
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit editor``."""
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
 def run(args: argparse.Namespace) -> int:

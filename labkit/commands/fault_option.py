@@ -23,7 +23,7 @@ def _parse_fault(text: str) -> Fault:
     kind, _, worker = event.partition(":")
     what = re.sub(r"[-_ ]", " ", kind.strip().lower())
     worker = worker.strip()
-    refused = f"--fault is {brief(text)}."
+    refused = f"{brief(text)} is not a valid value for --fault."
     if what not in PHRASES:
         kinds = listed([name.replace(" ", "-") for name in PHRASES], "or")
         raise UsageError(refused, do=f"Use {kinds}, as in crash:worker-1@1.5 or join@2.")
@@ -46,7 +46,10 @@ def parse_latency(text: str) -> float:
     """Return the seconds for a value such as "25ms" or "0.025"."""
     seconds = _parse_time(text)
     if seconds is None:
-        raise UsageError(f"--latency is {brief(text)}.", do="Give the delay each way, such as 25ms or 0.025.")
+        raise UsageError(
+            f"{brief(text)} is not a valid value for --latency.",
+            do="Give the one-way delay, such as 25ms or 0.025.",
+        )
     return seconds
 
 

@@ -74,7 +74,9 @@ def end_orphans() -> None:
     """End the servers whose launcher was killed before it could end them, with their kernels."""
     for server in running():
         if server.launcher is None:
-            say(f"Ending a JupyterLab of this lab whose start was killed (process {server.process.pid})…")
+            say(
+                f"Stopping a JupyterLab left over from an earlier run of the lab (process {server.process.pid})…"
+            )
             with ignoring(psutil.NoSuchProcess):
                 server.process.terminate()
                 try:
@@ -240,5 +242,5 @@ def wait_until_ready(jupyter: JupyterLauncher, page: str = FIRST_PAGE) -> str:
     ]
     raise SetupError(
         f"JupyterLab did not start: {lines[-1] if lines else 'its log is empty'}",
-        do=f"Its log is {log()}.",
+        do=f"For details, see its log: {log()}",
     )

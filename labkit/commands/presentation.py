@@ -26,7 +26,7 @@ PLUGIN_SETTINGS: dict[str, dict[str, object]] = {
 NOTES = MINE / "speaker-notes.html"
 KEYS = (
     "Space or PageDown runs the slide's next cell, then moves on. PageUp goes back.\n"
-    "E edits the code. Esc leaves the slides, and Alt+P returns to them."
+    "E lets you edit the code. Esc exits the slides, and Alt+P returns to them."
 )
 
 
@@ -34,7 +34,9 @@ def first_page(lesson: str) -> str:
     """Return JupyterLab's page for a lesson such as "05". Raises UsageError if there is no such lesson."""
     names = Copies().file_names(lesson)
     if len(names) > 1:
-        raise UsageError("A presentation starts with one lesson.", do="Name it, as in --present 05.")
+        raise UsageError(
+            "A presentation has to start with a specific lesson.", do="Choose one, as in --present 05."
+        )
     return f"lab/tree/{MINE.name}/{names[0]}"
 
 

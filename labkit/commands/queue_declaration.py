@@ -62,9 +62,7 @@ def warn_about_type(broker: Broker, name: str, wanted: str) -> None:
     found = look_up(broker, name)
     if found is None:
         say(
-            f" [!] {name} was there before; its type is not known, because the management API does not answer"
+            f" [!] {name} already exists, but its type is unknown because the management API isn't responding"
         )
     elif found[0].type != wanted:
-        say(
-            f" [!] {name} was there before and is a {found[0].type} queue, not {wanted}; it is taken as it is"
-        )
+        say(f" [!] {name} already exists as a {found[0].type} queue, not a {wanted} queue; using it anyway")

@@ -1,4 +1,4 @@
-"""Copy a lesson to mine/ again. Your old copy is kept beside it, with the date in its name."""
+"""Put a fresh copy of a lesson in mine/. Your old copy is kept as a backup, with the date in its name."""
 
 from __future__ import annotations
 
@@ -13,14 +13,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "lesson",
         metavar="LESSON",
-        help="its number or name, such as 03 or playground; all; or production for the production programs",
+        help='the number or name of a lesson, such as 03 or playground; use "all" for every lesson,'
+        ' or "production" for the production programs',
     )
 
 
 def run(args: argparse.Namespace) -> int:
     """Copy the lesson, or all of them."""
     for copy, backup in Copies().reset(args.lesson):
-        say(
-            f"{copy.parent.name}/{copy.name} is as new." + (f" Yours is now {backup.name}." if backup else "")
-        )
+        line = f"Reset {copy.parent.name}/{copy.name} to the original."
+        if backup:
+            line += f" Your version was saved as {backup.name}."
+        say(line)
     return 0

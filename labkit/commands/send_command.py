@@ -1,4 +1,4 @@
-"""Publish messages, one for each MESSAGE. Each dot in it is a second of work for `labkit worker`."""
+"""Publish each MESSAGE to a queue. Every dot in a message stands for one second of work for `labkit worker`."""
 
 from __future__ import annotations
 
@@ -15,10 +15,13 @@ from labkit.setup.progress import say
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit send``."""
     parser.add_argument(
-        "message", nargs="+", metavar="MESSAGE", help='text or JSON; quote spaces: "two words.."'
+        "message",
+        nargs="+",
+        metavar="MESSAGE",
+        help='text or JSON; use quotes if it contains spaces, as in "two words.."',
     )
     arguments.add_queue(parser)
-    arguments.add_option(parser, "--count N", "send each message N times", arguments.positive, 1)
+    arguments.add_option(parser, "--count N", "publish each message N times", arguments.positive, 1)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -55,18 +58,19 @@ def run(args: argparse.Namespace) -> int:
         connection.close()  # not when interrupted: the broker might not answer
     except UnroutableError as error:
         raise QueueMissingError(
-            f"The queue {args.queue} was deleted in the meantime.", do="Send again: that declares it."
+            f"The queue {args.queue} was deleted while messages were being published.",
+            do="Run the command again, which will recreate the queue.",
         ) from error
     except NackError as error:
         raise BrokerError(
-            f"The broker refused the message: {args.queue} is full, or it cannot store it.",
-            do="Start a worker, or see `python3 -m labkit broker logs`.",
+            f"The broker refused the message. Either {args.queue} is full, or the message couldn't be stored.",
+            do="Start a worker to drain the queue, or check `python3 -m labkit broker logs`.",
         ) from error
     except AMQPError as error:
         raise explain(error, parameters) from error
     finally:
         if sent < total > 1:
-            say(f" [!] Sent {sent:,} of {total:,} messages, confirmed by the broker")
+            say(f" [!] The broker confirmed only {sent:,} of {total:,} messages")
     return 0
 
 

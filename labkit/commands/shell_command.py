@@ -1,6 +1,6 @@
-"""Open a shell in which `python worker.py` works: with the lab's Python, and its broker's addresses.
+"""Open a shell that uses the lab's Python and has the broker's address set, so that `python worker.py` just works.
 
-JupyterLab's terminals are such shells; in any other terminal this makes one.
+JupyterLab's terminals are already set up this way. Use this command in any other terminal.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Set the lab up and open JupyterLab on the first notebook."""
+"""Set up the lab and open the first lesson in JupyterLab."""
 
 from __future__ import annotations
 
@@ -21,16 +21,18 @@ WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit start``."""
-    parser.add_argument("--no-browser", action="store_true", help="only print the address")
-    port = f"port of JupyterLab (default: the first free one from {FIRST_PORT})"
+    parser.add_argument(
+        "--no-browser", action="store_true", help="print the URL instead of opening a browser"
+    )
+    port = f"the port for JupyterLab (default: the first free port, starting at {FIRST_PORT})"
     arguments.add_option(parser, "--port N", port, arguments.port)
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
     parser.add_argument(
         "--present",
         nargs="?",
         const="00",
         metavar="LESSON",
-        help="show the lessons as slides for a projector, starting with this one (default: 00)",
+        help="show the lessons as slides for a projector, starting with LESSON (default: 00)",
     )
 
 
@@ -74,20 +76,23 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
         try:
             say(f"\n  {name:<16}  {url}")
             if presentation.OWN_SETTINGS in options:
-                say(f"  Speaker's notes   {presentation.notes_url(url, page)}")
-            say(f"  Management page   {broker.management_url or 'not known for this broker'}")
+                say(f"  Speaker notes     {presentation.notes_url(url, page)}")
+            say(f"  Management UI     {broker.management_url or 'unknown for this broker'}")
             if broker.password_file:
-                say(f"                    user {broker.username}, the password is in {broker.password_file}")
+                say(f"                    user {broker.username}; the password is in {broker.password_file}")
             if presentation.OWN_SETTINGS in options:
                 say(f"\n{presentation.KEYS}")
             say(
-                "\nCtrl-C ends JupyterLab"
-                + (" and RabbitMQ." if ours else "; RabbitMQ ran before and keeps running.")
+                "\nPress Ctrl-C to stop JupyterLab"
+                + (" and RabbitMQ." if ours else ". RabbitMQ was already running, and will stay up.")
             )
             jupyter.wait()
-            raise SetupError("JupyterLab ended by itself.", do=f"Its log is {jupyter_servers.log()}.")
+            raise SetupError(
+                "JupyterLab has exited.",
+                do=f"If you didn't shut it down, check its log: {jupyter_servers.log()}",
+            )
         except KeyboardInterrupt:
-            say_if_possible("\nEnding JupyterLab and what it started…")
+            say_if_possible("\nStopping JupyterLab and everything it started…")
     return 0
 
 
@@ -99,8 +104,8 @@ def _require_free(port: int | None) -> None:
             ours = any(port in server.ports for server in jupyter_servers.running())
         except ImportError:  # no package is installed yet, so no server of ours can run
             ours = False
-        program = "this lab's own JupyterLab, which another terminal started" if ours else "another program"
-        raise PortTakenError(f"Port {port} is taken by {program}.", do="Choose another one with --port.")
+        program = "this lab's own JupyterLab, started from another terminal" if ours else "another program"
+        raise PortTakenError(f"Port {port} is in use by {program}.", do="Choose another port with --port.")
 
 
 def ignore_signals() -> None:

@@ -113,7 +113,7 @@ def _find_strategy(module: ModuleType, path: Path, name: str) -> Strategy:
     what = (
         f"{path.name} has no strategy named {name!r}." if name else f"{path.name} defines several strategies."
     )
-    raise UsageError(what, do=f"It defines {some(defined)}; write {path.name}:{defined[0]}, for example.")
+    raise UsageError(what, do=f"It defines {some(defined)}. For example, use {path.name}:{defined[0]}.")
 
 
 def _is_strategy_class(member: object) -> bool:

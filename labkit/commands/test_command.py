@@ -1,22 +1,33 @@
-"""Set up what the tests need and run them.
+"""Install what the tests need and run them.
 
-Without arguments, the quick tests run: about two minutes. --all runs everything, with type checks and linters.
---night adds what is too slow for every day: 100 storms, 30 learners, and the lessons on RabbitMQ 3.10 and, with Docker,
-on other versions.
+Without arguments, this runs the quick tests, which take about two minutes.
+--all runs everything, including the type checks and linters. --night adds the
+tests that are too slow for everyday use: 100 storms of random failures, a class
+of 30 learners, and the lessons on RabbitMQ 3.10 and (with Docker) on other
+versions.
 
-Every other argument goes to pytest. Tests that you name with a path, -k or -m run one after the other: labkit test
-tests/ledger -x; -n 4 runs them in several processes. Each process has a broker of its own. On a remote
-broker, all tests run in one process.
+All other arguments are passed to pytest. Tests that you select with a path, -k
+or -m run one at a time; add -n 4 to run them in four processes, each with its
+own broker. On a remote broker, all tests run in a single process.
 
-With --brokers, the notebooks and the tests that need a broker run once on each broker that you list. "node" is a
-private node with the default RabbitMQ. A version such as 3.10 is the image rabbitmq:3.10-management if Docker is
-running; without Docker, or with LABKIT_BROKER=node, it is a private node with that series from conda-forge. Each broker
-has its own ports and files and is deleted afterward, and a table shows the results. 4.3+quorum, 4.3+strict and 4.3+user
-run only the lessons: with quorum as the default queue type, with transient queues refused, and by URL as a user with
-few permissions.
+With --brokers, the notebooks and the tests that need a broker run once on each
+broker that you list, and a table shows the results. Each broker has its own
+ports and files, and is deleted afterward. You can list:
+  node        a private node with the default RabbitMQ
+  3.10        the image rabbitmq:3.10-management if Docker is running; without
+              Docker, or with LABKIT_BROKER=node, a private node with that
+              release series from conda-forge
+  4.3+quorum  only the lessons, with quorum as the default queue type
+  4.3+strict  only the lessons, on a broker that refuses transient queues
+  4.3+user    only the lessons, by URL as a user with limited permissions
 
-With --wine, the lab runs on Windows Python under Wine: the first start, the quick tests and the lessons' cores. To run
-only some of that, add start, tests, lessons, lesson numbers or arguments for pytest: labkit test --wine start 02 03b.
+With --wine, the first start, the quick tests and the core of each lesson run on
+Windows Python under Wine. To run only some of them, add start, tests, lessons,
+lesson numbers or pytest arguments.
+
+examples:
+  labkit test tests/ledger -x
+  labkit test --wine start 02 03b
 """
 
 from __future__ import annotations
@@ -36,11 +47,21 @@ BROKER = re.compile(r"(node|\d+(\.\d+)*)(\+(quorum|strict|user))*")
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit test``; those of pytest are passed on unchanged."""
+    parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.usage = "labkit test [-h] [--all | --night] [--yes] [--brokers B,… | --wine] [pytest arguments …]"
-    parser.add_argument("--all", action="store_true", help="run everything, also type checks and linters")
-    parser.add_argument("--night", action="store_true", help="run everything, and what takes hours")
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
-    arguments.add_option(parser, "--brokers B,…", "run what needs a broker on each: node,3.10,4.3", _brokers)
+    parser.add_argument(
+        "--all", action="store_true", help="run everything, including type checks and linters"
+    )
+    parser.add_argument(
+        "--night", action="store_true", help="run everything, including the tests that take hours"
+    )
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
+    arguments.add_option(
+        parser,
+        "--brokers B,…",
+        "run the broker tests on each of these brokers, as in node,3.10,4.3",
+        _brokers,
+    )
     parser.add_argument("--wine", action="store_true", help="run the lab on Windows Python under Wine")
 
 
@@ -64,7 +85,8 @@ def _brokers(text: str) -> list[str]:
     names = [name.strip() for name in text.split(",")]
     if wrong := [name for name in names if not BROKER.fullmatch(name)]:
         raise argparse.ArgumentTypeError(
-            f"{wrong[0]!r} is no broker: it is node or a version such as 4.3, perhaps with +quorum, +strict or +user"
+            f"{wrong[0]!r} is not a valid broker; use node or a version such as 4.3,"
+            " optionally followed by +quorum, +strict or +user"
         )
     return list(dict.fromkeys(names))
 

@@ -1,4 +1,7 @@
-"""Do tasks in this terminal: each dot takes a second. Ctrl-C finishes the task, a second one requeues it."""
+"""Run a worker in this terminal. Each dot in a message takes one second to process.
+
+Press Ctrl-C once to finish the current task and exit, or twice to requeue the task and exit immediately.
+"""
 
 from __future__ import annotations
 
@@ -23,17 +26,20 @@ POLL_INTERVAL = 0.05  # seconds between two checks that the worker still runs
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit worker``."""
     arguments.add_queue(parser)
-    name, its_name = f"worker-{os.getpid()}", "its name on the management page and in the charts"
-    parser.add_argument("--name", type=arguments.name, default=name, metavar="N", help=its_name)
+    parser.add_argument(
+        "--name",
+        type=arguments.name,
+        default=f"worker-{os.getpid()}",
+        metavar="NAME",
+        help="the worker's name in the management UI and in the charts",
+    )
     for one in options():
         add_setting(parser, one)
     parser.set_defaults(seconds_per_dot=1.0)
     parser.add_argument(
         "--auto-ack", dest="ack", action="store_const", const="automatic", help="the same as --ack automatic"
     )
-    metrics = (
-        "serve its metrics for Prometheus at http://127.0.0.1:P/metrics: done, failed, busy, unacknowledged"
-    )
+    metrics = "serve the worker's Prometheus metrics (done, failed, busy, unacknowledged) at http://127.0.0.1:P/metrics"
     arguments.add_option(parser, "--metrics-port P", metrics, arguments.port)
 
 
@@ -109,8 +115,8 @@ def run(args: argparse.Namespace) -> int:
     try:
         if args.metrics_port:
             metrics.serve(args.metrics_port)
-            say(f" [*] Its metrics are at http://127.0.0.1:{args.metrics_port}/metrics")
-        say(f" [*] {args.name} waits for messages on {args.queue}. To leave press Ctrl-C")
+            say(f" [*] Serving metrics at http://127.0.0.1:{args.metrics_port}/metrics")
+        say(f" [*] {args.name} is waiting for messages on {args.queue}. To exit, press Ctrl-C")
         worker.start()
         _wait(worker)
         if worker.error:
@@ -137,5 +143,5 @@ def _leave(worker: Worker) -> int:
         worker.crash()  # RabbitMQ sees the connection close, and requeues the task
         _wait(worker)
         say(" [*] Requeued the unfinished tasks")
-    say(" [*] Left")
+    say(" [*] Stopped")
     return 0

@@ -20,7 +20,7 @@ CACHE_TIME = 2.0  # seconds for which the queue's dead-letter exchange is rememb
 UNREACHABLE_TIME = (
     600.0  # seconds without a question to a management API that gave no answer: it may never give one
 )
-ON_ERROR_HINT = "(--on-error chooses otherwise)"
+ON_ERROR_HINT = "(use --on-error to change this)"
 
 
 class PrintedLines(Listener):
@@ -55,12 +55,12 @@ class PrintedLines(Listener):
         if verdict == "requeued":
             return "was requeued and will be redelivered"
         if verdict == "acknowledged":
-            return "was acknowledged: no worker gets it again"
+            return "was acknowledged, so it won't be redelivered"
         if verdict == "dead-lettered":
             return f"was moved to the queue {self._dead_letter_queue}"
         if self._auto_ack:
-            return "was acknowledged on delivery: no worker gets it again"
-        return "returns to the queue: the connection was closed"
+            return "was acknowledged on delivery, so it won't be redelivered"
+        return "will be requeued, because the connection was closed"
 
     def _dead_letter_destination(self) -> str:
         """Say where RabbitMQ moves a rejected message. https://www.rabbitmq.com/docs/dlx"""
@@ -70,14 +70,14 @@ class PrintedLines(Listener):
             silent = self._found is None and answered - asked > queue_declaration.LOOK_UP_TIMEOUT
             self._ask_again = answered + (UNREACHABLE_TIME if silent else CACHE_TIME)
         if self._found is None:
-            return f"and went to its queue's dead-letter exchange, or nowhere if it has none {ON_ERROR_HINT}"
+            return f"and dead-lettered, or discarded if the queue has no dead-letter exchange {ON_ERROR_HINT}"
         queue, exists = self._found
         if queue.dead_letter_exchange is None:
-            return f"and discarded: no worker gets it again {ON_ERROR_HINT}"
+            return f"and discarded, so it won't be redelivered {ON_ERROR_HINT}"
         exchange, key = queue.dead_letter_exchange or "(default)", queue.dead_letter_routing_key
         if not exists:
-            return f"and discarded: the dead-letter exchange {exchange} does not exist {ON_ERROR_HINT}"
-        return f"and went to the dead-letter exchange {exchange}{key and f', with the routing key {key}'}"
+            return f"and discarded, because the dead-letter exchange {exchange} doesn't exist {ON_ERROR_HINT}"
+        return f"and sent to the dead-letter exchange {exchange}{key and f' with the routing key {key}'}"
 
     @staticmethod
     def _say(line: str) -> None:

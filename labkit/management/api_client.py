@@ -98,8 +98,8 @@ class ApiClient:
         reason = str(content.get("reason") or "") if isinstance(content, dict) else ""
         if status == 401:
             raise AccessRefusedError(
-                f"The management API refuses user {self.username} ({reason or 'no reason given'}).",
-                do="Check user and password; the user also needs the tag management or monitoring.",
+                f"The management API denied access to user {self.username} ({reason or 'no reason given'}).",
+                do="Check the username and password. The user also needs the management or monitoring tag.",
                 address=self.url,
                 reply_code=status,
                 reply_text=reason,
@@ -111,9 +111,11 @@ class ApiClient:
         if status == 400 and "disabled" in reason.lower():
             raise self.no_metrics()
         if status >= 400:
-            what, do = "refused", "The broker's log may say why."
+            what = "refused the request"
+            do = "Check the broker's log for the reason."
             if status >= 500:
-                what, do = "failed", "Just after a start this passes; otherwise look at the broker's log."
+                what = "failed"
+                do = "If the broker has just started, try again in a moment. Otherwise, check its log."
             message = f"The management API at {self.url} {what} with status {status}. {reason}".rstrip()
             raise ManagementError(message, do=do, url=self.url, status=status, reason=reason)
         return content
@@ -123,23 +125,26 @@ class ApiClient:
         cause, kind = error.args[0] if error.args else error, ManagementError
         if isinstance(error, requests.Timeout) or isinstance(cause, ReadTimeoutError):
             kind = NotSentError if isinstance(error, requests.ConnectTimeout) else ManagementError
-            what = f"The management API at {self.url} gave no answer within {timeout:g} seconds."
-            do = "The machine may be very busy, or a firewall drops the packets; try again."
+            what = f"The management API at {self.url} didn't respond within {timeout:g} seconds."
+            do = "The machine may be very busy, or a firewall may be dropping the packets. Try again."
         elif isinstance(error, requests.exceptions.SSLError):
             what = (
                 f"The connection to the management API at {self.url} cannot be trusted: {why_refused(cause)}."
             )
-            do = "If an authority of your own signed its certificate, set LABKIT_CA to that authority's file."
+            do = (
+                "If your own certificate authority (CA) signed its certificate, set LABKIT_CA to the CA's"
+                " certificate file."
+            )
         elif isinstance(getattr(cause, "reason", cause), NewConnectionError):
             kind = NotSentError
-            what = f"Nothing answers at {self.url}: the broker is down, or its management plugin is off."
-            do = "Switch the plugin on with: rabbitmq-plugins enable rabbitmq_management"
+            what = f"Nothing is listening at {self.url}. The broker is down, or its management plugin is disabled."
+            do = "If the broker is running, enable the plugin: rabbitmq-plugins enable rabbitmq_management"
         elif isinstance(error, (requests.ConnectionError, requests.exceptions.ChunkedEncodingError)):
-            what = f"The connection to the management API at {self.url} was cut off."
-            do = "Check that this is the management address (usually port 15672, not 5672), and try again."
+            what = f"The connection to the management API at {self.url} was interrupted."
+            do = "Check that this is the management API's address (usually port 15672, not 5672), and try again."
         else:
             what, do = (
-                f"{self.url} is not an address of a management API: {error}.",
+                f"{self.url} is not a valid URL for the management API: {error}.",
                 "Check LABKIT_MANAGEMENT_URL.",
             )
         return kind(what, do=do, url=self.url)
@@ -147,15 +152,16 @@ class ApiClient:
     def not_rabbitmq(self) -> ManagementError:
         """Return the error for an answer that RabbitMQ would not give."""
         return ManagementError(
-            f"What answers at {self.url} is not RabbitMQ's management API.",
-            do="Check the address: another program may listen there.",
+            f"The server at {self.url} is not RabbitMQ's management API.",
+            do="Check the address. Another program may be listening there.",
             url=self.url,
         )
 
     def no_metrics(self) -> ManagementError:
         """Return the error for a broker that is configured to collect no metrics for the management API."""
         return ManagementError(
-            f"The broker at {self.url} is configured to collect no metrics for the management API.",
-            do="Permit the deprecated feature management_metrics_collection; drop management.disable_stats.",
+            f"The broker at {self.url} is configured not to collect metrics for the management API.",
+            do="In its configuration, permit the deprecated feature management_metrics_collection and remove"
+            " management.disable_stats.",
             url=self.url,
         )

@@ -53,7 +53,7 @@ def of(broker: HasManagement) -> Management:
     """Return the management API of ``broker``. Raises ManagementError if its address is not known."""
     if not broker.management_urls:
         raise ManagementError(
-            "The address of this broker's management API is not known.",
+            "The URL of this broker's management API is unknown.",
             do="Set LABKIT_MANAGEMENT_URL, for example to http://broker.example:15672.",
         )
     return Management(broker.management_urls, *broker.management_credentials, broker.vhost)
@@ -238,8 +238,8 @@ class Management(ApiClient):
             self.put(f"policies/{self._vhost}/{_quoted(name)}", content)
         except AccessRefusedError as error:
             raise AccessRefusedError(
-                f"User {self.username} may not set policies.",
-                do="That needs the tag policymaker or administrator; the tag management is not enough.",
+                f"User {self.username} isn't allowed to set policies.",
+                do="Use an account with the policymaker or administrator tag. The management tag isn't enough.",
                 address=self.url,
                 reply_code=error.reply_code,
                 reply_text=error.reply_text,
@@ -351,8 +351,8 @@ class Management(ApiClient):
 
     def _no_vhost(self) -> VirtualHostError:
         return VirtualHostError(
-            f'The broker has no virtual host "{self.vhost}", or {self.username} may not see it.',
-            do="Check the part of the AMQP address after the last slash.",
+            f"The broker has no virtual host {self.vhost!r}, or user {self.username} doesn't have access to it.",
+            do="Check the virtual host in the AMQP URL, which is the part after the last slash.",
             address=self.url,
         )
 

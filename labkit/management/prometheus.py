@@ -38,7 +38,7 @@ def metrics_of(broker: HasPrometheus) -> Prometheus:
     """Return the metrics of ``broker``. Raises ManagementError if their address is not known."""
     if not broker.prometheus_urls:
         raise ManagementError(
-            "The address of this broker's metrics is not known.",
+            "The URL of this broker's metrics is unknown.",
             do="Set LABKIT_PROMETHEUS_URL, for example to http://broker.example:15692.",
         )
     return Prometheus(broker.prometheus_urls)
@@ -101,16 +101,16 @@ class Prometheus:
             status, body = self._http.fetch("GET", f"{url}/{path}", self.timeout)
         except requests.RequestException as error:
             raise ManagementError(
-                f"No metrics come from {shown}: {type(error).__name__}.",
-                do="Is the broker up? The plugin is switched on with: rabbitmq-plugins enable rabbitmq_prometheus."
-                " For a remote broker, set LABKIT_PROMETHEUS_URL.",
+                f"The lab couldn't fetch metrics from {shown} ({type(error).__name__}).",
+                do="Check that the broker is running and that its Prometheus plugin is enabled"
+                " (`rabbitmq-plugins enable rabbitmq_prometheus`). For a remote broker, set LABKIT_PROMETHEUS_URL.",
                 url=shown,
             ) from error
         text = body.decode(errors="replace")
         if status != requests.codes.ok or "# TYPE" not in text:
             raise ManagementError(
-                f"What answers at {shown} with status {status} is not RabbitMQ's metrics.",
-                do="Check the address: the port is usually 15692, and not that of the management page.",
+                f"The server at {shown} didn't return RabbitMQ's metrics (status {status}).",
+                do="Check the address. Metrics are usually on port 15692, not on the management UI's port.",
                 url=shown,
                 status=status,
             )

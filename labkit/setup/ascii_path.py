@@ -35,8 +35,8 @@ def plain_path(directory: Path, allowed: re.Pattern[str] = SAFE_CHARACTERS) -> P
     link = _link_path(directory)
     link = _shorten(link.parent, allowed) / link.name
     no_link = BrokerStartError(
-        f"RabbitMQ cannot work in a directory with such characters in its path: {directory}.",
-        do="Move the lab to a directory with a plain name, or set LABKIT_HOME to one.",
+        f"RabbitMQ can't run in a folder whose path contains special characters: {directory}.",
+        do="Move the lab to a folder with a simpler path, or set LABKIT_HOME to such a folder.",
         setting="LABKIT_HOME",
     )
     if not _is_safe(link, allowed):

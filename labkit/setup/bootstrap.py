@@ -125,8 +125,8 @@ def _install_more(files: Sequence[str]) -> None:
     if sys.prefix == sys.base_prefix:
         wanted = [f"--requirement={ROOT / file}" for file in files]
         command = join_command([sys.executable, "-m", "pip", "install", *wanted])
-        raise SetupError("This command needs more packages than the others.", do=f"Type this: {command}")
-    python_packages.install(Path(sys.executable), files, "Installing more packages")
+        raise SetupError("This command needs additional packages.", do=f"Install them with: {command}")
+    python_packages.install(Path(sys.executable), files, "Installing additional packages")
     importlib.invalidate_caches()
 
 
@@ -151,9 +151,9 @@ def reason_to_rebuild() -> str | None:
     if not os.path.lexists(VENV):
         return "There is no .venv."
     if not STAMP.exists():
-        return ".venv was not made by the lab."
+        return ".venv wasn't created by the lab."
     complete = _made_for().items() <= _read_stamp().items() and VENV_PYTHON.exists()
-    return None if complete else ".venv is not complete, or was made for another Python or another folder."
+    return None if complete else ".venv is incomplete, or was created for a different Python or folder."
 
 
 def is_ready(files: Sequence[str]) -> bool:
@@ -170,19 +170,19 @@ def _update(files: Sequence[str], beside: Callable[[], object]) -> bool:
             free = shutil.disk_usage(ROOT).free
             if free < ROOM_NEEDED:
                 raise SetupError(
-                    f"The disk is nearly full: {free / 1e9:.1f} GB are free at {ROOT}.",
-                    do=f"Free {ROOM_NEEDED / 1e9:.0f} GB and start again.",
+                    f"The disk is nearly full: only {free / 1e9:.1f} GB is free at {ROOT}.",
+                    do=f"Make sure that at least {ROOM_NEEDED / 1e9:.0f} GB is free, and try again.",
                 )
             with run_command.beside(beside):
                 return prepare(files)
     except OSError as error:
         if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
             raise SetupError(
-                f"The checkout {ROOT} cannot be written to.",
+                f"The lab's folder, {ROOT}, isn't writable.",
                 do="Clone the lab into a folder of your own and start it there.",
             ) from error
         raise SetupError(
-            f"The environment could not be made: {error}.", do="Fix that and start again."
+            f"The virtual environment couldn't be created: {error}.", do="Fix that problem and try again."
         ) from error
 
 
@@ -196,7 +196,7 @@ def prepare(files: Sequence[str]) -> bool:
     wanted = _read([*files, *(file for file in known if file not in files and (ROOT / file).exists())])
     why = reason_to_rebuild()
     if unwanted := _package_names(known) - _package_names(wanted):  # they may disturb others
-        why = why or f".venv has packages that are not required any more: {', '.join(sorted(unwanted))}."
+        why = why or f".venv has packages that are no longer required: {', '.join(sorted(unwanted))}."
     if why:
         _make_venv(why)
         stamp = {}
@@ -216,16 +216,16 @@ def _make_venv(why: str) -> None:
     python = base_python()  # before .venv is deleted: Python 3.10 finds it by a link in there
     if not STAMP.exists() and os.path.lexists(VENV):
         VENV.rename(kept := backup_path(VENV))
-        say(f"{why} It is now {kept.name}, and the lab makes one of its own.")
+        say(f"{why} It has been renamed to {kept.name}, and the lab will create its own.")
     elif os.path.lexists(VENV):
-        say(f"{why} Making it again.")
+        say(f"{why} Rebuilding it.")
         try:
             VENV.unlink() if VENV.is_symlink() else shutil.rmtree(VENV)
         except PermissionError as error:  # Windows deletes nothing that is in use
             command = join_command([python, "-m", "labkit"])
             raise SetupError(
-                ".venv cannot be replaced, because a program that runs from it is still open.",
-                do=f"End JupyterLab and the terminals that use it, then type: {command}",
+                ".venv can't be replaced, because a program is still using it.",
+                do=f"Close JupyterLab and any terminals that use .venv, then run: {command}",
             ) from error
     VENV.mkdir()
     STAMP.touch()
@@ -237,15 +237,16 @@ def _make_venv(why: str) -> None:
         errors="replace",
     )
     if done.returncode:
+        reason = (done.stdout.splitlines() or ["Python printed nothing"])[-1]
         raise SetupError(
-            f"The environment could not be made: {(done.stdout.splitlines() or ['Python printed nothing'])[-1]}",
-            do="Start again with another Python 3.10 or later.",
+            f"The virtual environment couldn't be created: {reason}",
+            do="Try again with a different Python (3.10 or later).",
         )
 
 
 def exclusive_lock() -> contextlib.AbstractContextManager[None]:
     """Return the lock for changes of ``.venv``."""
-    return file_lock.locked(LOCK, "making .venv")
+    return file_lock.locked(LOCK, "creating .venv")
 
 
 def _made_for() -> dict[str, str]:

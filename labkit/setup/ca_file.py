@@ -24,8 +24,8 @@ def authority() -> str | None:
         ssl.create_default_context(cafile=path)
     except (OSError, ValueError) as error:
         raise UsageError(
-            "LABKIT_CA is not the absolute path of a file with certificates.",
-            do="Set it to the PEM file of the authority that signed the broker's certificate.",
+            "LABKIT_CA must be the absolute path of a certificate file.",
+            do="Set it to the PEM file of the certificate authority (CA) that signed the broker's certificate.",
             field="LABKIT_CA",
         ) from error
     return path

@@ -92,18 +92,18 @@ def _download(arguments: Sequence[str], attempt: Path, title: str) -> Path:
     uv = python_packages.prepare_uv()
     uv.install(
         [f"--python={python}", f"--target={libraries}", f"--requirement={ROOT / REQUIREMENTS}"],
-        "Fetching py-rattler, which downloads from conda-forge",
+        "Downloading py-rattler (a client for conda-forge)",
     )
     command = [python, "-m", "labkit.setup.conda_installer", *arguments]
     command += [f"--target={programs}", f"--index-cache={attempt / 'index'}"]
     variables = uv.network_variables | {"PYTHONPATH": str(libraries), "PYTHONUTF8": "1"}
-    status, output = run(command, f"Fetching {title}", cwd=ROOT, step=_progress, variables=variables)
+    status, output = run(command, f"Downloading {title}", cwd=ROOT, step=_progress, variables=variables)
     if status:
         reasons = [line.removeprefix(FAILURE) for line in output.splitlines() if line.startswith(FAILURE)]
         reason = reasons[-1].rstrip(".") if reasons else f"the installer exited with status {status}"
         raise SetupError(
-            f"{title} could not be fetched from conda-forge: {reason}.",
-            do="Check the internet connection (behind a proxy, set HTTPS_PROXY) and start again.",
+            f"{title} could not be downloaded from conda-forge: {reason}.",
+            do="Check your internet connection (if you're behind a proxy, set HTTPS_PROXY) and try again.",
         )
     shutil.rmtree(programs / "conda-meta")  # it records URLs, which can contain a mirror's password
     return programs

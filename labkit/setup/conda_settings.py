@@ -104,5 +104,5 @@ def _read_file(file: Path) -> dict[str, Any]:
         settings = yaml.safe_load(file.read_bytes())  # as bytes, so that it detects UTF-16
     except yaml.YAMLError:
         # Its own message quotes the line, which may contain a password.
-        raise SetupError(f"{file} is not valid YAML.", do="Correct that file and start again.") from None
+        raise SetupError(f"{file} is not valid YAML.", do="Fix that file and try again.") from None
     return settings if isinstance(settings, dict) else {}

@@ -94,14 +94,14 @@ def _apt_options() -> Iterator[tuple[Path, list[str]]]:
         # Its status is that of the worst source. What is really missing is noticed by those who need it.
         run(
             ["apt-get", *options, "update", "-q"],
-            "Fetching the list of Debian's packages",
+            "Downloading Debian's package list",
             step=describe_step,
         )
         yield work, options
 
 
 def _unpack(names: list[str], what: str, work: Path, options: list[str]) -> None:
-    _run_apt(["apt-get", *options, "download", "-q", *names], f"Fetching {what}", work)
+    _run_apt(["apt-get", *options, "download", "-q", *names], f"Downloading {what}", work)
     _run_apt(
         ["sh", "-c", 'printf "%s\\0" *.deb | xargs -0 -P4 -I{} dpkg -x {} root'], f"Unpacking {what}", work
     )
@@ -123,7 +123,7 @@ def _packages_of_rabbitmq(options: list[str]) -> list[str]:
     absent = set(known) - set(re.findall(r"^installed (\S+)$", here, re.MULTILINE))
     names = [name for name in known if NEEDED.match(name) or (name in absent and LIBRARY.match(name))]
     if RABBITMQ not in names:
-        raise _failed(f"apt knows no package {RABBITMQ}")
+        raise _failed(f"apt can't find the package {RABBITMQ}")
     return names
 
 
@@ -136,7 +136,7 @@ def _make_relocatable(root: Path) -> None:
     erlang = root / "usr/lib/erlang"
     erts = next(erlang.glob("erts-*"), None)
     if erts is None:
-        raise _failed("there is no Erlang in them")
+        raise _failed("they don't include Erlang")
     (erlang / "libraries").mkdir()
     for library in [*root.glob("usr/lib/*-linux-*/*.so*"), *root.glob("lib/*-linux-*/*.so*")]:
         library.rename(erlang / "libraries" / library.name)
@@ -150,14 +150,14 @@ def _run_apt(command: list[str], doing: str, work: Path) -> None:
     code, output = run(command, doing, cwd=work, step=describe_step)
     if code:
         errors = [line.strip() for line in output.splitlines() if line.startswith(("E:", "dpkg"))]
-        raise _failed(errors[-1] if errors else f"{command[0]} ended with status {code}")
+        raise _failed(errors[-1] if errors else f"{command[0]} exited with status {code}")
 
 
 def describe_step(line: str) -> str | None:
     """Return in a few words what apt-get does according to this line of its output; None for other lines."""
     words = line.split()
     if line.startswith("Get:") and len(words) > 4:
-        return f"fetching {words[4]}"  # Get:7 http://… bookworm/main amd64 erlang-base amd64 1:25.2 [8 kB]
+        return f"downloading {words[4]}"  # Get:7 http://… bookworm/main amd64 erlang-base amd64 1:25.2 [8 kB]
     if line.startswith(("Unpacking ", "Setting up ")):
         return f"{line[0].lower()}{line[1:].partition(' (')[0]}"
     return None
@@ -165,6 +165,6 @@ def describe_step(line: str) -> str | None:
 
 def _failed(why: str) -> SetupError:
     return SetupError(
-        f"This system's packages could not be fetched: {why}.",
-        do="Connect this machine to the internet and start again; `apt-get update` says more.",
+        f"The system packages could not be downloaded: {why}.",
+        do="Check your internet connection and try again. For more details, run `apt-get update`.",
     )

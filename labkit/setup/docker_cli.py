@@ -75,17 +75,17 @@ def _explain(command: str, message: str, cause: Exception, timeout: float) -> En
     lowered = message.lower()
     if "permission denied" in lowered and ("socket" in lowered or "docker.sock" in lowered):
         return EngineError(
-            "The Docker engine refuses you permission.",
-            do="Add yourself to its group (`sudo usermod -aG docker $USER`) and log in again.",
+            "You don't have permission to use the Docker engine.",
+            do="Add yourself to the docker group (`sudo usermod -aG docker $USER`) and log in again.",
         )
     if any(words in lowered for words in NOT_RUNNING):
         return EngineError(
-            "Docker is installed, but its engine does not run.",
-            do="Start Docker Desktop, or the service (`sudo systemctl start docker`).",
+            "Docker is installed, but its engine isn't running.",
+            do="Start Docker Desktop or the Docker service (`sudo systemctl start docker`).",
         )
     if isinstance(cause, subprocess.TimeoutExpired):
         return EngineError(
-            f"Docker did not finish `docker {command}` within {timeout:.0f} s.",
+            f"`docker {command}` didn't finish within {timeout:.0f} s.",
             do="Restart Docker, and try again.",
         )
     if command == "compose" and ("is not a docker command" in lowered or "unknown" in lowered):
@@ -95,7 +95,7 @@ def _explain(command: str, message: str, cause: Exception, timeout: float) -> En
         )
     return EngineError(
         f"`docker {command}` failed: {last_line(message)}",
-        do="Type that command to see more, or restart Docker.",
+        do="Run that command yourself for more details, or restart Docker.",
     )
 
 

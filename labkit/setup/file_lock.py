@@ -18,12 +18,12 @@ POLL_INTERVAL = 0.2  # seconds
 def locked(path: Path, activity: str) -> Iterator[None]:
     """Hold the lock in this file, which the system releases if this process dies.
 
-    ``activity`` is what the lock's holder does, such as "making .venv". It is printed if this process has to wait.
+    ``activity`` is what the lock's holder does, such as "creating .venv". It is printed if this process has to wait.
     """
     path.parent.mkdir(mode=0o700, exist_ok=True)
     with path.open("a+b") as file:
         if not _try_lock(file.fileno()):
-            say(f"Another start of the lab is {activity}; waiting for it…")
+            say(f"Another instance of the lab is {activity}. Waiting for it to finish…")
             while not _try_lock(file.fileno()):
                 time.sleep(POLL_INTERVAL)
         yield

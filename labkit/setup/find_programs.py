@@ -70,12 +70,12 @@ def find_rabbitmq(node: Path | None = None) -> RabbitMQ:
     program = _in_home(Path(home).expanduser()) if home else _choose(node)
     if program.version < OLDEST:
         raise BrokerTooOldError(
-            f"The lab needs RabbitMQ {as_text(OLDEST)} or newer; {program.version_text} is installed.",
-            do=f"Install a newer one ({DOWNLOAD_PAGE}), or use Docker.",
+            f"The lab needs RabbitMQ {as_text(OLDEST)} or later, but {program.version_text} is installed.",
+            do=f"Install a newer version ({DOWNLOAD_PAGE}), or use Docker.",
         )
     if program.erlang is None:
         raise BrokerNotInstalledError(
-            f"RabbitMQ {program.version_text} is installed, but the Erlang that it runs on is not.",
+            f"RabbitMQ {program.version_text} is installed, but Erlang, which it needs, is not.",
             do="Install Erlang (https://www.rabbitmq.com/docs/which-erlang), and make sure `erl` is on the PATH.",
         )
     return program
@@ -92,7 +92,7 @@ def required_series(node: Path | None) -> Version | None:
         raise UsageError(
             f"LABKIT_RABBITMQ_VERSION is {as_text(requested)}, which can't read the data that "
             f"RabbitMQ {as_text(data)} wrote.",
-            do=f"Unset it; or, to start with an empty broker, stop the broker and move {node} away.",
+            do=f"Unset it. Or, to start with an empty broker, stop the broker and rename or move {node}.",
             field="LABKIT_RABBITMQ_VERSION",
         )
     return requested or (data[:2] if data else None)
@@ -108,7 +108,7 @@ def _requested_series() -> Version | None:
         series = ()
     if len(series) != 2 or series < OLDEST:
         raise UsageError(
-            f"LABKIT_RABBITMQ_VERSION is {text!r}, which is not a release series of RabbitMQ that the lab can use.",
+            f"LABKIT_RABBITMQ_VERSION is {text!r}, which is not a RabbitMQ release series that the lab can use.",
             do=f"Set it to a series such as {as_text(conda_forge.SERIES)} ({as_text(OLDEST)} or later), or unset it.",
             field="LABKIT_RABBITMQ_VERSION",
         )
@@ -139,8 +139,8 @@ def _in_home(home: Path) -> RabbitMQ:
     programs = _rabbitmq_in([(home / "sbin").resolve(), home.resolve()])
     if not programs:
         raise BrokerNotInstalledError(
-            f"LABKIT_RABBITMQ_HOME has no sbin/rabbitmq-server{SUFFIX}: {home}.",
-            do="Set it to the directory of an unpacked RabbitMQ, or unset it.",
+            f"LABKIT_RABBITMQ_HOME is {home}, which doesn't contain sbin/rabbitmq-server{SUFFIX}.",
+            do="Set it to the folder where you unpacked RabbitMQ, or unset it.",
         )
     if (
         programs[0].erlang is None

@@ -19,6 +19,7 @@ from labkit.setup.paths import COPIES, FILES, backup_path, work_folder
 from labkit.setup.program_copies import PRODUCTION, ProgramCopies
 from labkit.setup.progress import say
 from labkit.setup.shared_files import replace_file
+from labkit.words import listed
 
 NOTEBOOKS = FILES / "notebooks"
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
@@ -66,12 +67,16 @@ class Copies:
             for name in self._names():
                 self._refresh_former_copy(name)
         if updated:
-            say(f"Updated in {self._mine.name}/, since you had not edited them: {', '.join(updated)}.")
+            say(f"Updated the lessons in {self._mine.name}/ that you hadn't edited: {', '.join(updated)}.")
         if backups:
-            say(f"Your old copies, with what you answered: {', '.join(backups)}.")
+            say(f"Your earlier answers are saved in {listed(backups)}.")
         for short in kept:
-            say(f"There is a newer version of {short}. Yours was kept, because you have edited it.")
-            say(f"  → python3 -m labkit reset {short} copies the new one, and keeps yours beside it.")
+            say(
+                f"There is a newer version of lesson {short}. You've edited your copy, so it wasn't replaced."
+            )
+            say(
+                f"  → To get the new version and keep yours as a backup, run `python3 -m labkit reset {short}`."
+            )
 
     def reset(self, lesson: str) -> list[tuple[Path, Path | None]]:
         """Copy a lesson again: "03", the name of its file, or "all". An old copy is renamed, with the date in its name.
@@ -111,15 +116,15 @@ class Copies:
         short = _short_name(name)
         renamed = f"Lesson {short} is now {self._mine.name}/{name}."
         if not _same_cells(former, self._remembered / former.name):
-            say(f"{renamed} You have edited {former.name}, so it was kept.")
-            say(f"  → python3 -m labkit reset {short} turns it into a dated backup.")
+            say(f"{renamed} You've edited {former.name}, so it wasn't removed.")
+            say(f"  → To turn it into a dated backup, run `python3 -m labkit reset {short}`.")
             return
         already_told = _read_cells(former) == [("markdown", _forwarding_text(name))]
         backup = self._retire_former_copy(name)
         if backup:
-            say(f"{renamed} Your old copy, with your answers, is {backup.name}.")
+            say(f"{renamed} Your earlier answers are saved in {backup.name}.")
         elif not already_told:
-            say(f"{renamed} It replaces {former.name}, which you had not edited.")
+            say(f"{renamed} It replaces {former.name}, which you hadn't edited.")
 
     def _retire_former_copy(self, name: str) -> Path | None:
         """Remove a renamed lesson's old copy. Return the path of its backup if it had edits or outputs.
@@ -151,7 +156,7 @@ class Copies:
         if not found:
             known = ", ".join(map(_short_name, names))
             raise UsageError(
-                f"There is no lesson {lesson!r}.", do=f"Choose one of these, or all: {known}.", field="lesson"
+                f"There is no lesson {lesson!r}.", do=f"Choose one of {known}, or use 'all'.", field="lesson"
             )
         return found
 
@@ -233,6 +238,6 @@ def _report_write_errors(folder: Path) -> Iterator[None]:
         yield
     except OSError as error:
         raise SetupError(
-            f"The lessons cannot be copied to {folder}: {error}.",
-            do="Make it a folder that you may write to, with some room on its disk, and start again.",
+            f"The lessons can't be copied to {folder}: {error}.",
+            do="Make sure that it's a writable folder and that the disk isn't full, then try again.",
         ) from error

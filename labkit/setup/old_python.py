@@ -19,7 +19,7 @@ _PLAIN_PATH = re.compile(r"[\w./\\:+-]+$")
 
 def advice():  # type: () -> str
     """Return the message for a Python that is too old."""
-    problem = "labkit needs Python %d.%d or later; this is %d.%d." % (
+    problem = "labkit needs Python %d.%d or later, but this is Python %d.%d." % (
         MIN_VERSION + tuple(sys.version_info[:2])
     )
     newer = _newest_python()
@@ -36,24 +36,24 @@ def advice():  # type: () -> str
 def _where_to_get_one():  # type: () -> str
     if sys.platform == "win32":
         return (
-            "Install a newer one from https://www.python.org/downloads/windows/, open a new terminal, and run:\n\n"
+            "Install a newer version from https://www.python.org/downloads/windows/, open a new terminal, and run:\n\n"
             "    py -m labkit\n"
         )
     if sys.platform == "darwin":
         return (
-            "Install a newer one from https://www.python.org/downloads/macos/ or with `brew install python`,\n"
+            "Install a newer version from https://www.python.org/downloads/macos/ or with `brew install python`,\n"
             "open a new terminal, and run:\n\n"
             "    python3 -m labkit\n"
         )
     with_uv = (
-        "uv (https://docs.astral.sh/uv/) installs a newer one on any Linux, without root:\n\n"
+        "uv (https://docs.astral.sh/uv/) can install a newer version on any Linux, without root:\n\n"
         "    uv python install %s\n"
         "    python%s -m labkit\n" % (RECOMMENDED_VERSION, RECOMMENDED_VERSION)
     )
     if any(os.path.exists(os.path.join(folder, "dnf")) for folder in _path_folders()):
         # Red Hat Enterprise Linux 8 and 9, their rebuilds, and Amazon Linux 2023.
         return (
-            "Install a newer one next to it:\n\n"
+            "Install a newer version alongside it:\n\n"
             "    sudo dnf install python3.12\n"
             "    python3.12 -m labkit\n\n"
             "Alternatively, " + with_uv

@@ -118,6 +118,6 @@ def write_private(path: Path, text: str) -> None:
 def not_writable(directory: Path) -> SetupError:
     """Return the error for a directory in which the lab cannot write its files."""
     return SetupError(
-        f"The lab cannot write its files in {directory}.",
-        do="Make it writable, or set LABKIT_HOME to a directory of your own.",
+        f"The lab can't write to {directory}.",
+        do="Make it writable, or set LABKIT_HOME to a folder of your own.",
     )

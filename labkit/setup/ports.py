@@ -63,7 +63,7 @@ def wanted_port(variable: str) -> int | None:
         return None
     if not (text.isascii() and text.isdigit() and len(text) < 6) or not 0 < int(text) < 65536:
         raise PortTakenError(
-            f"{variable} is not a port: {text!r}.",
+            f"{variable} is {text!r}, which is not a port number.",
             do="Set it to a number from 1 to 65535.",
             setting=variable,
         )

@@ -53,7 +53,7 @@ def spawn(
         print(json.dumps(request), file=script.stdin, flush=True)
         reply = json.loads(script.stdout.readline() or "{}")
         if "pid" not in reply:
-            raise OSError(reply.get("error", f"the launcher of {command[0]} exited without an answer"))
+            raise OSError(reply.get("error", f"the launcher of {command[0]} exited without responding"))
         started = identity(reply["pid"])
         print(file=script.stdin, flush=True)
     return started

@@ -32,10 +32,12 @@ class ProgramCopies:
                 _copy(original, copy)
             elif not _same_lines(original, remembered) and not _same_lines(original, copy):
                 say(
-                    f"There is a newer version of {PRODUCTION}/{copy.name}. You have edited yours, so it was kept."
+                    f"There is a newer version of {PRODUCTION}/{copy.name}. "
+                    "You've edited your copy, so it wasn't replaced."
                 )
                 say(
-                    f"  → python3 -m labkit reset {PRODUCTION} copies the new one and keeps yours as a backup."
+                    "  → To get the new version and keep yours as a backup, "
+                    f"run `python3 -m labkit reset {PRODUCTION}`."
                 )
             _copy(original, remembered)
 

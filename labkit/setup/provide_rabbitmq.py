@@ -20,10 +20,10 @@ from labkit.setup.progress import say
 # Set for the rest of a command and its child processes, so that they don't wait for conda-forge a second time.
 CONDA_FORGE_FAILED = "LABKIT_CONDA_FORGE_FAILED"
 PACKAGES = {"dnf": "rabbitmq-server", "brew": "rabbitmq"}  # Debian's is unpacked instead, which needs no root
-NO_BROKER = "There is no RabbitMQ and no Docker engine on this machine."
+NO_BROKER = "Neither RabbitMQ nor a running Docker engine was found on this machine."
 ALTERNATIVES = (
-    f"install RabbitMQ ({DOWNLOAD_PAGE}) or start Docker, then start again. "
-    "To use a broker elsewhere, set LABKIT_AMQP_URL."
+    f"install RabbitMQ ({DOWNLOAD_PAGE}) or start Docker, then try again. "
+    "To use a remote broker, set LABKIT_AMQP_URL."
 )
 
 
@@ -57,7 +57,7 @@ def provide(node: Path | None = None, *, yes: bool = False) -> None:
         os.environ[CONDA_FORGE_FAILED] = "1"
         say(error.what)
         program = _available(node) or _from_system_packages(node, series, error, yes)
-        say(f"The lab uses RabbitMQ {program.version_text} from this system's packages instead.")
+        say(f"The lab will use RabbitMQ {program.version_text} from the system packages instead.")
 
 
 def _available(node: Path | None) -> RabbitMQ | None:
@@ -73,7 +73,7 @@ def _from_system_packages(
 ) -> RabbitMQ:
     """Return the system's RabbitMQ, after getting it. ``failure`` is why conda-forge's isn't available."""
     missing = _what_is_missing(node)
-    advice = f"{failure.do} Or {ALTERNATIVES}"
+    advice = f"{failure.do} Alternatively, {ALTERNATIVES}"
     if series:
         advice = f"{failure.do} {_how_to_change_series(node)}"
     try:
@@ -102,7 +102,7 @@ def _what_is_missing(node: Path | None) -> str:
 
 def _how_to_change_series(node: Path | None) -> str:
     if node and node_version.has_data(node):
-        return f"Or, to start with an empty broker of another version, move {node} away."
+        return f"Or, to start with an empty broker on another version, rename or move {node}."
     return "Or unset LABKIT_RABBITMQ_VERSION."
 
 
@@ -118,7 +118,8 @@ def _manual_installation() -> str:
         ]
     lines = "".join(f"\n      {command}" for command in commands)
     return (
-        f"Open PowerShell with “Run as administrator” and paste this. It installs RabbitMQ and Erlang.\n{lines}\n\n"
-        "    Then start the lab again. Without administrator rights, start Docker Desktop if you have it,\n"
+        "Open PowerShell with “Run as administrator” and paste the following to install RabbitMQ and Erlang:\n"
+        f"{lines}\n\n"
+        "    Then start the lab again. If you aren't an administrator, start Docker Desktop if you have it,\n"
         "    or ask your teacher for a broker and set LABKIT_AMQP_URL."
     )

@@ -130,7 +130,7 @@ def _fetch_uv(pip: Sequence[str]) -> None:
         "--abi=none",
     ]
     command = [*pip, "install", *options, "--only-binary=:all:", "--no-deps", f"--target={new}", "uv<1"]
-    code, output = run(command, "Fetching uv, which installs packages", cwd=ROOT)
+    code, output = run(command, "Downloading uv (a package installer)", cwd=ROOT)
     if code:
         raise _failed(output)
     shutil.rmtree(UV, ignore_errors=True)
@@ -144,7 +144,7 @@ def _wheel_of_pip() -> Path:
     if debian.can_unpack():
         for wheel in sorted(debian.pip_wheels().glob("pip-*.whl")):
             return wheel
-    raise SetupError("This Python has no pip.", do="Install Python 3.10 or later with its pip.")
+    raise SetupError("This Python doesn't have pip.", do="Install Python 3.10 or later, including pip.")
 
 
 def _bundled_pip() -> Path | None:
@@ -179,11 +179,11 @@ def uv_settings(listed: str) -> tuple[list[str], dict[str, str]]:
 def _failed(output: str) -> SetupError:
     if NO_NETWORK.search(output):
         return NotFetchedError(
-            "The packages could not be fetched: the package index does not answer.",
-            do="Connect this machine to the internet (behind a proxy: set HTTPS_PROXY) and start again.",
+            "The packages could not be downloaded, because the package index isn't responding.",
+            do="Check your internet connection (if you're behind a proxy, set HTTPS_PROXY) and try again.",
         )
     lines = [line for line in output.splitlines() if re.search("ERROR|rror:", line)] or output.splitlines()
     return SetupError(
         f"The packages could not be installed: {lines[-1].strip() if lines else 'pip printed nothing'}",
-        do="Fix what it names and start again; `python3 -m labkit doctor` checks the environment.",
+        do="Fix that problem and try again. To check your environment, run `python3 -m labkit doctor`.",
     )

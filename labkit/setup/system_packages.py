@@ -42,18 +42,18 @@ def install(packages: dict[str, str], error: LabError, *, otherwise: str, yes: b
     command = [*MANAGERS[manager], *packages[manager].split()]
     if sys.platform != "win32" and manager in ("apt-get", "dnf") and os.geteuid() != 0:
         command = ["sudo", *command]
-    error.do = f"Type this, then start again: {shlex.join(command)}"
+    error.do = f"Run this command, then try again: {shlex.join(command)}"
     if not _allowed(command, yes):
         raise error
     if manager == "apt-get":
         # A fresh machine has no lists, and an old one has lists of versions that are gone.
         update = [*command[: command.index("apt-get") + 1], "update", "-qq"]
-        run(update, "Fetching the list of packages", step=describe_step)
+        run(update, "Downloading the package list", step=describe_step)
     quietly = {"DEBIAN_FRONTEND": "noninteractive"}
     code, output = run(command, f"Installing {packages[manager]}", step=describe_step, variables=quietly)
     if code:
         last = next((line for line in reversed(output.splitlines()) if line.strip()), "it printed nothing")
-        network = "Connect this machine to the internet and start again, or type this to see more: "
+        network = "Check your internet connection and try again, or run this command for more details: "
         error.do = f"{manager} could not install it ({last.strip()}). {network}{shlex.join(command)}"
         raise error
 
@@ -68,7 +68,7 @@ def _allowed(command: Sequence[str], yes: bool) -> bool:
         return True
     if not sys.stdin.isatty() or threading.current_thread() is not threading.main_thread():
         return False  # work beside other work asks no questions
-    question = f"May I run `{shlex.join(command)}`? [Y/n] "
+    question = f"Run `{shlex.join(command)}`? [Y/n] "
     allowed = yes or input(question).strip().lower() in ("", "y", "yes")
     return allowed and subprocess.run(["sudo", "-v"]).returncode == 0
 
@@ -80,5 +80,5 @@ def browser() -> str | None:
 
 def install_browser(yes: bool = False) -> None:
     """Install Chromium with the platform's package manager; raises :class:`SetupError`."""
-    error = SetupError("There is no Chromium that the browser tests could drive.")
-    install(BROWSER, error, otherwise="Install Chromium or Chrome, then start again.", yes=yes)
+    error = SetupError("The browser tests need Chromium, which isn't installed.")
+    install(BROWSER, error, otherwise="Install Chromium or Chrome, then try again.", yes=yes)

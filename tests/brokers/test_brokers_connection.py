@@ -52,7 +52,7 @@ def closed_port():
 
 
 def test_the_error_for_a_closed_port_says_that_no_broker_answers(closed_port):
-    assert "No broker answers" in refused(f"amqp://127.0.0.1:{closed_port}/", BrokerDownError).what
+    assert "No broker is listening" in refused(f"amqp://127.0.0.1:{closed_port}/", BrokerDownError).what
 
 
 def test_an_unknown_host_is_reported(monkeypatch):
@@ -60,7 +60,7 @@ def test_an_unknown_host_is_reported(monkeypatch):
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
 
     monkeypatch.setattr(socket, "getaddrinfo", unknown)
-    assert "no machine of this name" in refused("amqp://rabbit.invalid/", BrokerDownError).what
+    assert "can't be resolved" in refused("amqp://rabbit.invalid/", BrokerDownError).what
 
 
 @pytest.mark.parametrize(

@@ -106,7 +106,7 @@ def test_without_the_image_a_private_node_is_used_and_the_reason_is_printed(mach
     machine_with(image=NO_IMAGE)
     said = []
     assert kind(tmp_path, on_progress=said.append) == "node"
-    assert said == [f"{NO_IMAGE.what} The lab uses a private node of the installed RabbitMQ instead."]
+    assert said == [f"{NO_IMAGE.what} The lab will run the installed RabbitMQ as a private node instead."]
 
 
 def test_without_fetch_no_image_is_downloaded(machine_with, tmp_path):
@@ -199,7 +199,7 @@ def docker(tmp_path, monkeypatch):
             "permission denied while trying to connect to the Docker daemon socket at unix:///var/run/docker.sock: "
             'Get "http://%2Fvar%2Frun%2Fdocker.sock/v1.24/version": dial unix /var/run/docker.sock: connect: '
             "permission denied",
-            "refuses you permission",
+            "don't have permission",
         ),
     ],
 )
@@ -229,7 +229,7 @@ def test_waiting_for_a_silent_docker_engine_ends_at_the_time_limit(docker, tmp_p
     docker("")
     program = tmp_path / "docker"
     program.write_text("#!/bin/sh\nexec sleep 60\n")
-    with pytest.raises(EngineError, match=r"did not finish `docker version` within 0 s"):
+    with pytest.raises(EngineError, match=r"`docker version` didn't finish within 0 s"):
         docker_cli.docker("version", timeout=0.2)
 
 
@@ -241,7 +241,7 @@ def test_waiting_for_a_silent_docker_engine_ends_at_the_time_limit(docker, tmp_p
 )
 def test_the_error_for_a_bad_address_does_not_repeat_the_password(monkeypatch, url):
     monkeypatch.setenv("LABKIT_AMQP_URL", url)
-    with pytest.raises(UsageError, match="LABKIT_AMQP_URL is not an address") as caught:
+    with pytest.raises(UsageError, match="LABKIT_AMQP_URL is not a valid URL") as caught:
         brokers.find()
     assert "geheim" not in str(caught.value)
 

@@ -189,7 +189,7 @@ def printed(node, *arguments):
 def test_low_disk_space_raises_an_error_instead_of_hanging(node):
     node.ctl("eval", 'rabbit_disk_monitor:set_disk_free_limit("900000GB").')
     try:
-        with pytest.raises(ResourceAlarmError, match="disk or its memory runs low"):
+        with pytest.raises(ResourceAlarmError, match="low on disk space or memory"):
             # The broker checks its disk only from time to time.
             until(lambda: node.wait_ready(5), "the alarm")
         with pytest.raises(ResourceAlarmError):
@@ -224,7 +224,7 @@ def test_a_checkout_that_is_moved_keeps_its_broker_and_messages(node, folders):
     restart.join()
     with pytest.raises(pika.exceptions.ConnectionClosedByBroker, match="320"):  # a killed one says nothing
         held.process_data_events(time_limit=10)
-    assert any("was moved while its RabbitMQ ran" in sentence for sentence in said)
+    assert any("was moved while RabbitMQ was running" in sentence for sentence in said)
     assert dead(before["broker"]["pid"])
     assert state_of(moved)["ports"] == before["ports"]
     assert messages_in(moved) == 1

@@ -76,7 +76,7 @@ def test_private_nodes_listen_on_loopback_alone_and_share_an_epmd(cluster):
 @pytest.mark.night
 def test_replayed_messages_are_acknowledged_before_the_channel_closes(cluster):
     """RabbitMQ 4 can lose the last acknowledgement for a classic queue on another node."""
-    with Lab("nodes", broker=cluster, progress=False, say=quiet) as lab:
+    with Lab("nodes", broker=cluster, progress=False, on_progress=quiet) as lab:
         if lab.version < (4,):
             pytest.skip("RabbitMQ 3 never did.")
         parked, again = lab.queue("parked", type="classic"), lab.queue("again", type="classic")
@@ -89,7 +89,7 @@ def test_replayed_messages_are_acknowledged_before_the_channel_closes(cluster):
 
 def test_a_leader_without_a_majority_confirms_nothing(cluster, capsys):
     """Learners run this in lesson 09."""
-    with Lab("split", broker=cluster, progress=False, say=quiet) as lab:
+    with Lab("split", broker=cluster, progress=False, on_progress=quiet) as lab:
         lesson_09.partition(lab, lab.queue("split", type="quorum"))
     at_once, later = re.findall(r"alone: (\d+); through .: (\d+)", capsys.readouterr().out)
     # One message was on its way: if another node had stored it before the cut, it may be confirmed late.
@@ -218,7 +218,7 @@ def outage(shared_cluster, tmp_path_factory):
     cluster.start(on_progress=quiet)
     with (
         management.of(cluster) as api,
-        Lab("nodes", broker=cluster, progress=False, say=quiet) as lab,
+        Lab("nodes", broker=cluster, progress=False, on_progress=quiet) as lab,
     ):
         work = lab.queue("work", type="quorum")
         (seen.worker,) = lab.processes(1, work, prefetch=1, seconds_per_dot=0.05)

@@ -98,5 +98,5 @@ def test_the_alarm_ends_although_the_program_that_raised_it_was_killed(broker, q
 def test_the_alarm_is_refused_on_a_remote_broker(broker):
     elsewhere = RemoteBroker(broker.amqp_url)
     assert not can_alarm(elsewhere)
-    with pytest.raises(UsageError, match="blocks everybody"), memory_alarm(elsewhere, SECONDS):
+    with pytest.raises(UsageError, match="blocks every publisher"), memory_alarm(elsewhere, SECONDS):
         pass

@@ -178,7 +178,7 @@ def test_another_broker_at_the_port_in_the_state_file_is_not_ours(node, tmp_path
     try:
         assert node.greeting() is not None, "a broker answers there"
         assert not node.running()
-        with pytest.raises(BrokerStartError, match="did not answer in time"):
+        with pytest.raises(BrokerStartError, match="didn't respond at .* in time"):
             node.start(timeout=1, on_progress=quiet)
         assert broker.running()
     finally:
@@ -263,7 +263,7 @@ def test_a_node_avoids_taken_ports_and_keeps_its_choice(node):
         node.start(on_progress=said.append)
         moved = state_of(node)["ports"]
         assert moved["amqp"] != before["amqp"]
-        assert any(f"Port {before['amqp']} is not free" in sentence for sentence in said)
+        assert any(f"Port {before['amqp']} is in use" in sentence for sentence in said)
     node.kill(on_progress=quiet)
     said.clear()
     node.start(on_progress=said.append)
@@ -288,7 +288,7 @@ def test_a_requested_port_that_is_taken_is_refused(tmp_path, monkeypatch):
 def test_the_error_of_a_failed_boot_has_rabbitmqs_output(tmp_path, monkeypatch):
     monkeypatch.setenv(stub_rabbitmq.BOOT_ERROR, "You've tried to set no_such_setting")
     node = PrivateBroker(root=tmp_path)
-    with pytest.raises(BrokerStartError, match="(?s)ended while it was starting.*set no_such_setting"):
+    with pytest.raises(BrokerStartError, match="(?s)exited during startup.*set no_such_setting"):
         node.start(on_progress=quiet)
     assert not node.running()
     assert not node.in_use()
@@ -299,7 +299,7 @@ def test_labkit_private_restarts_a_node_that_has_the_usual_password(node, monkey
     before, said = state_of(node), []
     monkeypatch.setenv("LABKIT_PRIVATE", "1")
     node.start(on_progress=said.append)
-    assert "RabbitMQ restarts with another password, because LABKIT_PRIVATE asks for it." in said
+    assert "Restarting RabbitMQ to change its password, as LABKIT_PRIVATE requests." in said
     assert node.login.is_secret
     assert state_of(node)["broker"] != before["broker"]
     assert state_of(node)["ports"] == before["ports"]

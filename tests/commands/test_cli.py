@@ -80,7 +80,7 @@ def test_the_error_on_an_older_python_names_the_required_version():
     )
     answer = subprocess.run([sys.executable, "-c", pretend], cwd=ROOT, capture_output=True, text=True)
     assert answer.returncode == 1
-    assert answer.stderr.startswith("labkit needs Python 3.10 or later; this is 3.9.")
+    assert answer.stderr.startswith("labkit needs Python 3.10 or later, but this is Python 3.9.")
 
 
 def test_a_relative_home_is_the_same_for_programs_in_other_folders(tmp_path, monkeypatch, capsys):
@@ -119,9 +119,9 @@ def test_broker_commands_start_kill_restart_and_stop_a_node(tmp_path, monkeypatc
         shown = dict(line.split(": ", 1) for line in broker("status").splitlines())
         assert shown["kind"].strip() == "node"
         assert set(shown) == {"kind", "RabbitMQ", "Erlang", "AMQP", "management", "uptime"}
-        assert "runs already" in broker("start")
+        assert "is already running" in broker("start")
         assert "is paused" in broker("pause")
-        assert "runs again" in broker("resume")
+        assert "is running again" in broker("resume")
         assert len(broker("logs", "--lines", "3").splitlines()) == 3
 
         broker("kill")
@@ -129,7 +129,7 @@ def test_broker_commands_start_kill_restart_and_stop_a_node(tmp_path, monkeypatc
         assert "RabbitMQ runs" in broker("start"), "a killed one starts again"
         broker("stop")
         broker("status", status=3)
-        assert "down already" in broker("stop")
+        assert "already down" in broker("stop")
 
 
 def test_the_packages_docstring_lists_every_subpackage():

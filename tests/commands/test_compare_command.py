@@ -215,7 +215,7 @@ def test_every_kind_of_fault_can_be_written_as_an_option(what, number, milliseco
     ("answer", "said"),
     [
         (None, ["takes about 2.5 h (2 runs)", "--yes", "--speed-up"]),  # not in a terminal
-        ("", ["Nothing was started", "--yes", "--speed-up"]),
+        ("", ["wasn't started", "--yes", "--speed-up"]),
         ("y", [NEEDS_BROKER]),
     ],
 )
@@ -237,7 +237,7 @@ def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch
         (["--workload", "equal:size=3"], "count, cost"),
         (["--workload", "equal:count=many"], "count=5"),
         (["--workload", "equal:count=0"], "from 1 to"),
-        (["--workers", "two"], "Give a number"),
+        (["--workers", "two"], "must be a whole number"),
         (["--workers", "1,3"], "--speeds 1,1,2"),
         (["--workers", "0"], "from 1 to"),
         (["--workers", "3", "--speeds", "1,2"], "one for each of 3"),

@@ -32,7 +32,7 @@ def test_every_check_passes_on_a_complete_machine(broker):
     assert not answer.stderr
     assert broker.address() in found["broker"][0][1]
     assert broker.management_url in found["management_API"][0][1]
-    assert found["kernel"] == [("ok", "the Python kernel starts and answers")]
+    assert found["kernel"] == [("ok", "the Python kernel starts and responds")]
 
 
 def test_before_the_installation_it_reports_what_is_missing_and_how_to_install_it(tmp_path):
@@ -69,7 +69,7 @@ def test_a_wrong_password_fails_with_a_remedy(broker, doctor):
     status, said = doctor("broker", LABKIT_BROKER="remote", LABKIT_AMQP_URL=url)
     assert status == 1
     assert findings(said)["broker"][0][0] == "FAIL"
-    assert "→ Check the user and the password" in said
+    assert "→ Check the username and password" in said
 
 
 def test_a_remote_broker_that_is_down_fails(doctor):
@@ -82,7 +82,7 @@ def test_a_remote_broker_that_is_down_fails(doctor):
     ("answer", "remedy"),
     [
         (b"\x15\x03\x03\x00\x02\x02\x46", "→ Use amqps:// instead of amqp://"),  # a TLS alert
-        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "→ Check the port (AMQP is 5672"),
+        (b"HTTP/1.1 400 Bad Request\r\n\r\n", "→ Check the port (5672 is for AMQP"),
     ],
     ids=["TLS", "a web server"],
 )
@@ -106,7 +106,7 @@ def test_a_docker_engine_that_is_not_running_is_a_note(tmp_path, doctor):
     (tmp_path / "docker").chmod(0o755)
     status, said = doctor("Docker", PATH=tmp_path)
     assert status == 0
-    assert findings(said)["Docker"] == [("note", "Docker is installed, but its engine does not run.")]
+    assert findings(said)["Docker"] == [("note", "Docker is installed, but its engine isn't running.")]
     assert "→ Start Docker Desktop" in said
 
 

@@ -63,7 +63,7 @@ def servers(home):
 
 def wait_for_server(program, port):
     program.wait_for(f"http://127.0.0.1:{port}/")
-    program.wait_for("Ctrl-C ends JupyterLab; RabbitMQ ran before and keeps running")
+    program.wait_for("Press Ctrl-C to stop JupyterLab. RabbitMQ was already running")
 
 
 @pytest.mark.skipif(os.name == "nt", reason="the stub for Node.js is a shell script")
@@ -80,13 +80,13 @@ def test_starts_beside_each_other_and_after_one_that_was_killed(start, node, tmp
         assert found == [(False, True), (True, False)], "each start has a server and a log of its own"
         with start(port) as same:
             assert same.end() == 1
-            assert "is taken by this lab's own JupyterLab, which another terminal started" in same.output
+            assert "is in use by this lab's own JupyterLab, started from another terminal" in same.output
         (orphan,) = (each for each in servers(home) if each.ppid() == first.process.pid)
         first.process.kill()
         first.end()
         with start(port) as third:
             third.wait_for(
-                rf"Ending a JupyterLab of this lab whose start was killed \(process {orphan.pid}\)"
+                rf"Stopping a JupyterLab left over from an earlier run of the lab \(process {orphan.pid}\)"
             )
             wait_for_server(third, port)
             assert not orphan.is_running()
@@ -117,7 +117,7 @@ def test_the_reason_is_printed_if_a_remote_broker_does_not_answer(monkeypatch, c
     monkeypatch.setattr(start_command, "ignore_signals", lambda: None)
     assert labkit_here("start") == 1
     said = capsys.readouterr().err
-    assert "cannot stop" not in said and "No broker answers at 127.0.0.1" in said
+    assert "can't stop" not in said and "No broker is listening at 127.0.0.1" in said
 
 
 # Jupyter looks for a free port, writes its address to a file, and only then listens on it.

@@ -37,7 +37,7 @@ def worker(broker, queue):
 
     def worker(*arguments):
         program = in_process.Worker("--queue", queue, *arguments)
-        program.wait_for(r"waits for messages")
+        program.wait_for(r"is waiting for messages")
         return program
 
     return worker
@@ -52,7 +52,7 @@ def process(broker, queue):
         def worker(*arguments):
             command = [sys.executable, "-m", "labkit", "worker", "--queue", queue, *arguments]
             program = ends.enter_context(Program(*command))
-            program.wait_for(r"waits for messages")
+            program.wait_for(r"is waiting for messages")
             return program
 
         yield worker
@@ -94,7 +94,7 @@ def test_a_task_that_fails_does_not_stop_the_worker(send, worker):
     send('{"task": "sum", "start": "one", "end": 2}', "the next")
     with worker() as program:
         program.wait_for(r"\[!\] Failed: .*start")
-        program.wait_for(r"was rejected and discarded: no worker gets it again")
+        program.wait_for(r"was rejected and discarded, so it won't be redelivered")
         program.wait_for(r"Done 'the next'")
 
 
@@ -140,7 +140,7 @@ class TestAMessageThatIsNoTask:
         channel.queue_bind(dead, f"{dead}-exchange")
         declare(dead_letter_exchange=f"{dead}-exchange")
         with worker() as program:
-            program.wait_for(f"was rejected and went to the dead-letter exchange {dead}-exchange")
+            program.wait_for(f"was rejected and sent to the dead-letter exchange {dead}-exchange")
         until(lambda: channel.basic_get(dead, auto_ack=True)[2] == NOT_A_TASK.encode(), "the dead letter")
 
     def test_a_policy_names_the_exchange_as_well(self, broker, channel, queue, declare, worker):
@@ -155,26 +155,26 @@ class TestAMessageThatIsNoTask:
         try:
             declare()
             with worker() as program:  # the management API shows the queue's policy some seconds later
-                program.wait_for("went to (its queue's|the) dead-letter exchange")
+                program.wait_for("and dead-lettered|sent to the dead-letter exchange")
             channel.basic_publish("", queue, NOT_A_TASK)
             until(lambda: "policy" in requests.get(queue_url, auth=user, timeout=10).json(), "the policy")
             with worker() as program:
-                program.wait_for("went to the dead-letter exchange amq.fanout")
+                program.wait_for("sent to the dead-letter exchange amq.fanout")
         finally:
             requests.delete(url, auth=user, timeout=10)
 
     def test_a_dead_letter_exchange_that_does_not_exist_is_reported(self, declare, worker):
         declare(dead_letter_exchange="not-there")
         with worker() as program:
-            program.wait_for("discarded: the dead-letter exchange not-there does not exist")
+            program.wait_for("discarded, because the dead-letter exchange not-there doesn't exist")
 
     @pytest.mark.parametrize(
         ("arguments", "said", "times", "left"),
         [
-            ([], "was rejected and discarded: no worker gets it again", 1, 0),
+            ([], "was rejected and discarded, so it won't be redelivered", 1, 0),
             (["--on-error", "requeue"], "was requeued and will be redelivered", 2, 1),
-            (["--on-error", "acknowledge"], "was acknowledged: no worker gets it again", 1, 0),
-            (["--auto-ack"], "was acknowledged on delivery: no worker gets it again", 1, 0),
+            (["--on-error", "acknowledge"], "was acknowledged, so it won't be redelivered", 1, 0),
+            (["--auto-ack"], "was acknowledged on delivery, so it won't be redelivered", 1, 0),
         ],
     )
     def test_it_is_discarded_unless_an_option_chooses_otherwise(
@@ -190,7 +190,7 @@ class TestAMessageThatIsNoTask:
         declare()
         command = [sys.executable, "-m", "labkit", "worker", "--queue", queue, "--url", broker.amqp_url]
         with Program(*command, LABKIT_AMQP_URL=None, LABKIT_MANAGEMENT_URL="http://127.0.0.1:9") as program:
-            program.wait_for("went to its queue's dead-letter exchange, or nowhere if it has none")
+            program.wait_for("dead-lettered, or discarded if the queue has no dead-letter exchange")
 
     def test_it_is_moved_unchanged_to_a_durable_queue_of_the_same_type(
         self, declare, worker, channel, queue, depth
@@ -230,7 +230,7 @@ def test_a_worker_continues_after_its_output_was_closed(queue, send, depth):
     command = [sys.executable, "-m", "labkit", "worker", "--queue", queue, "--prefetch", "1"]
     with subprocess.Popen(command, stdout=subprocess.PIPE) as program:
         try:
-            assert b"waits for messages" in program.stdout.readline()
+            assert b"is waiting for messages" in program.stdout.readline()
             program.stdout.close()
             until(lambda: depth() == 0, "the first three being done, for one is delivered at a time")
         finally:
@@ -266,7 +266,7 @@ def test_a_queue_that_is_deleted_during_a_send_is_reported(queue, channel):
         program.wait_for("Sent 'x'")
         channel.queue_delete(queue)
         assert program.end() == 1
-        assert "was deleted in the meantime" in program.output
+        assert "was deleted while messages were being published" in program.output
 
 
 def test_ctrl_c_finishes_the_task_and_requeues_the_rest(send, process, depth):
@@ -320,7 +320,7 @@ def test_a_broker_that_is_down_is_reported(arguments):
     """Other reasons why there is no connection are in tests/brokers/test_brokers_connection.py."""
     answer = labkit(*arguments, "--url", "amqp://guest:guest@127.0.0.1:9/%2F")
     assert answer.returncode == 1
-    assert "labkit: No broker answers at 127.0.0.1:9" in answer.stderr and "→" in answer.stderr
+    assert "labkit: No broker is listening at 127.0.0.1:9" in answer.stderr and "→" in answer.stderr
 
 
 def test_a_worker_serves_metrics_for_prometheus(queue, send, worker):

@@ -65,7 +65,7 @@ def tutorial(broker, queue, kind):
 
 def lab_worker(options):
     program = in_process.Worker(*options, "--seconds-per-dot", "0.01")
-    program.wait_for("waits for messages")
+    program.wait_for("is waiting for messages")
     return program
 
 
@@ -100,9 +100,7 @@ def test_an_existing_queue_is_used_unchanged_and_its_type_is_printed(channel, qu
     channel.queue_declare(queue, durable=True, arguments={"x-queue-type": kind, "x-max-length": 3})
     answer = labkit("send", "--queue", queue, "--queue-type", other, "hello")
     assert answer.returncode == 0, answer.stderr
-    assert (
-        f"{queue} was there before and is a {kind} queue, not {other}; it is taken as it is" in answer.stdout
-    )
+    assert f"{queue} already exists as a {kind} queue, not a {other} queue; using it anyway" in answer.stdout
 
 
 def test_a_new_queue_is_durable_and_has_the_requested_type(broker, channel, queue, options, kind):
@@ -151,7 +149,7 @@ def test_url_selects_any_broker(broker, channel, queue, monkeypatch):
     assert channel.basic_get(queue, auto_ack=True)[2] == b"hello"
     command = [sys.executable, "-m", "labkit", "worker", "--queue", queue, "--url", broker.amqp_url]
     with Program(*command) as program:
-        program.wait_for("waits for messages")
+        program.wait_for("is waiting for messages")
         channel.basic_publish("", queue, b"again", pika.BasicProperties(content_type="text/plain"))
         program.wait_for("Done 'again'")
 

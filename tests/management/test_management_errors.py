@@ -32,7 +32,7 @@ DISABLED = b'{"error": "bad_request", "reason": "Stats in management UI are disa
             for body in (b"<html>a router</html>", b"", b"[]", b'"text"', b"{}")
         ),
         (saying(404, b"<html>nothing here</html>"), NOT_RABBITMQ),
-        (cut_off, "cut off"),
+        (cut_off, "was interrupted"),
         (saying(400, DISABLED), NO_METRICS),
         (saying(200, b'{"rabbitmq_version": "4.3.6", "disable_stats": true}'), NO_METRICS),
     ],
@@ -50,9 +50,9 @@ def test_a_wrong_address_is_explained(broker):
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))  # bound and not listening: refused
         for address, said in (
-            (f"http://127.0.0.1:{unused.getsockname()[1]}", "its management plugin is off"),
+            (f"http://127.0.0.1:{unused.getsockname()[1]}", "its management plugin is disabled"),
             (f"http://{broker.address()}", "usually port 15672"),
-            ("localhost-15672", "is not an address"),
+            ("localhost-15672", "is not a valid URL"),
         ):
             with (
                 Management(address, "guest", "guest") as api,

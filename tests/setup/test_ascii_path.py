@@ -38,7 +38,7 @@ def test_without_a_link_the_error_names_the_directory(tmp_path, monkeypatch):
     monkeypatch.setattr(ascii_path, "_short_name", lambda path: path.name)
     root = tmp_path / "漢"
     root.mkdir()
-    with pytest.raises(BrokerStartError, match="such characters in its path: .*漢") as caught:
+    with pytest.raises(BrokerStartError, match="path contains special characters: .*漢") as caught:
         PrivateBroker(root=root).start(on_progress=print)
     assert caught.value.setting == "LABKIT_HOME"
 

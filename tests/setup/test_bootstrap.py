@@ -121,7 +121,7 @@ def test_an_environment_that_the_user_has_made_is_kept_under_another_name(venv, 
     bootstrap.prepare([])
     (kept,) = venv.parent.glob(".venv-*")
     assert [path.name for path in kept.iterdir()] == ["own package"]
-    assert f".venv was not made by the lab. It is now {kept.name}" in capsys.readouterr().out
+    assert f".venv wasn't created by the lab. It has been renamed to {kept.name}" in capsys.readouterr().out
     assert bootstrap.reason_to_rebuild() is None
 
 
@@ -165,15 +165,15 @@ def test_the_reason_to_make_an_environment_again_is_named(ready, venv):
     stamp, python = bootstrap.STAMP, bootstrap.VENV_PYTHON
     assert bootstrap.reason_to_rebuild() == "There is no .venv."
     python.parent.mkdir(parents=True)
-    assert bootstrap.reason_to_rebuild() == ".venv was not made by the lab."
+    assert bootstrap.reason_to_rebuild() == ".venv wasn't created by the lab."
     complete = json.loads((ready / ".venv" / "labkit.json").read_text()) | {"folder": str(venv)}
     stamp.write_text(json.dumps(complete))
-    assert "not complete" in bootstrap.reason_to_rebuild(), "its Python is gone"
+    assert "incomplete" in bootstrap.reason_to_rebuild(), "its Python is gone"
     python.touch()
     assert bootstrap.reason_to_rebuild() is None
     for other in ({}, complete | {"python": "3.9"}, complete | {"folder": str(ready / ".venv")}):
         stamp.write_text(json.dumps(other))  # the first one is that of a start that was killed
-        assert "another Python or another folder" in bootstrap.reason_to_rebuild()
+        assert "a different Python or folder" in bootstrap.reason_to_rebuild()
 
 
 def test_an_environment_of_an_earlier_release_is_updated_in_place(ready):
@@ -182,7 +182,7 @@ def test_an_environment_of_an_earlier_release_is_updated_in_place(ready):
     del about["files"]
     stamp.write_text(json.dumps({**about, "requirements": {"requirements.txt": "a hash"}}))
     answer = set_up(ready)
-    assert "Installing" in answer.stdout and "Making" not in answer.stdout, answer.stdout + answer.stderr
+    assert "Installing" in answer.stdout and "Rebuilding" not in answer.stdout, answer.stdout + answer.stderr
     assert set_up(ready).stdout.startswith("labkit ")
 
 
@@ -228,7 +228,7 @@ def test_two_first_starts_at_the_same_time_create_one_environment(checkout):
     with Program(*command(), cwd=checkout) as first, Program(*command(), cwd=checkout) as second:
         assert first.end() == 0 and second.end() == 0, first.output + second.output
     said = first.output + second.output
-    assert said.count("Installing Python packages into .venv…\n") == 1 and "waiting for it" in said
+    assert said.count("Installing Python packages into .venv…\n") == 1 and "Waiting for it" in said
     assert is_complete(checkout)
 
 
@@ -246,7 +246,7 @@ def test_an_environment_with_packages_that_are_no_longer_required_is_recreated(r
     about["files"]["requirements.txt"] += "pika-stubs==1.0"
     stamp.write_text(json.dumps(about))
     answer = set_up(ready)
-    assert ".venv has packages that are not required any more: pika-stubs. Making it again." in answer.stdout
+    assert ".venv has packages that are no longer required: pika-stubs. Rebuilding it." in answer.stdout
     assert set_up(ready).stdout.startswith("labkit ")
 
 
@@ -261,7 +261,7 @@ def test_an_environment_can_be_updated_with_its_own_python(ready):
     assert subprocess.run([own, "-c", ask], capture_output=True, text=True).stdout == "0.8.10\n"
     answer = set_up(ready)  # with the Python that .venv was made from
     assert answer.returncode == 0, answer.stderr
-    assert "Installing Python packages" in answer.stdout and "Making" not in answer.stdout
+    assert "Installing Python packages" in answer.stdout and "Rebuilding" not in answer.stdout
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
@@ -286,7 +286,7 @@ def test_an_interrupted_installation_leaves_an_empty_stamp_and_no_process(checko
 def test_a_python_without_pip_is_reported(checkout, tmp_path):
     absent = "import importlib.util, os; importlib.util.find_spec = lambda name: None"
     said = failed(set_up(checkout, absent, PATH=fake(tmp_path, "sh")))
-    assert "This Python has no pip." in said
+    assert "This Python doesn't have pip." in said
 
 
 @pytest.fixture

@@ -138,7 +138,7 @@ def test_a_package_that_differs_from_the_index_is_refused_without_printing_the_p
     condarc(f"channel_alias: {mirror.url.replace('://', f'://{mirror.login}@')}")
     _, altered = archive("erlang", "27.3.4", {"lib/erlang/bin/erl": "#!/bin/sh\n# altered\n"})
     mirror.add(mirror.packages[ERLANG][0], altered)
-    with pytest.raises(SetupError, match="could not be fetched from conda-forge.*hash") as caught:
+    with pytest.raises(SetupError, match="could not be downloaded from conda-forge.*hash") as caught:
         conda_forge.download_rabbitmq()
     assert "s3cret" not in str(caught.value)
     assert conda_forge.downloaded_rabbitmqs() == []

@@ -216,7 +216,7 @@ def test_the_error_for_an_unknown_lesson_lists_the_existing_ones(copies):
 def test_a_folder_that_cannot_be_created_is_reported(folders):
     originals, mine = folders
     mine.write_text("a file")
-    with pytest.raises(SetupError, match="cannot be copied to"):
+    with pytest.raises(SetupError, match="can't be copied to"):
         Copies(originals, mine).refresh()
 
 

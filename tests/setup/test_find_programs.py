@@ -48,7 +48,7 @@ def test_labkit_rabbitmq_home_takes_precedence_and_a_wrong_one_is_refused(machin
 
 def test_the_error_for_an_old_rabbitmq_has_both_versions(machine):
     installed(machine / "usr/lib/rabbitmq/lib", "3.8.9")
-    with pytest.raises(BrokerTooOldError, match=r"3\.9 or newer; 3\.8\.9 is installed"):
+    with pytest.raises(BrokerTooOldError, match=r"3\.9 or later, but 3\.8\.9 is installed"):
         find_programs.find_rabbitmq()
 
 
@@ -57,7 +57,7 @@ def test_a_missing_rabbitmq_or_erlang_is_reported(machine):
         find_programs.find_rabbitmq()
     installed(machine / "usr/lib/rabbitmq/lib", "4.3.6")
     next((machine / "bin").glob("erl*")).unlink()
-    with pytest.raises(BrokerNotInstalledError, match="Erlang that it runs on is not"):
+    with pytest.raises(BrokerNotInstalledError, match="Erlang, which it needs, is not"):
         find_programs.find_rabbitmq()
 
 

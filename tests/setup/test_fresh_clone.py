@@ -71,8 +71,8 @@ def start(clone_and_variables, *arguments):
 
 def addresses(program, timeout):
     jupyter = program.wait_for(r"JupyterLab +(http://\S+)", timeout)[1]
-    management = program.wait_for(r"Management page +(http://\S+)")[1]
-    program.wait_for("Ctrl-C ends")
+    management = program.wait_for(r"Management UI +(http://\S+)")[1]
+    program.wait_for("Press Ctrl-C to stop")
     return jupyter, management
 
 
@@ -173,9 +173,9 @@ def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_va
         command = [BARE_PYTHON, "-m", "labkit", "start", "--no-browser", "--yes"]
         os.execve(BARE_PYTHON, command, variables(environment | {"CI": None}))
     said = ""
-    while "Ctrl-C ends JupyterLab and RabbitMQ" not in said:
+    while "Press Ctrl-C to stop JupyterLab and RabbitMQ" not in said:
         said += os.read(terminal, 4096).decode()
-    assert "Installing" not in said and "Making" not in said
+    assert "Installing" not in said and "Rebuilding" not in said
     broker = json.loads((clone / ".labkit" / "node" / "state.json").read_text())
     family = [*processes_of(clone), *(processes.alive(broker[name]) for name in ("broker", "epmd"))]
     assert len(family) >= 4 and None not in family, "labkit, JupyterLab, the broker and its port mapper run"

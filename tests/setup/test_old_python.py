@@ -40,7 +40,8 @@ except SystemExit as end:
     print(end.code.splitlines()[0], sorted(name for name in sys.modules if name.startswith("labkit.")))
 """
     answer = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
-    expected = "labkit needs Python 3.10 or later; this is 3.9. ['labkit.setup', 'labkit.setup.old_python']\n"
+    expected = "labkit needs Python 3.10 or later, but this is Python 3.9."
+    expected += " ['labkit.setup', 'labkit.setup.old_python']\n"
     assert answer.stdout == expected, answer.stderr
 
 

@@ -103,7 +103,7 @@ def test_the_steps_of_a_program_are_printed(capfd, monkeypatch):
     )
     slowly += " print(line, flush=True); time.sleep(0.5)"
     assert run_command.run([sys.executable, "-c", slowly], "Fetching", step=debian.describe_step)[0] == 0
-    assert "fetching erlang-base" in capfd.readouterr().err
+    assert "downloading erlang-base" in capfd.readouterr().err
 
 
 def test_a_parallel_commands_progress_is_printed_and_ctrl_c_ends_it(capfd, monkeypatch, tmp_path):

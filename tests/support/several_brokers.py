@@ -62,7 +62,7 @@ def run(names, wanted, pytest):
                 [name, "", f"not run: {error.what if isinstance(error, LabError) else 'interrupted'}"]
             )
             good = False
-    head = ["broker", "RabbitMQ", "passed", "failed", "skipped", "minutes", ""]
+    head = ["Broker", "RabbitMQ", "Passed", "Failed", "Skipped", "Minutes", ""]
     say(f"\n{tabulate(rows, head, tablefmt='plain', disable_numparse=True)}")
     return 0 if good else 1
 

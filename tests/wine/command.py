@@ -57,7 +57,7 @@ def _run_steps(lab: WindowsLab, selected: Selection) -> Iterator[Outcome]:
         say("\n=== The tests ===")
         yield pytest_report.outcome_of_tests(*lab.test(selected.pytest_arguments))
     if selected.lessons:
-        say("\n=== The lessons' cores ===")
+        say("\n=== The core of each lesson ===")
         yield from _run_lessons(lab, selected)
 
 

@@ -5,7 +5,7 @@ Only the limits of Wine and of this setup belong here. A test that can't apply o
 
 import pytest
 
-SKIP_PREFIX = "Limit of Wine: "
+SKIP_PREFIX = "Wine limitation: "
 NO_ERLANG = "there is no Erlang for Windows in this setup"
 
 NO_PROCESS_DETAILS = "psutil gets neither the name of a process nor the owner of a socket"

@@ -21,7 +21,7 @@ def cleanup(name):
 @pytest.mark.parametrize("name", ["03", "03b", "04", "05", "06"])
 def test_core(name, cleanup):
     if name == "04":
-        pytest.skip("Limit of Wine: a reason.")
+        pytest.skip("Wine limitation: a reason.")
     if name == "06":
         pytest.skip("There is no broker to test with: it is down.")
     assert name != "03b", "a cell failed"
