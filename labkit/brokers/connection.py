@@ -25,16 +25,19 @@ warnings.filterwarnings("ignore", "BlockingConnection is deprecated", Deprecatio
 
 
 class NodeParameters(pika.ConnectionParameters):
-    """Parameters for one node of a cluster; ``others`` are those for the other nodes, in the order of failover.
+    """The pika connection parameters for one node, plus those for the rest of its cluster.
 
-    ``pika.BlockingConnection(parameters.nodes)`` tries all of them.
+    To try every node in turn, use ``pika.BlockingConnection(parameters.nodes)``.
+
+    Attributes:
+        others: The parameters for the other nodes, in failover order.
     """
 
     others: tuple[pika.ConnectionParameters, ...] = ()
 
     @property
     def nodes(self) -> list[pika.ConnectionParameters]:
-        """The parameters for every node, this one first."""
+        """The parameters for every node, starting with this one."""
         return [self, *self.others]
 
 
@@ -44,10 +47,17 @@ def every_node(parameters: pika.connection.Parameters) -> list[pika.connection.P
 
 
 def connect(parameters: pika.connection.Parameters) -> pika.BlockingConnection:
-    """Open a connection; in a cluster, to the first node that accepts it.
+    """Open a blocking pika connection. In a cluster, connect to the first node that accepts it.
 
-    Raises BrokerDownError (nothing listens or answers there, or only with TLS), PortTakenError (another program
-    answers), AccessRefusedError (user or password), VirtualHostError, ResourceAlarmError.
+    Args:
+        parameters: Connection parameters, usually from :meth:`Broker.parameters`.
+
+    Raises:
+        BrokerDownError: No broker responds at that address, or the TLS settings don't match.
+        PortTakenError: Another program is listening at that address.
+        AccessRefusedError: The username or password is wrong.
+        VirtualHostError: The virtual host doesn't exist, or the user doesn't have access to it.
+        ResourceAlarmError: The broker is low on disk space or memory.
     """
     quiet_pika()
     try:

@@ -19,6 +19,7 @@ from labkit.errors import (
 )
 from labkit.log import ignoring
 
+#: The kinds of broker, which are also the valid values of ``LABKIT_BROKER``.
 KINDS = ("node", "compose", "remote")
 NODE_COUNTS = (1, 3)  # a single node, or a cluster of three
 REMOTE_SETTINGS = (
@@ -38,18 +39,35 @@ def find(
     on_progress: ProgressCallback = print,
     fetch: bool = True,
 ) -> Broker:
-    """Return the broker that this lab uses, without starting it. docs/brokers.md says which one that is.
+    """Return the broker that this lab uses, without starting it.
 
-    ``nodes`` is 1, or 3 for a cluster (default: ``LABKIT_NODES``), which is another broker than the single node.
-    ``root`` is the folder that has ``.labkit`` (default: ``LABKIT_HOME``, or the checkout). With ``fetch=False`` no
-    image is downloaded.
+    The manual page "Choosing a broker" explains how the broker is chosen.
 
-    A ``lesson`` that ``LABKIT_ALONE`` names gets a private node: a class shares one broker, and some lessons restart
-    theirs. From then on this process and the programs that it starts use that node, because the lesson's exercises
-    open labs of their own.
+    Args:
+        nodes: 1 for the single node, or 3 for the cluster, which is a separate broker. The default is
+            ``LABKIT_NODES``, or 1 if that isn't set.
+        lesson: The name of the lesson that needs the broker. A class shares one broker, but some lessons restart
+            theirs, so any lesson listed in ``LABKIT_ALONE`` gets a private node. From then on, this process and
+            the programs it starts all use that node, because the lesson's exercises open their own labs.
+        root: The folder that contains ``.labkit``. The default is ``LABKIT_HOME``, or else the clone.
+        on_progress: A function that is called with each progress message.
+        fetch: Whether to download the Docker image if it's missing.
 
-    Raises BrokerNotInstalledError or BrokerTooOldError if no RabbitMQ is available, EngineError if Docker is forced and
-    does not answer, UsageError for a bad setting, or if a cluster is needed and the URL is that of one node.
+    Raises:
+        BrokerNotInstalledError: RabbitMQ isn't installed, and Docker can't run it.
+        BrokerTooOldError: The installed RabbitMQ is too old, and Docker can't run a newer one.
+        EngineError: ``LABKIT_BROKER`` is set to ``compose``, but Docker isn't responding.
+        UsageError: A setting is invalid, or ``LABKIT_AMQP_URL`` lists fewer nodes than you asked for.
+
+    Example:
+        >>> from labkit import brokers
+        >>> broker = brokers.find()
+        >>> broker.start(on_progress=lambda message: None)
+        >>> broker.running()
+        True
+        >>> with brokers.connect(broker.parameters("example")) as connection:
+        ...     connection.is_open
+        True
     """
     if lesson and lesson in os.environ.get("LABKIT_ALONE", "").split():
         _leave_shared_broker()

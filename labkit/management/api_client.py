@@ -15,7 +15,10 @@ from labkit.setup.ca_file import why_refused
 
 
 class NotFoundError(Exception):
-    """Status 404. The caller knows what is missing, and raises an error that names it."""
+    """The management API responded with status 404.
+
+    Only the low-level request methods raise this. The others raise an error that says what is missing.
+    """
 
 
 class NotSentError(ManagementError):
@@ -41,28 +44,41 @@ class ApiClient:
 
     @property
     def url(self) -> str:
-        """The address that the next request goes to first."""
+        """The URL of the node that the next request is sent to first."""
         return self._urls[0]
 
     def close(self) -> None:
-        """Close the HTTP connections; harmless when repeated."""
+        """Close the HTTP connections. It is safe to call this more than once."""
         self._http.close()
 
     def get(self, path: str, **params: str) -> Any:
-        """Return the answer to GET ``/api/PATH``. Raises NotFoundError for status 404, ManagementError if it fails."""
+        """Send a GET request to ``/api/PATH``, and return the decoded JSON response.
+
+        Args:
+            path: The part of the URL after ``/api/``, with any names URL-encoded.
+            **params: Query parameters.
+
+        Raises:
+            NotFoundError: The response has status 404.
+            AccessRefusedError: The login was refused, or the user lacks permission.
+            ManagementError: The request failed for any other reason.
+        """
         return self._send("GET", path, params=params)
 
     def put(self, path: str, content: Mapping[str, Any]) -> None:
-        """PUT the content. Raises what ``get`` raises, and AccessRefusedError if the user lacks the right."""
+        """Send ``content`` as JSON in a PUT request to ``/api/PATH``. Raises the same errors as :meth:`get`."""
         self._send("PUT", path, json=content)
 
     def post(self, path: str, content: Mapping[str, Any] | None = None) -> None:
-        """POST the content; raises what ``put`` raises."""
+        """Send ``content`` as JSON in a POST request to ``/api/PATH``. Raises the same errors as :meth:`get`."""
         # Some paths answer without content, and with status 406 to a client that accepts only JSON.
         self._send("POST", path, json=dict(content or {}), headers={"Accept": "*/*"})
 
     def delete(self, path: str, content: Mapping[str, Any] | None = None) -> None:
-        """DELETE what is at this path, or what the ``content`` names there; raises what ``put`` raises."""
+        """Send a DELETE request to ``/api/PATH``. Raises the same errors as :meth:`get`.
+
+        Some paths need a JSON body, ``content``, that says what to delete.
+        """
         self._send("DELETE", path, json=content and dict(content))
 
     def _send(self, method: str, path: str, **more: Any) -> Any:
@@ -150,7 +166,7 @@ class ApiClient:
         return kind(what, do=do, url=self.url)
 
     def not_rabbitmq(self) -> ManagementError:
-        """Return the error for an answer that RabbitMQ would not give."""
+        """Return the error to raise when a response can't have come from RabbitMQ."""
         return ManagementError(
             f"The server at {self.url} is not RabbitMQ's management API.",
             do="Check the address. Another program may be listening there.",
@@ -158,7 +174,7 @@ class ApiClient:
         )
 
     def no_metrics(self) -> ManagementError:
-        """Return the error for a broker that is configured to collect no metrics for the management API."""
+        """Return the error to raise when the broker is configured not to collect metrics for the management API."""
         return ManagementError(
             f"The broker at {self.url} is configured not to collect metrics for the management API.",
             do="In its configuration, permit the deprecated feature management_metrics_collection and remove"

@@ -30,18 +30,27 @@ Row = Mapping[str, Any]  # one object of an answer
 
 @dataclass(frozen=True)
 class Overview:
-    """The versions and names of a broker, and how old its statistics may be (``statistics_age``, seconds)."""
+    """General information about a broker.
+
+    Attributes:
+        rabbitmq_version: The RabbitMQ version.
+        erlang_version: The Erlang version.
+        cluster_name: The name of the cluster.
+        node: The name of the node that responded.
+        statistics_age: How old the management API's statistics can be, in seconds.
+        exchange_types: The available exchange types, including any that plugins add.
+    """
 
     rabbitmq_version: str
     erlang_version: str
     cluster_name: str
     node: str
     statistics_age: float
-    exchange_types: tuple[str, ...] = ()  # plugins add to them
+    exchange_types: tuple[str, ...] = ()
 
     @classmethod
     def read(cls, row: Row) -> Overview:
-        """Read the answer to ``/api/overview``."""
+        """Parse the response from ``/api/overview``."""
         spans = value_at(row, "sample_retention_policies", "basic") or [600]
         return cls(
             rabbitmq_version=row["rabbitmq_version"],
@@ -57,11 +66,31 @@ class Overview:
 
 @dataclass(frozen=True)
 class Queue:
-    """What a queue does with its messages, by its arguments or by a policy, and how many it has.
+    """A queue's settings and message counts.
 
-    ``ready`` and ``unacknowledged`` are 0 until the queue has ``reported`` for the first time. ``delivered``,
-    ``acknowledged`` and ``redelivered`` count since the queue was declared. Unlike those of a channel they outlive the
-    consumers. ``delivered`` doesn't include the messages that clients have ``fetched`` with ``basic_get``.
+    The cumulative counts start when the queue is declared. Unlike a channel's counts, they are kept when a consumer
+    disconnects.
+
+    Attributes:
+        name: The queue's name.
+        type: The queue's type, such as ``"classic"`` or ``"quorum"``.
+        durable: Whether the queue survives a broker restart.
+        arguments: The arguments that it was declared with.
+        ready: The number of messages waiting to be delivered.
+        unacknowledged: The number of messages that have been delivered but not yet acknowledged.
+        consumers: The number of consumers.
+        delivered: The total number of deliveries, not including the ``fetched`` messages.
+        acknowledged: The total number of acknowledgements.
+        redelivered: The total number of redeliveries.
+        automatic: The total number of messages delivered or fetched with automatic acknowledgement.
+        leader: The node that hosts the queue or its leader, such as ``"a"`` for ``a@localhost``.
+        members: The nodes that host a replica of a quorum queue.
+        online: The members that are up.
+        exclusive: Whether the queue belongs to one connection, and is deleted when that connection closes.
+        auto_delete: Whether the queue is deleted when its last consumer leaves.
+        policy: The combined definition of the policies that apply to the queue.
+        reported: Whether the queue has reported statistics yet. Until then, ``ready`` and ``unacknowledged`` are 0.
+        fetched: The total number of messages that clients have fetched with ``basic_get``.
     """
 
     name: str
@@ -74,55 +103,61 @@ class Queue:
     delivered: int = 0
     acknowledged: int = 0
     redelivered: int = 0
-    automatic: int = 0  # delivered with automatic acknowledgement
-    leader: str = ""  # the node that has the queue, or its leader: "a" of "a@localhost"
-    members: tuple[str, ...] = ()  # the nodes with a replica of a quorum queue
-    online: tuple[str, ...] = ()  # those of the members that are up
-    exclusive: bool = False  # to one connection, with which it is deleted
-    auto_delete: bool = False  # deleted with its last consumer
-    policy: Mapping[str, Any] = field(default_factory=dict)  # the definitions of the policies in force
+    automatic: int = 0
+    leader: str = ""
+    members: tuple[str, ...] = ()
+    online: tuple[str, ...] = ()
+    exclusive: bool = False
+    auto_delete: bool = False
+    policy: Mapping[str, Any] = field(default_factory=dict)
     reported: bool = True
     fetched: int = 0
 
     def setting(self, name: str) -> Any:
-        """Return the value of a setting such as "max-length"; None if neither an argument nor a policy has it.
+        """Return a setting such as ``"max-length"``, or None if neither an argument nor a policy sets it.
 
-        https://www.rabbitmq.com/docs/policies
+        See https://www.rabbitmq.com/docs/policies.
         """
         return self.arguments.get(f"x-{name}", self.policy.get(name))
 
     @property
     def private(self) -> bool:
-        """True if it is deleted with a connection, or with its last consumer."""
+        """True if the queue is deleted when its connection closes or its last consumer leaves."""
         return self.exclusive or self.auto_delete
 
     @property
     def dead_letter_exchange(self) -> str | None:
-        """The exchange that gets rejected messages; "" is the default exchange, None: they are dropped.
+        """The queue's `dead-letter exchange <https://www.rabbitmq.com/docs/dlx>`__.
 
-        https://www.rabbitmq.com/docs/dlx
+        An empty string means the default exchange, and None means that rejected messages are discarded.
         """
         exchange = self.setting("dead-letter-exchange")
         return None if exchange is None else as_text(exchange)
 
     @property
     def dead_letter_routing_key(self) -> str:
-        """The routing key that dead letters get; "": they keep their own."""
+        """The routing key for dead-lettered messages, or an empty string if they keep their own."""
         return as_text(self.setting("dead-letter-routing-key"))
 
     @property
     def delays(self) -> bool:
-        """True if messages go on to another queue after a time, without a consumer. https://www.rabbitmq.com/docs/ttl"""
+        """True if this is a delay queue, which dead-letters its messages when their TTL expires.
+
+        See https://www.rabbitmq.com/docs/ttl.
+        """
         return self.setting("message-ttl") is not None and self.dead_letter_exchange is not None
 
     @property
     def drops(self) -> bool:
-        """True if messages may leave it without a consumer. A quorum queue has a delivery limit by default."""
+        """True if messages can leave the queue without being consumed.
+
+        This is always true of a quorum queue, which has a delivery limit by default.
+        """
         return self.type == "quorum" or any(self.setting(name) is not None for name in DROPPING)
 
     @classmethod
     def read(cls, row: Row) -> Queue:
-        """Read one row of a listing of queues."""
+        """Parse one entry in the API's list of queues."""
         return cls(
             name=string_at(row, "name"),
             type=string_at(row, "type") or "classic",
@@ -145,25 +180,35 @@ class Queue:
 
 @dataclass(frozen=True)
 class Connection:
-    """A connection; ``name`` is RabbitMQ's ("address -> address"), ``user_provided_name`` the client's."""
+    """A client's connection to the broker.
+
+    Attributes:
+        name: RabbitMQ's name for the connection, in the form ``"address -> address"``.
+        user_provided_name: The name that the client gave the connection.
+        user: The user who is logged in.
+        state: The connection's state, such as ``"running"`` or ``"blocked"``.
+        node: The node that the client is connected to, such as ``"a"`` for ``a@localhost``.
+        product: The name of the client library.
+        polled_queue: For a polling worker, the first queue that it polls.
+    """
 
     name: str
     user_provided_name: str
     user: str
     state: str
-    node: str  # the node that it leads to: "a" of "a@localhost"
-    product: str  # the client's library
-    polled_queue: str = ""  # the first queue of a polling worker
+    node: str
+    product: str
+    polled_queue: str = ""
 
     @property
     def label(self) -> str:
-        """A name for a client that gave itself none: its library and its port, as far as they are known."""
+        """A fallback name for an unnamed client, made up of its library and port if those are known."""
         port = self.name.partition(" -> ")[0].rpartition(":")[2]
         return f"{self.product} {port}" if self.product and port.isdigit() else self.name
 
     @classmethod
     def read(cls, row: Row) -> Connection:
-        """Read one row of a listing of connections."""
+        """Parse one entry in the API's list of connections."""
         return cls(
             name=row["name"],
             user_provided_name=string_at(row, "user_provided_name"),
@@ -177,9 +222,13 @@ class Connection:
 
 @dataclass(frozen=True)
 class Exchange:
-    """An exchange; its ``type`` is "direct", "fanout", "topic" or another.
+    """An exchange.
 
-    ``alternate`` is the exchange that gets what this one cannot route. https://www.rabbitmq.com/docs/ae
+    Attributes:
+        name: The exchange's name.
+        type: Its type, such as ``"direct"``, ``"fanout"`` or ``"topic"``.
+        alternate: Its `alternate exchange <https://www.rabbitmq.com/docs/ae>`__, which receives the messages that
+            this one can't route.
     """
 
     name: str
@@ -188,17 +237,25 @@ class Exchange:
 
 
 class Binding(NamedTuple):
-    """A binding from the exchange ``source`` to a queue, or to another exchange (``onwards``)."""
+    """A binding from an exchange to a queue or to another exchange.
+
+    Attributes:
+        source: The exchange that the messages come from.
+        routing_key: The binding's routing key.
+        destination: The queue or exchange that the messages are routed to.
+        onwards: True if the destination is an exchange.
+        arguments: The headers that a headers exchange matches on, or None if they are unknown.
+    """
 
     source: str
     routing_key: str
     destination: str
     onwards: bool = False
-    arguments: Mapping[str, Any] | None = None  # the headers that a headers exchange compares; None: unknown
+    arguments: Mapping[str, Any] | None = None
 
     @classmethod
     def read(cls, row: Row) -> Binding:
-        """Read one row of a listing of bindings."""
+        """Parse one entry in the API's list of bindings."""
         return cls(
             string_at(row, "source"),
             string_at(row, "routing_key"),
@@ -210,7 +267,16 @@ class Binding(NamedTuple):
 
 @dataclass(frozen=True)
 class Consumer:
-    """A consumer: its tag, its queue and its channel."""
+    """A subscription to a queue.
+
+    Attributes:
+        tag: The consumer tag.
+        queue: The name of the queue.
+        channel: The name of the consumer's channel.
+        acknowledges: True for manual acknowledgement, False for auto-ack.
+        prefetch: The prefetch count, where 0 means no limit.
+        active: False if the consumer is on standby, as with a single active consumer.
+    """
 
     tag: str
     queue: str
@@ -221,7 +287,7 @@ class Consumer:
 
     @classmethod
     def read(cls, row: Row) -> Consumer:
-        """Read one row of a listing of consumers."""
+        """Parse one entry in the API's list of consumers."""
         return cls(
             tag=string_at(row, "consumer_tag"),
             queue=string_at(row, "queue", "name"),
@@ -234,10 +300,22 @@ class Consumer:
 
 @dataclass(frozen=True)
 class Channel:
-    """A channel and its message counts. ``worker`` is the client's name for the connection.
+    """A channel and its message counts.
 
-    ``delivered`` counts every delivery, also by ``basic_get``, and ``automatic`` those with automatic acknowledgement.
-    Until the channel has ``reported`` since it subscribed or began to poll, ``unacknowledged`` is a placeholder of 0.
+    Attributes:
+        name: RabbitMQ's name for the channel.
+        connection: RabbitMQ's name for the channel's connection.
+        worker: The worker's name, which is usually the name that the client gave its connection.
+        queues: The queues that the channel consumes from or polls.
+        tags: The tags of its consumers.
+        delivered: The total number of deliveries, including messages fetched with ``basic_get``.
+        automatic: How many of those deliveries used automatic acknowledgement.
+        acknowledged: The total number of acknowledgements.
+        redelivered: The total number of redeliveries.
+        unacknowledged: The number of messages that have been delivered but not yet acknowledged.
+        prefetch: The prefetch count, where 0 means no limit.
+        reported: Whether the channel has reported statistics since it subscribed or started polling. Until then,
+            ``unacknowledged`` is 0.
     """
 
     name: str
@@ -260,7 +338,7 @@ class Channel:
 
     @classmethod
     def read(cls, row: Row, connections: Mapping[str, Connection], consumers: Sequence[Consumer]) -> Channel:
-        """Read one row of a listing of channels, with the ``connections`` by name and the channel's consumers."""
+        """Parse one entry in the API's list of channels, given the ``connections`` by name and its ``consumers``."""
         connection = string_at(row, "connection_details", "name")
         client = connections.get(connection)
         chosen_tags = [one.tag for one in consumers if not GENERATED_TAG.fullmatch(one.tag)]
@@ -293,7 +371,12 @@ class Channel:
 
 @dataclass(frozen=True)
 class Alarm:
-    """A node that blocks its publishers because ``resource`` ("memory" or "disk") runs low."""
+    """A resource alarm, which blocks publishers.
+
+    Attributes:
+        node: The node that raised the alarm.
+        resource: What the node is low on, either ``"memory"`` or ``"disk"``.
+    """
 
     node: str
     resource: str

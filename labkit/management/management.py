@@ -50,7 +50,11 @@ class HasManagement(Protocol):
 
 
 def of(broker: HasManagement) -> Management:
-    """Return the management API of ``broker``. Raises ManagementError if its address is not known."""
+    """Return a management API client for ``broker``, using its credentials and virtual host.
+
+    Raises:
+        ManagementError: The URL of the broker's management API is unknown.
+    """
     if not broker.management_urls:
         raise ManagementError(
             "The URL of this broker's management API is unknown.",
@@ -60,7 +64,27 @@ def of(broker: HasManagement) -> Management:
 
 
 class Management(ApiClient):
-    """The management API at ``url`` for one user and one virtual host. Each thread needs its own: see ``copy``."""
+    """A client for RabbitMQ's management API, for one user and one virtual host.
+
+    A client isn't thread-safe, so use :meth:`copy` to give each thread its own. Use it as a context manager, or call
+    :meth:`close` when you're done. Any request can raise ``AccessRefusedError`` if the login is refused, or
+    ``ManagementError`` if it fails for another reason.
+
+    Args:
+        url: The URL of the management API. For a cluster, pass one URL per node, and the client fails over
+            between them.
+        username: The user to log in as.
+        password: The user's password.
+        vhost: The virtual host to query.
+        timeout: How long to wait for each response, in seconds.
+
+    Example:
+        >>> from labkit import brokers, management
+        >>> broker = brokers.find()
+        >>> with management.of(broker) as api:
+        ...     api.exchanges("amq.fanout")
+        {'amq.fanout': 'fanout'}
+    """
 
     def __init__(
         self,
@@ -70,7 +94,6 @@ class Management(ApiClient):
         vhost: str = "/",
         timeout: float = ANSWER_TIMEOUT,
     ) -> None:
-        """``timeout`` is in seconds, for each wait."""
         super().__init__(url, username, password, timeout)
         self.vhost = vhost
         # Returns the worker's name for its consumer tags, if another part of the lab knows a better one.
@@ -89,7 +112,7 @@ class Management(ApiClient):
         self.close()
 
     def copy(self) -> Management:
-        """Return a client for the same API with connections of its own, for another thread."""
+        """Return a client with the same settings and its own connections, for use in another thread."""
         other = Management(self._urls, self.username, self._password, self.vhost, self.timeout)
         other.alias = self.alias
         other.keep_alive = self.keep_alive
@@ -99,7 +122,7 @@ class Management(ApiClient):
         return other
 
     def overview(self) -> Overview:
-        """Return versions, names and the age of the statistics."""
+        """Return the broker's versions and names, and how old its statistics can be."""
         try:
             answer = self.get("overview")
         except NotFoundError as error:
@@ -111,7 +134,10 @@ class Management(ApiClient):
         return Overview.read(answer)
 
     def tab_title(self, path: str) -> str | None:
-        """Return what the management page of this version calls its tab at ``path`` ("#/queues"), or None."""
+        """Return the title of the management UI's tab at ``path``, such as ``"#/queues"``, or None if there is none.
+
+        The titles differ between RabbitMQ versions.
+        """
         _, script = self._fetch("GET", f"{self.url}/js/global.js", self.timeout)
         found = re.search(rf"'([^']+)':\s*\['{re.escape(path)}'", script.decode(errors="replace"))
         return found and found[1]
@@ -128,7 +154,11 @@ class Management(ApiClient):
         return self._with_policies([row for row in rows if row.get("name", "").startswith(prefix)])
 
     def queue(self, name: str) -> Queue:
-        """Return the queue called ``name``. Raises QueueMissingError if it does not exist."""
+        """Return the queue called ``name``.
+
+        Raises:
+            QueueMissingError: The queue doesn't exist.
+        """
         return self._with_policies([self._queue(name)])[0]
 
     def _with_policies(self, rows: list[dict[str, Any]]) -> list[Queue]:
@@ -141,7 +171,7 @@ class Management(ApiClient):
         return [Queue.read(row) for row in rows]
 
     def delete_queue(self, name: str) -> None:
-        """Delete the queue with its messages; harmless if it does not exist."""
+        """Delete a queue and its messages. This does nothing if the queue doesn't exist."""
         self._delete(f"queues/{self._vhost}/{_quoted(name)}")
 
     def connections(self) -> list[Connection]:
@@ -156,14 +186,15 @@ class Management(ApiClient):
         return [consumer for consumer in found if queue is None or consumer.queue == queue]
 
     def bindings(self) -> list[Binding]:
-        """List the bindings, also that of each queue to the default exchange ("")."""
+        """List the bindings, including each queue's binding to the default exchange (``""``)."""
         return [Binding.read(row) for row in self._list(f"bindings/{self._vhost}")]
 
     def channels(self) -> list[Channel]:
         """List the open channels, each with its worker's name and its queues.
 
-        The name comes from ``alias``, the client's name for its connection, or a consumer tag that the client chose.
-        Without any of these it is the client's library and its port; behind Docker that is not the client's own port.
+        The worker's name is the first of these that is available: the result of the ``alias`` callback, the name
+        that the client gave its connection, or a consumer tag that the client chose. Failing that, it is the name of
+        the client library plus the client's port. With Docker, that port differs from the one the client really uses.
         """
         shared = self.shared_channels
         channels = self._list_channels() if shared is None else shared.get(self._list_channels)
@@ -197,7 +228,7 @@ class Management(ApiClient):
     # ---- nodes --------------------------------------------------------------------------------
 
     def alarms(self) -> list[Alarm]:
-        """List the resource alarms in force; each blocks every publisher."""
+        """List the resource alarms that are in effect. Any alarm blocks all publishers."""
         return [
             Alarm(node=string_at(row, "name"), resource=resource)
             for row in self._list("nodes", columns="name,mem_alarm,disk_free_alarm")
@@ -214,7 +245,7 @@ class Management(ApiClient):
         }
 
     def uptimes(self) -> dict[str, float]:
-        """Return for how many seconds each node of the broker has been up, by its name."""
+        """Return each node's uptime in seconds, keyed by node name."""
         return {
             short_node_name(string_at(row, "name")): integer_at(row, "uptime") / 1000
             for row in self._list("nodes", columns="name,uptime")
@@ -224,14 +255,20 @@ class Management(ApiClient):
     # ---- policies and exchanges ---------------------------------------------------------------
 
     def policies(self, prefix: str = "") -> list[str]:
-        """List the names of the policies that begin with ``prefix``."""
+        """List the policy names that begin with ``prefix``."""
         names = [string_at(row, "name") for row in self._list(f"policies/{self._vhost}")]
         return [name for name in names if name.startswith(prefix)]
 
     def set_policy(self, name: str, pattern: str, definition: Mapping[str, Any]) -> None:
-        """Apply these settings to the queues whose names match the regular expression.
+        """Create or replace a `policy <https://www.rabbitmq.com/docs/policies>`__ for queues.
 
-        Raises AccessRefusedError for a user without the tag policymaker. https://www.rabbitmq.com/docs/policies
+        Args:
+            name: The policy's name.
+            pattern: A regular expression. The policy applies to the queues whose names match it.
+            definition: The settings to apply, such as ``{"max-length": 5}``.
+
+        Raises:
+            AccessRefusedError: The user has neither the ``policymaker`` nor the ``administrator`` tag.
         """
         content = {"pattern": pattern, "definition": dict(definition), "apply-to": "queues"}
         try:
@@ -246,19 +283,23 @@ class Management(ApiClient):
             ) from error
 
     def delete_policy(self, name: str) -> None:
-        """Delete the policy; harmless if it does not exist."""
+        """Delete a policy. This does nothing if the policy doesn't exist."""
         self._delete(f"policies/{self._vhost}/{_quoted(name)}")
 
     def policy_of(self, queue: str) -> str | None:
-        """Return the name of the policy in force for the queue. Raises QueueMissingError if there is no such queue."""
+        """Return the name of the policy that applies to ``queue``, or None if no policy does.
+
+        Raises:
+            QueueMissingError: The queue doesn't exist.
+        """
         return string_at(self._queue(queue), "policy") or None
 
     def exchanges(self, prefix: str = "") -> dict[str, str]:
-        """Return the type of each exchange whose name begins with ``prefix``, by name."""
+        """Return the type of each exchange whose name begins with ``prefix``, keyed by exchange name."""
         return {one.name: one.type for one in self.exchange_list() if one.name.startswith(prefix)}
 
     def exchange_list(self) -> list[Exchange]:
-        """List the exchanges, each with its alternate exchange, by argument or by policy."""
+        """List the exchanges, each with its alternate exchange, whether an argument or a policy sets it."""
         rows = self._list(f"exchanges/{self._vhost}", columns="name,type,arguments,policy")
         policies = self._list(f"policies/{self._vhost}") if any(row.get("policy") for row in rows) else []
         definitions = {string_at(row, "name"): object_at(row, "definition") for row in policies}
@@ -272,28 +313,40 @@ class Management(ApiClient):
         return [Exchange(string_at(row, "name"), string_at(row, "type"), alternate(row)) for row in rows]
 
     def delete_exchange(self, name: str) -> None:
-        """Delete the exchange; harmless if it does not exist."""
+        """Delete an exchange. This does nothing if the exchange doesn't exist."""
         self._delete(f"exchanges/{self._vhost}/{_quoted(name)}")
 
     # ---- virtual hosts and users, for a user with the tag administrator -----------------------
 
     def tenants(self, kind: str, prefix: str = "") -> list[str]:
-        """List the names of all "vhosts", or of all "users", that begin with ``prefix``."""
+        """List the names of the virtual hosts or users that begin with ``prefix``.
+
+        ``kind`` is either ``"vhosts"`` or ``"users"``.
+        """
         names = [string_at(row, "name") for row in self._list(kind, columns="name")]
         return [name for name in names if name.startswith(prefix)]
 
     def vhosts(self) -> dict[str, str]:
-        """Return the description of each virtual host, by name."""
+        """Return the description of each virtual host, keyed by name."""
         return {row["name"]: string_at(row, "description") for row in self._list("vhosts") if "name" in row}
 
     def create_vhost(self, name: str, settings: Mapping[str, Any], user: str) -> None:
-        """Create a virtual host in which ``user`` may do anything. Raises AccessRefusedError without the tag."""
+        """Create a virtual host, and give ``user`` full permissions in it.
+
+        ``settings`` is the body of the request, with keys such as ``description`` and ``default_queue_type``.
+
+        Raises:
+            AccessRefusedError: This client's user doesn't have the ``administrator`` tag.
+        """
         self.put(f"vhosts/{_quoted(name)}", settings)
         permissions = {"configure": ".*", "write": ".*", "read": ".*"}
         self.put(f"permissions/{_quoted(name)}/{_quoted(user)}", permissions)
 
     def delete_tenant(self, kind: str, name: str) -> None:
-        """Delete a virtual host with its contents, or a user with its connections; harmless if it does not exist."""
+        """Delete a virtual host with everything in it, or delete a user and close their connections.
+
+        ``kind`` is either ``"vhosts"`` or ``"users"``. This does nothing if ``name`` doesn't exist.
+        """
         self._delete(f"{kind}/{_quoted(name)}")
 
     # ---- requests -----------------------------------------------------------------------------

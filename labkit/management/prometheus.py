@@ -35,7 +35,11 @@ class HasPrometheus(Protocol):
 
 
 def metrics_of(broker: HasPrometheus) -> Prometheus:
-    """Return the metrics of ``broker``. Raises ManagementError if their address is not known."""
+    """Return a client for ``broker``'s Prometheus metrics.
+
+    Raises:
+        ManagementError: The URL of the broker's metrics is unknown.
+    """
     if not broker.prometheus_urls:
         raise ManagementError(
             "The URL of this broker's metrics is unknown.",
@@ -45,9 +49,15 @@ def metrics_of(broker: HasPrometheus) -> Prometheus:
 
 
 class Prometheus:
-    """The metrics at ``url``, to be used by one thread. ``timeout`` is in seconds for each answer.
+    """A client for RabbitMQ's `Prometheus metrics <https://www.rabbitmq.com/docs/prometheus>`__.
 
-    Several URLs are the nodes of a cluster: their totals are added up, also the last ones of a node that is down now.
+    Counters are always up to date, but gauges are only as fresh as the broker's statistics. A client isn't
+    thread-safe.
+
+    Args:
+        url: The URL of the metrics, without ``/metrics``. For a cluster, pass one URL per node. The nodes' totals
+            are then added up, using the last known values for any node that is down.
+        timeout: How long to wait for each response, in seconds. In a cluster, the limit is 2 seconds per node.
     """
 
     def __init__(self, url: str | Sequence[str], timeout: float = ANSWER_TIMEOUT) -> None:
@@ -57,13 +67,16 @@ class Prometheus:
         self._http = HttpClient(self.urls[0], accept="text/plain")  # status 406 for JSON and OpenMetrics
 
     def close(self) -> None:
-        """Close the HTTP connection; harmless when repeated."""
+        """Close the HTTP connection. It is safe to call this more than once."""
         self._http.close()
 
     def totals(self, *prefixes: str) -> dict[str, float]:
-        """Return the metrics of the whole broker whose names begin with one of these, each summed over its labels.
+        """Return the broker-wide metrics whose names begin with any of the ``prefixes``, summed over their labels.
 
-        Only their lines are parsed, since all of them take 15 ms. Raises ManagementError if no node answers.
+        Only the matching lines are parsed, because parsing all of them takes 15 ms.
+
+        Raises:
+            ManagementError: No node responded.
         """
 
         def of_node(url: str) -> dict[str, float]:
@@ -74,9 +87,14 @@ class Prometheus:
         return _sum_by_name(each for totals in self._last_totals.values() for each in totals.items())
 
     def detailed(self, *families: str, vhost: str | None = None) -> list[Sample]:
-        """Return the metrics of single queues, channels or exchanges, in one virtual host or in all.
+        """Return per-object metrics for queues, channels or exchanges.
 
-        Raises ManagementError if no node answers. https://www.rabbitmq.com/docs/prometheus#detailed-endpoint
+        Args:
+            *families: The `metric families <https://www.rabbitmq.com/docs/prometheus#detailed-endpoint>`__ to fetch.
+            vhost: The virtual host to report on. The default is all of them.
+
+        Raises:
+            ManagementError: No node responded.
         """
         params = [("family", family) for family in families] + ([("vhost", vhost)] if vhost else [])
         answers = self._ask_each_node(
@@ -136,9 +154,11 @@ LOG_METRIC = re.compile(r"rabbitmq_detailed_raft_(term|(?:log_)?commit_index)(?:
 
 @dataclass(frozen=True)
 class Raft:
-    """The log as one member reports it: ``term`` grows with every election, a majority has it up to ``committed``.
+    """The state of a `quorum queue <https://www.rabbitmq.com/docs/quorum-queues>`__'s log, as one member reports it.
 
-    https://www.rabbitmq.com/docs/quorum-queues
+    Attributes:
+        term: The Raft term, which increases with every leader election.
+        committed: The commit index. A majority of the members have stored the log up to this entry.
     """
 
     term: int
