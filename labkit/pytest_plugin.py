@@ -1,13 +1,16 @@
-"""Test your own workers with pytest: the fixture ``judge`` tries a program under real faults.
+"""Test your own workers with pytest.
 
-def test_the_worker_loses_no_task(judge):
-    assert judge("worker.py", allow=["cut"]).passed
+The ``judge`` fixture runs a worker under real faults and returns the results::
 
-def test_the_celery_worker_loses_no_task(judge):
-    assert judge("celery -A shop worker", task="shop.send", args=[7]).passed
+    def test_the_worker_loses_no_tasks(judge):
+        assert judge("worker.py", allow=["cut"]).passed
 
-pytest loads this in every run, so it imports nothing else before a test needs it.
+
+    def test_the_celery_worker_loses_no_tasks(judge):
+        assert judge("celery -A shop worker", task="shop.send", args=[7]).passed
 """
+
+# pytest loads this module in every run, so it imports the rest of the package only when a test needs it.
 
 from __future__ import annotations
 
@@ -23,7 +26,11 @@ if TYPE_CHECKING:
 
 @pytest.fixture(scope="session")
 def labkit_broker() -> Iterator[Broker]:
-    """Yield RabbitMQ at LABKIT_AMQP_URL, or else a private one, which is fetched if needed and stopped at the end."""
+    """Provide a running RabbitMQ broker for the test session.
+
+    This is the broker at ``LABKIT_AMQP_URL`` if that variable is set. Otherwise it is the lab's own broker, which is
+    downloaded and started if necessary. A broker that the fixture started is stopped at the end of the session.
+    """
     from labkit.commands import arguments
 
     with arguments.broker_meanwhile(yes=True) as broker:
@@ -32,7 +39,11 @@ def labkit_broker() -> Iterator[Broker]:
 
 @pytest.fixture
 def judge(labkit_broker: Broker) -> Callable[..., Judgement]:
-    """Return ``labkit.judge.judge`` for this broker. Its arguments are the program and what ``judge()`` takes."""
+    """Provide a function that tests a worker under real faults and returns a ``Judgement``.
+
+    The function takes the same arguments as ``labkit.judge.judge``, except for ``broker``. It also prints the report,
+    so that pytest shows it when a test fails.
+    """
     from labkit.judge import judge
 
     def judge_and_print(*program: Any, **settings: Any) -> Judgement:

@@ -1,6 +1,7 @@
-"""Try your own worker program under real faults, and print what happened to its tasks.
+"""Test your own worker under real faults, and report what happened to its tasks.
 
-The exit status is 0 if it passed, 1 if it loses tasks, 2 if it could not be tried, and 4 if a trial showed nothing.
+The exit status is 0 if the worker passed, 1 if it failed a trial, 2 if it couldn't be tested, and 4 if a trial was
+inconclusive.
 """
 
 from __future__ import annotations
@@ -32,14 +33,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit judge``."""
     parser.add_argument(
         "program",
-        help="a file, such as worker.py, or a command in quotes, such as 'node worker.js'; the broker's address is in"
-        " its environment variable AMQP_URL",
+        help="the worker to test: a file such as worker.py, or a quoted command such as 'node worker.js'; it gets the"
+        " broker's address in the AMQP_URL environment variable",
     )
     parser.add_argument(
         "--arguments",
         metavar="TEXT",
-        help="the program's arguments; {name}, {queue} and {url} are filled in (default: '{name} {queue}', or none"
-        " for celery, dramatiq, taskiq and faststream)",
+        help="arguments to pass to the worker; {name}, {queue} and {url} are filled in (default: '{name} {queue}', or"
+        " none for celery, dramatiq, taskiq and faststream)",
     )
     parser.add_argument(
         "--env",
@@ -47,18 +48,18 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=_variable,
         default=[],
         metavar="NAME=VALUE",
-        help="set an environment variable for the program, such as RMQ_URL={url}; can be repeated",
+        help="set an environment variable for the worker, such as RMQ_URL={url}; can be repeated",
     )
     parser.add_argument(
         "--queue",
         type=_object,
         metavar="JSON",
-        help='the arguments of its queue, if it does not declare that: \'{"x-queue-type": "quorum"}\'',
+        help='arguments for the queue, if the worker does not declare it, such as \'{"x-queue-type": "quorum"}\'',
     )
     parser.add_argument(
         "--supervised",
         action="store_true",
-        help="start the program again when it ends, as systemd and Kubernetes do",
+        help="restart the worker when it exits, as systemd and Kubernetes do",
     )
     parser.add_argument(
         "--time-limit",
@@ -68,10 +69,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--trials", metavar="T,…", type=_names, help=f"run only these trials: {TRIALS}")
     parser.add_argument(
-        "--allow", metavar="T,…", type=_names, default=[], help="trials that may fail: known faults"
+        "--allow",
+        metavar="T,…",
+        type=_names,
+        default=[],
+        help="trials that are allowed to fail, because of known problems",
     )
-    parser.add_argument("--junit", type=Path, metavar="FILE", help="write the results as JUnit XML, too")
-    parser.add_argument("--json", type=Path, metavar="FILE", help="write the results as JSON, too")
+    parser.add_argument("--junit", type=Path, metavar="FILE", help="also write the results as JUnit XML")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="also write the results as JSON")
     arguments.add_url(parser)
     _add_task_options(parser)
 
@@ -79,10 +84,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def _add_task_options(parser: argparse.ArgumentParser) -> None:
     app = parser.add_argument_group("tasks for Celery and dramatiq")
     arguments.add_option(
-        app, "--task NAME", "the app's task or actor to run; the judge makes it as slow as needed"
+        app, "--task NAME", "the app's task or actor to run; the judge slows it down as needed"
     )
     arguments.add_option(
-        app, "--args JSON", "its arguments as a list, such as '[7]'; {number} is new in each task"
+        app,
+        "--args JSON",
+        "its arguments as a list, such as '[7]'; {number} becomes a new number in each task",
     )
     arguments.add_option(app, "--kwargs JSON", "its keyword arguments as an object")
     arguments.add_option(
@@ -95,13 +102,19 @@ def _add_task_options(parser: argparse.ArgumentParser) -> None:
         "--sender COMMAND",
         "record what your own producer publishes; {seconds} and {number} are filled in",
     )
-    arguments.add_option(other, "--failing-sender COMMAND", "a producer that publishes a task that fails")
+    arguments.add_option(
+        other, "--failing-sender COMMAND", "a producer command that publishes a failing task"
+    )
     arguments.add_option(other, "--save-tasks FILE", "save the recorded tasks, for use with --tasks")
     arguments.add_option(
-        other, "--tasks FILE", "one message per line, or JSON with body, properties and seconds"
+        other,
+        "--tasks FILE",
+        "read tasks from a file: one message per line, or JSON with body, properties and seconds",
     )
     other.add_argument(
-        "--texts", action="store_true", help="publish text in which each dot is a second, not JSON"
+        "--texts",
+        action="store_true",
+        help="publish plain-text tasks, with one dot per second of work, instead of JSON",
     )
 
 
@@ -147,7 +160,7 @@ def _judge(args: argparse.Namespace) -> Judgement:
             time_limit=args.time_limit,
             allow=args.allow,
             broker=broker,
-            say=say,
+            on_progress=say,
         )
     if args.junit:
         args.junit.write_text(found.as_junit(), encoding="utf-8")
@@ -184,5 +197,5 @@ def _object(text: str) -> dict[str, Any]:
     except ValueError as error:
         raise argparse.ArgumentTypeError(f"this is not valid JSON: {error}") from error
     if not isinstance(value, dict):
-        raise argparse.ArgumentTypeError('an object is needed, such as {"x-queue-type": "quorum"}')
+        raise argparse.ArgumentTypeError('expected a JSON object, such as {"x-queue-type": "quorum"}')
     return value

@@ -1,8 +1,9 @@
-"""The judge: try any worker program, in any language, under real faults, and give a verdict with its evidence.
+"""Test a worker program, written in any language, under real faults.
 
-``judge("worker.py")`` starts the program for each trial behind a tap, gives it tasks, causes a fault (``kill -9``,
-SIGTERM, a cut connection, a deleted queue), and says what happened to every task. The evidence is only what passed
-between the program and RabbitMQ. The verdicts are passed, warning, failed, not shown and left out.
+``judge("worker.py")`` runs a series of trials. In each trial, it starts the worker behind a proxy, publishes tasks,
+injects a fault (such as ``kill -9``, SIGTERM, a dropped connection or a deleted queue), and reports what happened to
+every task. The verdict is based on the traffic between the worker and RabbitMQ. A trial can pass, pass with a warning,
+fail, be inconclusive or be skipped.
 """
 
 from labkit.judge.judge import judge

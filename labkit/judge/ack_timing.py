@@ -71,7 +71,9 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
         return _acknowledged_soon(runner, answered, takes)
     if result := judge_batches_by_timer(runner):
         return AckTiming(result)
-    what = f"it answers after {duration(answered)}, however long a task says that it takes"
+    what = (
+        f"The worker acknowledges after {duration(answered)}, no matter how long the task is supposed to take"
+    )
     return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
@@ -91,17 +93,19 @@ def result_given_timing(
     task, again, after = history.task, len(history.deliveries) > 1, duration(history.answered_after)
     if not (timing.measured and task.seconds) or task.repeated or (task.from_user and not again):
         return not_shown(
-            f"it acknowledged {task} after {after}: it may know it, or be quick", advice_on_tasks
+            f"The worker acknowledged {task} after only {after}. It may have recognized the task, or it may just be"
+            " fast",
+            advice_on_tasks,
         )
-    how = ", when it was delivered again," if again else ""
-    what = f"it acknowledged {plural(len(undone), 'task')} without doing the work: one of {duration(task.seconds)}"
-    do = "Acknowledge a task when its work is done, and remember it as done only then: lesson 03."
-    return failed(f"{what}{how} after {after}", do)
+    since = "redelivery" if again else "delivery"
+    what = f"The worker acknowledged {plural(len(undone), 'task')} without doing the work"
+    do = "Acknowledge a task, and record it as done, only after the work has finished (lesson 03)."
+    return failed(f"{what}. A {duration(task.seconds)} task was acknowledged {after} after {since}", do)
 
 
 def _too_early(what: str, do: str) -> AckTiming:
     """Return that an acknowledgement says nothing about the work: the program cannot pass any trial."""
-    return AckTiming(failed(f"{what}. The tasks that it holds are lost when it ends", do), decides_all=True)
+    return AckTiming(failed(f"{what}. If it crashes, any unfinished tasks are lost", do), decides_all=True)
 
 
 # --- after the work --------------------------------------------------------------------------
@@ -130,12 +134,14 @@ def _after_work(runner: TrialRunner, program: TappedProgram, done: list[TriedTas
     delay = done[-1].answered_after - (done[-1].task.seconds or 0.0)  # from the end of the work
     # Twice, because a busy machine may look like that once.
     if _acknowledges_others_too(runner, program, delay) and _acknowledges_others_too(runner, program, delay):
-        what = "it acknowledges tasks that it has not begun, together with one that is done"
+        what = "When the worker finishes a task, it also acknowledges tasks that it hasn't started yet"
         return _too_early(what, runner.advise("multiple"))
     tasks = " and ".join(duration(each.task.seconds or 0) for each in done)
     times = " and ".join(duration(each.answered_after) for each in done)
     exact = all(map(_is_on_time, [*done, runner.log.tasks[-1]]))
-    return AckTiming(passed(f"it answered tasks of {tasks} after {times}"), measured=True, exact=exact)
+    return AckTiming(
+        passed(f"Tasks that take {tasks} were acknowledged after {times}"), measured=True, exact=exact
+    )
 
 
 def _acknowledges_others_too(runner: TrialRunner, program: TappedProgram, delay: float) -> bool:
@@ -160,17 +166,17 @@ def _acknowledges_others_too(runner: TrialRunner, program: TappedProgram, delay:
 
 def _not_acknowledged(runner: TrialRunner, history: TriedTask, program: TappedProgram) -> AckTiming:
     """Return why it did not acknowledge its first task: perhaps it waits for more, or cannot do the judge's tasks."""
-    refused = "ended at" if program.ended else "rejected" if history.rejected else ""
+    refused = "exited while processing" if program.ended else "rejected" if history.rejected else ""
     if not refused and any(delivery.answer == "requeue" for delivery in history.deliveries):
         refused = "requeued"
     if refused:
-        what = f"it {refused} {history.task}. {program.last_output}"
+        what = f"The worker {refused} {history.task}. {program.last_output}"
         return AckTiming(
             not_shown(what, runner.source.advice_on_tasks()), decides_all=not runner.source.from_user
         )
     if not history.endless and program.prefetch != 1 and (result := judge_batches_by_count(runner)):
         return AckTiming(result, decides_all=not result.lost_nothing)
-    what = f"it did not acknowledge {history.task} within {STUCK_AFTER:g} s. {program.last_output}"
+    what = f"The worker didn't acknowledge {history.task} within {STUCK_AFTER:g} s. {program.last_output}"
     return AckTiming(not_shown(what, runner.advise("ack")))
 
 
@@ -189,32 +195,36 @@ def _unknown_duration(runner: TrialRunner, usual: float) -> AckTiming:
     histories = runner.publish_new(3, SHORT)
     if not runner.finish(histories):
         return AckTiming(
-            not_shown("it did not acknowledge all of its tasks", runner.source.advice_on_tasks())
+            not_shown("The worker didn't acknowledge all of its tasks", runner.source.advice_on_tasks())
         )
     if _total_time(histories) <= 1.3 * usual * len(histories) + 0.3:
-        return AckTiming(passed(f"it answers {duration(usual)} after it gets a task, and is free then"))
-    what = f"it answers after {duration(usual)}, and is busy with something else then"
+        return AckTiming(
+            passed(
+                f"The worker acknowledges {duration(usual)} after delivery, and is then free for the next task"
+            )
+        )
+    what = f"The worker acknowledges {duration(usual)} after delivery, but is still busy afterward"
     return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 
 def _acknowledged_soon(runner: TrialRunner, answered: float, expected: float | None) -> AckTiming:
     """Return if a program that answers at once is quick, or works after its acknowledgement."""
-    soon = f"it acknowledges {duration(max(answered, 0.001))} after delivery"
+    soon = f"The worker acknowledges {duration(max(answered, 0.001))} after delivery"
     if runner.command.acknowledges_early:
         return _too_early(f"{soon}, before the task runs", runner.advise("early"))
     if expected is None:
-        what = f"{soon}: its tasks are too quick for the judge, or it works after that"
+        what = f"{soon}. Either the tasks are too short to measure, or it acknowledges before doing the work"
     elif any(
         _longer_tasks_delay_the_next(runner, count, answered / expected if expected else 0.0)
         for count in (2, PARALLEL_TASKS)
     ):
-        what = f"{soon}, and works after that: longer tasks keep it busy for longer"
+        what = f"{soon} and does the work afterward, since longer tasks keep it busy for longer"
         return _too_early(what, runner.advise("early"))
     elif works_after_acknowledging(runner):
-        what = f"{soon}, and one of its threads or processes goes on for as long as the task takes"
+        what = f"{soon}, but one of its threads or processes stays busy for as long as the task takes"
         return _too_early(what, runner.advise("early"))
     else:
-        what = f"{soon}, though the task says that it takes {duration(expected)}"
+        what = f"{soon}, although the task is supposed to take {duration(expected)}"
     return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
 

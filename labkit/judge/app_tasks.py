@@ -140,7 +140,9 @@ def record_calls(
     if failure and not failure["error"]:
         what = f"{app['task']} didn't raise an exception when it was called with the failing arguments."
         raise UsageError(
-            what, do="Leave them out, and the judge raises one in the task.", field="failing_args"
+            what,
+            do="Leave out the failing arguments, and the judge will raise an exception in the task for you.",
+            field="failing_args",
         )
     queue.expect(app["task_queue"])
     good_task = replace(good_task.with_text(NO_DELAY, SECONDS), seconds=takes)
@@ -172,13 +174,13 @@ def _check_task(task: str, app: Report) -> None:
 def _choose_task(what: str, app: Report) -> UsageError:
     names = sorted(app["tasks"])
     if not names:
-        do = "Name the module that defines them in the worker's command."
+        do = "Add the module that defines your tasks to the worker's command."
         return UsageError("The app has no tasks.", do=do, field="task")
     shown = [f"{name}({app['tasks'][name]})" for name in names[:MAX_LISTED]]
     if len(names) > MAX_LISTED:
         shown.append(f"{len(names) - MAX_LISTED} more")
     do = f"Add --task {names[0]} --args '[…]', with the task's arguments as a JSON list."
-    return UsageError(f"{what} It has {listed(shown)}.", do=do, field="task")
+    return UsageError(f"{what} Available tasks: {listed(shown)}.", do=do, field="task")
 
 
 def _published_task(run: FirstRun, call: str) -> UserTask:
@@ -193,7 +195,7 @@ def _published_task(run: FirstRun, call: str) -> UserTask:
 
     if not becomes_true(messages, TASK_TIMEOUT):
         what = "The app didn't publish the task to the judge's broker."
-        raise UsageError(what, do="Turn off task_always_eager while you judge it.", field="task")
+        raise UsageError(what, do="Turn off task_always_eager when you run the judge.", field="task")
     return replace(with_placeholders(messages()[0]), ids=(task_id,))
 
 
@@ -202,15 +204,19 @@ def _duration_of(run: FirstRun, name: str, task_id: str, call: TaskCall) -> floa
     outcome = run.report(lambda report: report.get("ran") == task_id, TASK_TIMEOUT)
     if outcome is None:
         what = f"{name} didn't finish within {TASK_TIMEOUT:g} s. {run.program.last_output}"
-        raise UsageError(what, do="Choose arguments with which it takes a second or less.", field="args")
+        raise UsageError(what, do="Choose arguments that let it finish in a second or less.", field="args")
     if outcome["error"] and not outcome["error"].startswith("Ignore:"):  # how a Celery task can finish early
         what = f"{name} failed with these arguments: {called(outcome['error'], 300)}"
-        raise UsageError(what, do="Pass --args and --kwargs with which it succeeds.", field="args")
+        raise UsageError(
+            what, do="Use --args and --kwargs to pass arguments that make it succeed.", field="args"
+        )
     if not call.sets_duration:
         return round(float(outcome["seconds"]), 2)
     if outcome["seconds"] < WHOLE_WORK * float(MARKERS[SECONDS]):
-        what = f"{name} finished sooner than its {SECONDS} argument told it to."
-        raise UsageError(what, do="Use a fixed value instead: the judge then adds the delay.", field="args")
+        what = f"{name} finished in less time than its {SECONDS} argument asked for."
+        raise UsageError(
+            what, do="Use a fixed value instead, and the judge will add the delay itself.", field="args"
+        )
     return 0.0
 
 

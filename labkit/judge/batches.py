@@ -32,24 +32,22 @@ def judge_batches_by_count(runner: TrialRunner) -> TrialResult | None:
     seconds = last.task.seconds or 0.0
     if not seconds or not runner.finish([last]):
         return not_shown(
-            f"it acknowledges {size} tasks at a time, and it's unclear if their work is done by then"
+            f"The worker acknowledges in batches of {size}, and it's unclear whether the work is finished by then"
         )
     if last.answered_after >= WHOLE_WORK * seconds:
         runner.source.batch = Batch(size)
         what = (
-            f"it acknowledges after the work, but only {size} tasks at a time. Finished tasks stay unacknowledged while"
-            " the queue is empty, and are done twice after a crash"
+            f"The worker acknowledges after the work, but only in batches of {size}. Finished tasks stay unacknowledged"
+            " while the queue is empty, so they would run twice after a crash"
         )
         return warning(what, runner.advise("batch"))
-    soon = (
-        f"it acknowledges {size} tasks at a time, {duration(last.answered_after)} after the last one arrives"
-    )
+    soon = f"The worker acknowledges a batch of {size} tasks {duration(last.answered_after)} after the last one arrives"
     following = _publish_fillers(runner, size)
     if runner.finish(following):
         delay = following[-1].deliveries[-1].answered - last.deliveries[-1].time - _total_seconds(following)
         if delay >= WHOLE_WORK * seconds > 2 * last.answered_after:
-            return failed(f"{soon}, and works after that", runner.advise("early"))
-    return not_shown(f"{soon}, though that task takes {duration(seconds)}")
+            return failed(f"{soon}, and does the work afterward", runner.advise("early"))
+    return not_shown(f"{soon}, although that task is supposed to take {duration(seconds)}")
 
 
 def judge_batches_by_timer(runner: TrialRunner) -> TrialResult | None:
@@ -69,8 +67,8 @@ def judge_batches_by_timer(runner: TrialRunner) -> TrialResult | None:
         return None
     runner.source.batch = Batch(None)
     what = (
-        f"it acknowledges after the work, but it kept a short task for {duration(delay)}, probably to"
-        " acknowledge in batches. Finished tasks that are still unacknowledged are done twice after a crash"
+        f"The worker acknowledges after the work, but it held a short task for {duration(delay)}, probably to"
+        " acknowledge in batches. Finished tasks that are still unacknowledged would run twice after a crash"
     )
     return warning(what, runner.advise("batch"))
 

@@ -57,14 +57,16 @@ def _kill_children(
         suspect.kill()
         kills += 1
         if not _reacts_to_kill(runner, program, suspect):
-            what = f"it was still holding the task {STUCK_AFTER:g} s after the child process running it was killed"
+            what = (
+                f"The worker was still holding the task {STUCK_AFTER:g} s after its child process was killed"
+            )
             return warning(what, runner.advise("child", program)) if history.held else None
         if program.ended:
             return None
         if not history.held:
             break
         if _comes_back_forever(history, kills):
-            return _endless(runner, f"its child process was killed {kills} times", declared)
+            return _endless(runner, f"The child process was killed {kills} times", declared)
         if _limit_can_be_trusted(runner, history, [], began):
             break
         following = children.suspect(watch, history)
@@ -103,7 +105,7 @@ def _kill_program(runner: TrialRunner, declared: bool) -> TrialResult:
     kills, began = 0, time.perf_counter()
     while not (runner.given_up(history) or _limit_can_be_trusted(runner, history, others, began)):
         if _comes_back_forever(history, kills):
-            what = f"it was killed and restarted {kills} times"
+            what = f"The worker was killed and restarted {kills} times"
             if waiting := sum(not other.acknowledged for other in others):
                 what += f" without getting to the {plural(waiting, 'task')} behind it"
             return _endless(runner, what, declared)
@@ -111,7 +113,7 @@ def _kill_program(runner: TrialRunner, declared: bool) -> TrialResult:
             lambda: _at_work_on(runner, history) or runner.given_up(history), AWAY_TIMEOUT
         ):
             return (
-                not_shown(f"it holds {history.task}, and does nothing more")
+                not_shown(f"The worker is holding {history.task} and making no progress")
                 if kills
                 else why_unfinished(runner)
             )
@@ -123,7 +125,7 @@ def _kill_program(runner: TrialRunner, declared: bool) -> TrialResult:
     if any(delivery.automatic for delivery in history.deliveries):
         return failed(AUTOMATIC, runner.advise("automatic"))
     if _was_completed(history):  # on a busy machine, the kill can come too late
-        raise NothingTriedError("it finished the task before the judge could kill it")
+        raise NothingTriedError("The worker finished the task before the judge could kill it")
     if not kills:
         return too_quick(runner) if history.acknowledged else why_unfinished(runner)
     return _fate_of_others(runner, history, others)
@@ -139,11 +141,17 @@ def _fate_of_others(runner: TrialRunner, history: TriedTask, others: list[TriedT
         lost = next(other for other in others if not other.acknowledged)
         if not lost.deliveries or lost.held or lost.answer in ("ack", "reject"):
             return why_unfinished(runner)
-        what = f"after {deliveries} RabbitMQ gave up that task, and {lost.task} with it, which the program held as well"
+        what = (
+            f"RabbitMQ gave up on the bad task after {deliveries}, but also on a good task that the worker was holding"
+            f" at the same time ({lost.task})"
+        )
         return failed(what, do)
     # A good task that arrived just after the first kill is one delivery behind, and survives by luck.
     if by_rabbitmq and any(len(other.deliveries) >= max(3, len(history.deliveries)) for other in others):
-        what = f"RabbitMQ gave up on the task after {deliveries}, and almost on a good task that the worker also held"
+        what = (
+            f"RabbitMQ gave up on the bad task after {deliveries}. A good task that the worker was also holding nearly"
+            " reached the delivery limit too"
+        )
         return warning(what, do)
     return outcome
 
@@ -152,26 +160,32 @@ def _given_up(runner: TrialRunner, history: TriedTask) -> TrialResult:
     """Return the result for a task that no longer comes back, or soon won't."""
     deliveries = plural(len(history.deliveries), "delivery", "deliveries")
     if history.finished or history.moved_to:
-        action = "rejected the task" if history.rejected else "acknowledged the unfinished task"
+        action = "rejected the bad task" if history.rejected else "acknowledged the unfinished task"
         if history.moved_to:
-            action = f"moved the task to {history.moved_to}"
-        return passed(f"the worker {action} after {deliveries}, and the other tasks were done")
+            action = f"moved the bad task to {history.moved_to}"
+        return passed(f"The worker {action} after {deliveries}, and the other tasks were completed")
     do = "" if runner.has_dead_letter_exchange or not runner.declaration() else runner.advise("dead_letter")
     if runner.given_up(history):
-        return passed(f"RabbitMQ gave up on the task after {deliveries}, and the other tasks were done", do)
+        return passed(
+            f"RabbitMQ gave up on the bad task after {deliveries}, and the other tasks were completed", do
+        )
     what = (
-        f"RabbitMQ counts the deliveries of the task, and will give up on it after {runner.delivery_limit(history)}"
-        f" redeliveries. The judge stopped after {deliveries}, and the other tasks were done"
+        f"RabbitMQ is counting deliveries and will give up on the bad task after {runner.delivery_limit(history)}"
+        f" redeliveries. The judge stopped after {deliveries}, and the other tasks were completed"
     )
     return passed(what, do)
 
 
 def _endless(runner: TrialRunner, kills: str, declared: bool) -> TrialResult:
-    what = f"a task that crashes its process keeps coming back: {kills}"
+    what = f"The bad task keeps coming back. {kills}"
     if declared:
         return failed(what, runner.advise("deadly"))
-    do = "If your queue has a limit, tell the judge how it is declared, with --queue. If not: "
-    return left_out(f"{what}. But the program does not declare its queue", do + runner.advise("deadly"))
+    do = "If your queue has a delivery limit, pass its arguments with --queue. Otherwise, add one. "
+    return left_out(
+        f"{what}. However, the worker doesn't declare its queue, so the judge can't tell whether yours has a delivery"
+        " limit",
+        do + runner.advise("deadly"),
+    )
 
 
 def _comes_back_forever(history: TriedTask, kills: int) -> bool:

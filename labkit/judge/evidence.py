@@ -54,8 +54,8 @@ def sentence_on_duplicates(tasks: Sequence[TriedTask]) -> str:
     )
     subject = "One task was" if len(duplicates) == 1 else f"{plural(len(duplicates), 'task')} were"
     if entirely:
-        return f"{subject} redelivered and may have been done twice"
-    return f"{subject} redelivered, so part of the work may have been done twice"
+        return f"{subject} redelivered and may have run twice"
+    return f"{subject} redelivered, so part of the work may have been repeated"
 
 
 def _interrupted(history: TriedTask) -> list[TaskDelivery]:

@@ -25,8 +25,10 @@ def connection_cut(runner: TrialRunner) -> TrialResult:
     """Reset the TCP connection of a program at work; pass if it connects again and does every task."""
     program = _start_at_work(runner)
     if not program.tap.cut():
-        return not_shown("there was no connection to cut")
-    result = _reconnected(runner, program, "reconnect", "its connection was cut between two tasks")
+        return not_shown("There was no connection to cut")
+    result = _reconnected(
+        runner, program, "reconnect", "The connection was cut while the worker was between tasks"
+    )
     return result._replace(do=runner.advise("twice")) if possible_duplicates(runner.log.tasks) else result
 
 
@@ -35,19 +37,24 @@ def channel_closed(runner: TrialRunner) -> TrialResult:
     program = _start_at_work(runner)
     program.tap.close_channel()
     if not runner.wait_until(lambda: program.wire.all(amqp_events.ChannelClosed), FAULT_TIMEOUT):
-        return not_shown("RabbitMQ did not close its channel")
-    return _reconnected(runner, program, "closed", "its channel was closed between two tasks")
+        return not_shown("RabbitMQ didn't close the channel")
+    return _reconnected(
+        runner, program, "closed", "The channel was closed while the worker was between tasks"
+    )
 
 
 def broker_restarted(runner: TrialRunner) -> TrialResult:
     """Restart the broker while a program works; pass if it connects again and does every task."""
     broker = runner.queue.broker
     if not broker.can_restart:
-        what = f"the broker at {broker.address()} was given by its URL, and may serve others: it is not restarted"
-        return left_out(what, "Unset LABKIT_AMQP_URL to try it on a broker of the lab's own.")
+        what = (
+            f"The broker at {broker.address()} was specified by URL and may have other users, so the judge won't"
+            " restart it"
+        )
+        return left_out(what, "Unset LABKIT_AMQP_URL to run this trial on the lab's own broker.")
     program = _start_at_work(runner, 3, SHUTDOWN_SECONDS)
-    broker.restart(say=lambda _: None)
-    return _reconnected(runner, program, "reconnect", "the broker was restarted between two tasks")
+    broker.restart(on_progress=lambda _: None)
+    return _reconnected(runner, program, "reconnect", "RabbitMQ restarted while the worker was between tasks")
 
 
 def queue_deleted(runner: TrialRunner) -> TrialResult:
@@ -61,8 +68,10 @@ def queue_deleted(runner: TrialRunner) -> TrialResult:
         program.tap.release()
     expect_done(runner, runner.publish_new(3, 0.2), "cancelled")
     if program.fetches:
-        return passed("it fetches each task, and did those of the new queue")
-    return passed(f"it {_came_back(runner, 'subscribed')}, and did the tasks of the new queue")
+        return passed("The worker polls for its tasks, and it completed the tasks in the new queue")
+    return passed(
+        f"The worker {_came_back(runner, 'resubscribed')}, and the tasks in the new queue were completed"
+    )
 
 
 def long_task(runner: TrialRunner) -> TrialResult:
@@ -74,7 +83,7 @@ def long_task(runner: TrialRunner) -> TrialResult:
         try:
             (program,) = runner.start("Ada", **settings, heartbeat_in_url=True)
         except NotConsumingError:
-            what = f"it has a heartbeat of its own, {own} s, and does not start with {SHORT_HEARTBEAT} s"
+            what = f"The worker sets its own heartbeat timeout of {own} s, and fails to start with {SHORT_HEARTBEAT} s"
             return not_shown(what)
     heartbeat = program.wire.heartbeat or 0
     # The user may have supplied a task that is long enough for the program's own heartbeat.
@@ -82,7 +91,10 @@ def long_task(runner: TrialRunner) -> TrialResult:
     (history,) = runner.publish_new(1, wanted)
     seconds = history.task.seconds
     if heartbeat and (seconds is None or seconds <= 3.5 * heartbeat):
-        what = f"it agreed on a heartbeat of {heartbeat} s, and no task is known to take longer than three of them"
+        what = (
+            f"The worker negotiated a heartbeat timeout of {heartbeat} s, and none of the tasks is known to take more"
+            " than three times that long"
+        )
         return not_shown(what, runner.source.how_to_add(max(LONG_TASK, 4 * heartbeat)))
 
     def missed() -> int:
@@ -99,20 +111,23 @@ def long_task(runner: TrialRunner) -> TrialResult:
         runner.wait_until(decided, timeout)
     skipped = history.acknowledged and history.answered_after < (seconds or 0.0) / 2
     if skipped and missed() and history.may_be_done(seconds or 0.0):
-        what = "RabbitMQ missed its heartbeats and closed the connection, but the program remembered the task as done"
+        what = (
+            "RabbitMQ closed the connection because of missed heartbeats, but the worker recognized the redelivered"
+            " task as already done"
+        )
         return warning(what, runner.advise("heartbeat"))
     if history.acknowledged:
         took = history.deliveries[-1].seconds
         if took <= 3 * heartbeat:
             return too_quick(runner)
-        used = f"with a heartbeat of {heartbeat} s" if heartbeat else "without heartbeats"
-        return passed(f"it did a task of {duration(took)} {used}")
+        used = f"with a heartbeat timeout of {heartbeat} s" if heartbeat else "with heartbeats turned off"
+        return passed(f"The worker completed a {duration(took)} task {used}")
     if program.wire.all(amqp_events.ChannelClosed) or not missed():
         return why_unfinished(runner)
     what = (
-        f"RabbitMQ missed its heartbeats during a task of {duration(seconds or LONG_TASK)} (heartbeat {heartbeat} s),"
-        " closed the connection, and will deliver the task again and again, so its work is repeated. By default that"
-        " happens to tasks of over 2 minutes"
+        f"The worker sent no heartbeats during a {duration(seconds or LONG_TASK)} task, so RabbitMQ closed the"
+        f" connection (heartbeat timeout: {heartbeat} s). The task will be redelivered and repeated forever. With the"
+        " default timeout, this happens to tasks that take more than 2 minutes"
     )
     return failed(what, runner.advise("heartbeat"))
 
@@ -126,7 +141,7 @@ def _start_at_work(runner: TrialRunner, count: int = 5, seconds: float = TASK_SE
 
 def _reconnected(runner: TrialRunner, program: TappedProgram, topic: str, missed: str) -> TrialResult:
     expect_done_after_fault(runner, program, missed, topic)
-    return passed(f"it {_came_back(runner, 'connected')}, and every task was done")
+    return passed(f"The worker {_came_back(runner, 'reconnected')}, and every task was completed")
 
 
 def expect_done_after_fault(
@@ -139,6 +154,6 @@ def expect_done_after_fault(
 
 
 def _came_back(runner: TrialRunner, how: str) -> str:
-    """Return how a program got its tasks again: by itself, or because it was started again."""
+    """Return ``how`` a program recovered on its own, or else that it was restarted."""
     ended = len({id(delivery.wire) for delivery in runner.log.deliveries()}) > 1
-    return "ended, and was started again" if ended else f"{how} again by itself"
+    return "exited and was restarted" if ended else how

@@ -25,8 +25,8 @@ GOOD_SECONDS = 0.2
 IMMEDIATELY = 0.5  # seconds: a task that is answered sooner was refused, and didn't hang
 TIMED_OUT_SHARE = 0.9  # of the time limit: a short task that takes this long has probably run into it
 HOW_TO_SHOW_A_LIMIT = (
-    f"If it already has a longer limit, read that from {LIMIT_VARIABLE} (seconds), or"
-    " pass --time-limit SECONDS."
+    f"If the worker already has a longer limit, make it read the limit from {LIMIT_VARIABLE} (in seconds), or pass"
+    " --time-limit SECONDS."
 )
 
 
@@ -35,10 +35,10 @@ def hanging_task(runner: TrialRunner) -> TrialResult:
     wait = runner.time_limit or DEFAULT_WAIT
     (task,) = runner.source.make(1, max(HANG_SECONDS, 2 * wait), measure=True)
     if (task.seconds or 0.0) < max(MIN_HANG_SECONDS, wait + RECOVERY_SECONDS):
-        return left_out("none of the tasks hangs", runner.source.how_to_add(3600))
+        return left_out("None of the tasks hangs", runner.source.how_to_add(3600))
     configured = runner.command.time_limit
     if configured and configured > wait and not runner.time_limit:
-        what = f"its settings limit a task to {configured:g} s. The judge read that setting, and didn't wait for it"
+        what = f"The app's settings limit each task to {configured:g} s. The judge didn't wait for that limit"
         return passed(what)
     good = runner.source.make(2, GOOD_SECONDS, equal=True)
     longest = max(sample.seconds or SHORT_LIMIT for sample in good)
@@ -47,12 +47,12 @@ def hanging_task(runner: TrialRunner) -> TrialResult:
     runner.start("Ada", variables=offered)
     hung, behind = runner.publish([replace(task, fails=True), good[0]])
     if not runner.wait_until(lambda: hung.deliveries, STUCK_AFTER):
-        return not_shown("it didn't take the task")
+        return not_shown("The worker didn't pick up the task")
     delivery = hung.deliveries[0]
     if not runner.wait_until(lambda: not delivery.held, wait + LATENESS):
         return _never_gave_up(runner, behind, wait)
     if delivery.automatic or delivery.seconds < IMMEDIATELY:
-        return not_shown("it refused or finished the task immediately, so nothing hung")
+        return not_shown("The worker rejected or finished the task immediately, so nothing hung")
     (afterward,) = runner.publish(good[1:])
     deadline = delivery.time + wait + RECOVERY_SECONDS + 2 * longest
     runner.wait_until(
@@ -63,12 +63,14 @@ def hanging_task(runner: TrialRunner) -> TrialResult:
 
 
 def _never_gave_up(runner: TrialRunner, behind: TriedTask, wait: float) -> TrialResult:
-    effect = "Other tasks were still done" if behind.acknowledged else "The task behind it had to wait"
-    what = f"it was still holding the task after {wait:g} s, so its time limit is longer than that, or it has none"
+    effect = (
+        "Other tasks were still being processed" if behind.acknowledged else "The task behind it had to wait"
+    )
+    what = f"The worker was still holding the task after {wait:g} s, so it has a longer time limit or none at all"
     do = runner.advise("hang")
     if "settings" in runner.command.settings:  # they were read from the app, which ignores the variable
         if not runner.command.time_limit:
-            what = f"it was still holding the task after {wait:g} s, and its settings have no time limit"
+            what = f"The worker was still holding the task after {wait:g} s, and its settings include no time limit"
     elif not runner.time_limit:
         do = f"{do} {HOW_TO_SHOW_A_LIMIT}"
     return warning(what, do).adding(effect)
@@ -77,7 +79,7 @@ def _never_gave_up(runner: TrialRunner, behind: TriedTask, wait: float) -> Trial
 def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]) -> TrialResult:
     """Return what became of the ``good`` tasks once the worker had let go of the one that hung."""
     limit = hung.deliveries[0].seconds
-    gave_up = f"after {duration(limit)}, {_how_it_gave_up(hung)}"
+    gave_up = f"After {duration(limit)}, {_how_it_gave_up(hung)}"
     undone = [history for history in good if not history.acknowledged or history.moved_to]
     if not undone:
         last = good[-1]
@@ -85,25 +87,25 @@ def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]
         timed_out = last.answered_after >= max(TIMED_OUT_SHARE * limit, usual + LATENESS)
         if timed_out and len(hung.deliveries) == 1 and not runner.source.batch:
             what = (
-                f"{gave_up}. But it then needed {duration(last.answered_after)} for a task of {duration(usual)},"
-                " which may have timed out without being started"
+                f"{gave_up}. However, the next task should have taken {duration(usual)} and took"
+                f" {duration(last.answered_after)}, so it may have timed out without ever starting"
             )
             return warning(what, runner.advise("hang"))
-        return passed(f"{gave_up}, and the tasks behind it were done")
+        return passed(f"{gave_up}, and the tasks behind it were completed")
     if any(history.task.repeated and history.rejected for history in undone):
-        return not_shown(f"{gave_up}. It then rejected a task that it may have seen before")
+        return not_shown(f"{gave_up}. The worker then rejected a task that it may have seen before")
     if any(history.rejected for history in undone):
-        what = f"{gave_up}, but then it rejected a good task, too. {runner.last_output}"
+        what = f"{gave_up}, but then a good task was rejected as well. {runner.last_output}"
         return failed(what, runner.advise("hang"))
     if any(not history.acknowledged and runner.given_up(history) for history in undone):
         what = f"{gave_up}. In the end, RabbitMQ also gave up on a good task that the worker was holding"
         return failed(what, runner.advise("limit"))
     if len(hung.deliveries) == 1 or hung.finished:
-        what = f"{gave_up}, but it didn't complete the good tasks behind it. {runner.last_output}"
+        what = f"{gave_up}, but the good tasks behind it were never completed. {runner.last_output}"
         return warning(what, runner.advise("hang"))
     if delivery_limit := runner.delivery_limit(hung):
         return passed(
-            f"{gave_up}. RabbitMQ counts the attempts, and gives up after {delivery_limit} redeliveries"
+            f"{gave_up}. RabbitMQ is counting deliveries and will give up after {delivery_limit} redeliveries"
         )
     what = f"{gave_up}, but the task keeps coming back and blocks the tasks behind it"
     return warning(what, runner.advise("deadly"))
@@ -113,12 +115,14 @@ def _how_it_gave_up(hung: TriedTask) -> str:
     delivery = hung.deliveries[0]
     if delivery.answer == REQUEUED:
         return (
-            "it exited and was restarted" if delivery.wire.ended else "its channel or connection was closed"
+            "the worker exited and was restarted"
+            if delivery.wire.ended
+            else "the worker's channel or connection was closed"
         )
     if hung.moved_to:
-        return f"it moved the task to {hung.moved_to}"
+        return f"the worker moved the task to {hung.moved_to}"
     if delivery.answer == "reject":
-        return "it rejected the task"
+        return "the worker rejected the task"
     if delivery.answer == "requeue" or hung.returning or len(hung.deliveries) > 1:
-        return "it gave the task back"
-    return "it acknowledged the unfinished task"
+        return "the worker requeued the task"
+    return "the worker acknowledged the unfinished task"

@@ -11,6 +11,7 @@ from typing import Any
 
 from labkit import brokers, checks
 from labkit.brokers import Broker
+from labkit.earlier_names import earlier_arguments
 from labkit.judge.framework_command import framework_of, worker_command
 from labkit.judge.judgement import Finding, Judgement
 from labkit.judge.program_arguments import WorkerCommand, program_name, split_command
@@ -26,6 +27,7 @@ from labkit.setup.progress import say, waiting
 ARGUMENTS = "{name} {queue}"  # a program's arguments by default
 
 
+@earlier_arguments(say="on_progress")
 @checks.known_settings()
 def judge(
     command: str | Path | Sequence[object],
@@ -48,36 +50,50 @@ def judge(
     time_limit: float | None = None,
     allow: Sequence[str] = (),
     broker: Broker | None = None,
-    say: Callable[[str], object] = say,
+    on_progress: Callable[[str], object] = say,
 ) -> Judgement:
-    """Put a worker program through the trials, and return a verdict for each.
+    """Test a worker program under real faults, and return a verdict for each trial.
 
-    ``command``     a file (a ``.py`` file runs with this Python), or a command as a string or a list
-    ``trials``      names from ``TRIALS`` (default: all)
-    ``arguments``   the program's arguments; {name}, {queue} and {url} are filled in. The default is "{name} {queue}",
-                    or none for a framework's own command. The broker's address is also in the variable AMQP_URL
-    ``env``         more environment variables, with the same placeholders: ``{"RMQ_URL": "{url}"}``
-    ``queue``       the arguments of its queue, such as ``{"x-queue-type": "quorum"}``, if it doesn't declare the queue
-    ``supervised``  restart the program when it exits, as systemd or Kubernetes do
-    ``time_limit``  the worker's own time limit per task, in seconds; the trial "hang" waits that long
-    ``allow``       trials with a known failure, which don't affect ``passed``
-    ``broker``      default: the one that the lab uses
-    ``say``         called with one line about each finished trial
+    By default, the tasks are JSON messages such as ``{"job_id": …, "operation": "sleep", "payload": {"seconds":
+    0.3}}``. For a worker that expects another format, use ``texts``, ``task``, ``sender`` or ``tasks``. By the time
+    this function returns, the workers have been stopped and their queues deleted.
 
-    By default, tasks are JSON: ``{"job_id": …, "operation": "sleep", "payload": {"seconds": 0.3}}``. The alternatives:
+    Args:
+        command: The worker, either as a file or as a command (a string or a list). A ``.py`` file runs with the
+            current Python interpreter.
+        trials: The names of the trials to run, from ``TRIALS``. By default, all of them run.
+        arguments: The worker's command-line arguments, in which ``{name}``, ``{queue}`` and ``{url}`` are filled in.
+            The default is ``"{name} {queue}"``, or no arguments for a framework's own command. The worker also gets
+            the broker's address in the ``AMQP_URL`` environment variable.
+        env: Extra environment variables, with the same placeholders, such as ``{"RMQ_URL": "{url}"}``.
+        texts: Publish plain-text tasks such as ``job 1 ..``, in which each dot is a second of work.
+        tasks: A file with your own tasks, one message per line.
+        task: The name of the Celery task or dramatiq actor to call.
+        args: The positional arguments for ``task``. They can contain ``"{number}"`` and ``"{seconds}"``.
+        kwargs: The keyword arguments for ``task``, with the same placeholders.
+        failing_args: Positional arguments that make ``task`` fail.
+        failing_kwargs: Keyword arguments that make ``task`` fail.
+        sender: A command that runs your producer, whose messages are recorded and used as tasks. It can contain
+            ``{number}`` and ``{seconds}``.
+        failing_sender: A command that publishes a task that fails.
+        save_tasks: A file in which to save the recorded tasks, for later use as ``tasks``.
+        queue: The queue's arguments, such as ``{"x-queue-type": "quorum"}``, if the worker doesn't declare the queue.
+        supervised: Restart the worker when it exits, as systemd and Kubernetes do.
+        time_limit: The worker's own time limit per task, in seconds. The ``hang`` trial waits that long.
+        allow: Trials that are known to fail, and shouldn't affect ``Judgement.passed``.
+        broker: The broker to use. The default is the lab's broker.
+        on_progress: Called with a line of text when a trial finishes, and for other progress messages.
 
-    ``texts``       tasks like "job 1 .", in which each dot is a second
-    ``task``        the Celery task or dramatiq actor to call with ``args`` and ``kwargs``. ``failing_args`` and
-                    ``failing_kwargs`` make it fail. Arguments can be "{number}" and "{seconds}"
-    ``sender``      the command of a producer whose messages are recorded, with the same placeholders.
-                    ``failing_sender`` publishes a task that fails, and ``save_tasks`` is a file to save them in
-    ``tasks``       a file of messages: see ``labkit.judge.task_file``
+    Returns:
+        A ``Judgement`` with one ``Finding`` per trial.
 
-    When it returns, no program is running and the queues are deleted. Raises UsageError for an unknown trial, for a
-    program or a file that doesn't exist, and if no tasks can be recorded.
+    Raises:
+        UsageError: A trial name is unknown, the program or a file doesn't exist, or no tasks could be recorded.
     """
     if trials is not None and not trials:
-        raise checks.refused("trials", trials, f"Name some of {', '.join(TRIALS)}, or leave it out for all.")
+        raise checks.refused(
+            "trials", trials, f"Choose from {', '.join(TRIALS)}, or omit the argument to run them all."
+        )
     for name in (*(trials or ()), *allow):
         checks.one_of("trial", name, tuple(TRIALS))
     if time_limit is not None:
@@ -97,12 +113,14 @@ def judge(
     )
     queue = None if queue is None else checks.mapping("queue", queue)
     program, cancelled = program_name(command), threading.Event()
-    broker = broker or brokers.find(say=say)
-    broker.start(say=say)
+    broker = broker or brokers.find(on_progress=on_progress)
+    broker.start(on_progress=on_progress)
 
     known = KnownQueue()
     try:
-        worker, source = task_options.prepare(known, lambda: TrialQueue(broker, "setup", queue, known), say)
+        worker, source = task_options.prepare(
+            known, lambda: TrialQueue(broker, "setup", queue, known), on_progress
+        )
     finally:
         known.delete_created(broker)
 
@@ -124,7 +142,7 @@ def judge(
         try:
             for found in run_trials(names, make_runner, cancelled):
                 findings[found.name] = replace(found, allowed=is_allowed(found.name, allow))
-                say(f"{found.verdict.value} {found.trial}")
+                on_progress(f"{found.verdict.value} {found.trial}")
                 progress(len(findings), len(names))
         except NotConsumingError as error:
             never = finding(names[0], not_shown(error.what, error.do))
@@ -143,6 +161,6 @@ def _worker_command(command: object, arguments: str | None, env: Mapping[str, st
     for name, value in variables.items():
         if not name or "=" in name or not isinstance(value, str) or "\0" in name + value:
             raise checks.refused(
-                "A name in env", name, 'Use names with strings, such as {"RMQ_URL": "{url}"}.'
+                "A name in env", name, 'Map variable names to strings, such as {"RMQ_URL": "{url}"}.'
             )
     return worker_command(words, variables)

@@ -9,28 +9,36 @@ from typing import Any
 from xml.etree import ElementTree
 
 from labkit.judge.verdicts import Verdict
-from labkit.words import plain, plural
+from labkit.words import listed, plain, plural
 
-_COLOURS = dict.fromkeys(Verdict, "#8A8A8A") | {
+_COLORS = dict.fromkeys(Verdict, "#8A8A8A") | {
     Verdict.PASSED: "#009E73",
     Verdict.WARNING: "#B87A00",
     Verdict.FAILED: "#D55E00",
 }
-_WORDS = {
+# Programs read these values in the JSON, so they differ from the labels that people see.
+_JSON_VALUES = {
+    Verdict.PASSED: "passed",
     Verdict.FAILED: "failed",
     Verdict.WARNING: "warning",
     Verdict.NOT_SHOWN: "not shown",
     Verdict.LEFT_OUT: "left out",
 }
+_LABELS = {Verdict.WARNING: "Warning", Verdict.NOT_SHOWN: "Inconclusive", Verdict.LEFT_OUT: "Skipped"}
 
 
 @dataclass(frozen=True)
 class Finding:
     """The result of one trial.
 
-    ``trial`` is its title, ``what`` says what happened, ``evidence`` has the counts that show it ("redelivered": 1),
-    and ``do`` says what to change. ``name`` is the trial's name in TRIALS, and ``allowed`` is True if a failure is
-    known.
+    Attributes:
+        trial: The trial's title, such as "The connection drops mid-task".
+        verdict: The outcome of the trial.
+        what: A description of what happened.
+        evidence: The task counts behind the verdict, such as ``{"tasks": 8, "redelivered": 1}``.
+        do: Advice on what to change, or an empty string.
+        name: The trial's name in ``TRIALS``, such as "cut".
+        allowed: True if this trial is allowed to fail.
     """
 
     trial: str
@@ -43,24 +51,35 @@ class Finding:
 
     @property
     def counts(self) -> str:
-        """Return the evidence in a line: "tasks 8, acknowledged 8, redelivered 1"."""
-        return ", ".join(f"{name} {number}" for name, number in self.evidence.items())
+        """The evidence on one line, such as "8 tasks, 8 acknowledged, 1 redelivered"."""
+        return ", ".join(
+            plural(number, "task") if name == "tasks" else f"{number} {name}"
+            for name, number in self.evidence.items()
+        )
 
     @property
     def sentence(self) -> str:
-        """Return what happened, after the name of the verdict unless the trial simply passed or failed."""
-        said = "" if self.verdict in (Verdict.PASSED, Verdict.FAILED) else f"{_WORDS[self.verdict]}: "
-        return f"{said}{self.what}{' (allowed)' if self.counts_as_known else ''}"
+        """What happened, labeled with the verdict unless the trial simply passed or failed."""
+        label = _LABELS.get(self.verdict, "")
+        if self.counts_as_known:
+            label = f"{label or 'Failed'} (allowed)"
+        return f"{label}: {self.what}" if label else self.what
 
     @property
     def counts_as_known(self) -> bool:
-        """Return True if this would be a failure or a warning, and is allowed."""
+        """True if the trial failed, was inconclusive or gave a warning, but is allowed to."""
         return self.allowed and self.verdict in (Verdict.FAILED, Verdict.NOT_SHOWN, Verdict.WARNING)
 
 
 @dataclass(frozen=True)
 class Judgement:
-    """All findings about one program; a notebook shows them as a table. ``consumed`` is False if it never did."""
+    """The results of all the trials for one worker. It prints as a report, and a notebook displays it as a table.
+
+    Attributes:
+        program: The worker's name, such as "worker.py".
+        findings: One ``Finding`` per trial.
+        consumed: False if the worker never started consuming, so that no trial could run.
+    """
 
     program: str
     findings: tuple[Finding, ...]
@@ -68,7 +87,7 @@ class Judgement:
 
     @property
     def passed(self) -> bool:
-        """Return True if at least one trial ran, and none failed or was not shown, apart from allowed ones.
+        """True if at least one trial ran and none failed or was inconclusive, apart from those that are allowed to.
 
         Warnings don't count against the worker.
         """
@@ -77,33 +96,34 @@ class Judgement:
 
     @property
     def verdicts(self) -> set[Verdict]:
-        """Return the verdicts that were given, without those that are allowed."""
+        """The verdicts that occurred, not counting allowed failures and warnings."""
         return {finding.verdict for finding in self.findings if not finding.counts_as_known}
 
     @property
     def sentence(self) -> str:
-        """Return the summary: "worker.py passed 10 of 12 trials, with 1 warning; 1 failed, 1 not shown."."""
+        """A summary, such as "worker.py passed 10 of 12 trials; 1 failed and 1 was skipped."."""
         verdicts = [finding.verdict for finding in self.findings]
-        others = ", ".join(
-            f"{verdicts.count(verdict)} {word}"
-            for verdict, word in _WORDS.items()
-            if verdict in verdicts and verdict is not Verdict.WARNING
-        )
+        others = []
+        if failures := verdicts.count(Verdict.FAILED):
+            others.append(f"{failures} failed")
+        for verdict in (Verdict.NOT_SHOWN, Verdict.LEFT_OUT):
+            if count := verdicts.count(verdict):
+                others.append(f"{plural(count, 'was', 'were')} {_LABELS[verdict].lower()}")
         warnings = verdicts.count(Verdict.WARNING)
         passes = verdicts.count(Verdict.PASSED) + warnings
         passed = f"{self.program} passed {passes} of {plural(len(verdicts), 'trial')}"
         if warnings:
             passed += f", with {plural(warnings, 'warning')}"
-        return f"{passed}; {others}." if others else f"{passed}."
+        return f"{passed}; {listed(others)}." if others else f"{passed}."
 
     def __repr__(self) -> str:
         lines, before = [], None
         for finding in self.findings:
             if finding.do and (finding.what, finding.do) == before:  # what decides one trial may decide all
-                lines.append(f"{finding.verdict.value} {finding.trial}: the same")
+                lines.append(f"{finding.verdict.value} {finding.trial} (same result as above)")
                 continue
             before = finding.what, finding.do
-            lines.append(f"{finding.verdict.value} {finding.trial}: {finding.sentence}")
+            lines += [f"{finding.verdict.value} {finding.trial}", f"    {finding.sentence}"]
             lines += [f"    {finding.counts}"] if finding.evidence else []
             lines += [f"    → {finding.do}"] if finding.do else []
         return "\n".join([*lines, self.sentence])
@@ -112,21 +132,25 @@ class Judgement:
         cell = '<td style="text-align:left; vertical-align:top; padding:.35em .8em; white-space:normal">'
         rows = ""
         for finding in self.findings:
-            colour, sign = _COLOURS[finding.verdict], finding.verdict.value
+            color, sign = _COLORS[finding.verdict], finding.verdict.value
             what, do = html.escape(finding.sentence), html.escape(f"→ {finding.do}" if finding.do else "")
             counts = f'<div style="opacity:.75; font-size:.9em">{html.escape(finding.counts)}</div>'
-            rows += f'<tr>{cell}<b style="color:{colour}; font-size:1.3em">{sign}</b>{cell}<b>'
+            rows += f'<tr>{cell}<b style="color:{color}; font-size:1.3em">{sign}</b>{cell}<b>'
             rows += f"{html.escape(finding.trial)}</b>{cell}{what}<div>{do}</div>{counts}"
         return f'<table style="font-size:1.1em; max-width:60em">{rows}</table><b>{html.escape(self.sentence)}</b>'
 
     def as_json(self) -> dict[str, Any]:
-        trials = [asdict(each) | {"verdict": _WORDS.get(each.verdict, "passed")} for each in self.findings]
+        """Return the results as a dictionary for ``json.dumps``.
+
+        Each trial's ``verdict`` is "passed", "warning", "failed", "not shown" (inconclusive) or "left out" (skipped).
+        """
+        trials = [asdict(finding) | {"verdict": _JSON_VALUES[finding.verdict]} for finding in self.findings]
         return {"program": self.program, "passed": self.passed, "summary": self.sentence, "trials": trials}
 
     def as_junit(self) -> str:
-        """Return the XML that GitLab, Jenkins and others show as test results.
+        """Return the results as JUnit XML, which GitLab, Jenkins and other CI systems display as a test report.
 
-        A trial that is not shown is an error, and one with a warning is a passing test with output.
+        An inconclusive trial is reported as an error, and a warning as a passing test with output.
         """
         suite = ElementTree.Element("testsuite", name=f"labkit judge {self.program}")
         kinds = {Verdict.FAILED: "failure", Verdict.NOT_SHOWN: "error", Verdict.LEFT_OUT: "skipped"}
@@ -138,17 +162,17 @@ class Judgement:
                 message = plain(each.sentence)
                 ElementTree.SubElement(case, found[-1], message=message).text = plain(each.do)
             elif each.verdict is Verdict.WARNING:
-                ElementTree.SubElement(case, "system-out").text = plain(f"{each.sentence}. {each.do}")
+                ElementTree.SubElement(case, "system-out").text = plain(f"{each.sentence} {each.do}")
         suite.set("tests", str(len(self.findings)))
         for attribute, kind in (("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
             suite.set(attribute, str(found.count(kind)))
         return ElementTree.tostring(suite, "unicode", xml_declaration=True)
 
     def as_annotations(self) -> list[str]:
-        """Return a line for each failure and warning, which GitHub shows on the page of the build."""
+        """Return a GitHub Actions annotation for each failure, warning and inconclusive trial that isn't allowed."""
         kinds = {Verdict.FAILED: "error", Verdict.NOT_SHOWN: "warning", Verdict.WARNING: "warning"}
         found = [each for each in self.findings if each.verdict in kinds and not each.counts_as_known]
-        texts = (plain(f"{each.trial}: {each.sentence}. {each.do}").replace("%", "%25") for each in found)
+        texts = (plain(f"{each.trial}. {each.sentence} {each.do}").replace("%", "%25") for each in found)
         return [
             f"::{kinds[each.verdict]} title={self.program}::{text.replace(chr(10), ' ')}"
             for each, text in zip(found, texts, strict=True)

@@ -18,10 +18,9 @@ from labkit.judge.verdicts import TrialResult, failed, not_shown, passed, warnin
 from labkit.judge.working_process import ChildProcesses, Suspect
 from labkit.words import seconds as duration
 
-CHILD_KILLED = "when only the child process that was running a task was killed"
+CHILD_KILLED = "When only the child process running a task was killed"
 NOT_IDENTIFIED = (
-    "The judge couldn't show that one of its child processes does the work,"
-    " so it only killed the whole program"
+    "The judge couldn't identify a child process that does the work, so it only killed the whole program"
 )
 ATTEMPTS = 3
 FIRST_SECONDS = 1.0  # of a task whose process is killed
@@ -35,12 +34,12 @@ def program_killed(runner: TrialRunner) -> TrialResult:
     program, delivery = expect_held_task(runner)
     program.kill()
     if not runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT):
-        return not_shown("RabbitMQ did not notice that the connection was lost")
+        return not_shown("RabbitMQ didn't notice that the connection was lost")
     (survivor,) = (other for other in children_of if other is not program)
     children = children_of[survivor]
     has_children = children.appear_during(histories)
-    expect_done_after_fault(runner, program, "it was killed between two tasks")
-    result = passed("its task was requeued, and the other worker did it: nothing is lost")
+    expect_done_after_fault(runner, program, "The worker was killed while it was between tasks")
+    result = passed("The task was requeued and the other worker completed it, so nothing was lost")
     result = result.adding(sentence_on_duplicates(histories))
     if not has_children:
         return result
@@ -60,7 +59,7 @@ def program_killed(runner: TrialRunner) -> TrialResult:
         seconds = 2 * (suspect.delivery.answered - suspect.delivery.killed) + FIRST_SECONDS
     outcome = outcome or "the worker took long enough to have run the task again"
     expect_done(runner, runner.publish_new(1, TASK_SECONDS), "child")
-    return result.adding(f"{CHILD_KILLED.capitalize()}, {outcome}")
+    return result.adding(f"{CHILD_KILLED}, {outcome}")
 
 
 def _kill_child(runner: TrialRunner, program: TappedProgram, suspect: Suspect) -> str:
@@ -89,13 +88,13 @@ def _kill_child(runner: TrialRunner, program: TappedProgram, suspect: Suspect) -
             raise DecidedError(rejected_good_task(runner, f"{CHILD_KILLED}, the worker", do))
         raise DecidedError(why_unfinished(runner, "child"))
     if len(history.deliveries) > 1:
-        return "the task went back to the queue and was done"
+        return "the task was requeued and completed"
     waited = delivery.answered - delivery.killed
     parent_had_time = WHOLE_WORK * suspect.seconds <= waited <= suspect.seconds + TOLERANCE
     if parent_had_time or suspect.done_by_another_process():
         return ""
     what = (
-        f"{CHILD_KILLED}, as happens when memory runs out, the worker acknowledged the unfinished task"
-        f" {duration(waited)} later: the task is lost"
+        f"{CHILD_KILLED} (as happens when memory runs out), the worker acknowledged the unfinished task"
+        f" {duration(waited)} later, so the task is lost"
     )
     raise DecidedError(failed(what, do).adding(program.last_output if program.output.strip() else ""))

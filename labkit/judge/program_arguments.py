@@ -68,8 +68,10 @@ def split_command(command: object, arguments: str) -> list[str]:
     try:
         argument_words = split_words(arguments)
     except ValueError as error:
-        what = f"The arguments {arguments!r} cannot be split into words: {error}."
-        raise UsageError(what, do="Close every quotation mark.", field="arguments") from error
+        what = f"Can't parse the arguments {arguments!r}: {error}."
+        raise UsageError(
+            what, do="Make sure that every quotation mark is closed.", field="arguments"
+        ) from error
     if isinstance(command, str | Path) and (file := Path(command)).suffix in INTERPRETERS and file.is_file():
         command = [*INTERPRETERS[file.suffix].split(), str(file)]
     elif isinstance(command, str) and not Path(command).is_file():

@@ -114,8 +114,8 @@ class TaskSource:
     def advice_on_tasks(self) -> str:
         """Return how to give the worker tasks by which it can be judged; "" if these tasks lack nothing."""
         return (
-            "Record tasks from your own producer with --sender, or list them in a file with --tasks. The judge's own"
-            " tasks state their duration in payload.seconds; with --texts, each dot stands for a second."
+            "Record tasks from your own producer with --sender, or list them in a file with --tasks. The judge's"
+            " built-in tasks give their duration in payload.seconds or, with --texts, as one dot per second."
         )
 
 

@@ -11,7 +11,7 @@ from labkit.judge.frameworks import is_helper_queue
 from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.recorded_message import MARKERS, changing_ids, recorded_task, with_placeholders, with_queue
 from labkit.judge.sample_tasks import TaskSource
-from labkit.judge.tapped_program import TappedProgram
+from labkit.judge.tapped_program import SENDER, TappedProgram
 from labkit.judge.task_log import TaskLog
 from labkit.judge.trial_queue import TrialQueue
 from labkit.judge.trial_runner import NotConsumingError, TrialRunner
@@ -26,8 +26,8 @@ DELIVERY_TIMEOUT = 5.0  # seconds until the worker must have received one of its
 # The durations to record if {seconds} can't be found in the message, for example because that is binary.
 FIXED_SECONDS = (0.5, 1.0, 5.0, 15.0, HANGS)
 USE_ENVIRONMENT = (
-    "Make it read the broker's address from AMQP_URL, or from {url} in its command. If it reads another variable,"
-    " name that one: --env NAME={url}."
+    "Make the sender read the broker's address from AMQP_URL, or pass {url} in its command. If it reads a different"
+    " variable, set that with --env NAME={url}."
 )
 
 
@@ -46,7 +46,7 @@ def record_sender(
         try:
             (worker,) = runner.start("Ada")
         except NotConsumingError as error:
-            what = f"No tasks could be recorded for the worker: {error.what}"
+            what = f"No tasks could be recorded. {error.what}"
             raise UsageError(what, do=error.do, field="command") from error
         published = _run(sender, queue, MARKERS)
         task_queue, routes = _routes_to(worker, published)
@@ -66,8 +66,13 @@ def record_sender(
         if failing_sender:
             events = _run(failing_sender, queue, MARKERS, may_fail=True)
             if not (failing := tasks_among(events)):
-                what = f"The failing sender published to {_destinations(events)}, unlike the other sender."
-                raise UsageError(what, do="Make both publish the same kind of task.", field="failing_sender")
+                what = (
+                    f"The failing sender published to {_destinations(events)}, which isn't where the normal sender"
+                    " publishes."
+                )
+                raise UsageError(
+                    what, do="Make both senders publish the same kind of task.", field="failing_sender"
+                )
             tasks.append(replace(failing[0], fails=True))
     second_run = [*second_run, *map(with_placeholders, second_run)]
     templates = [with_queue(with_placeholders(task), task_queue, trial_queue) for task in tasks]
@@ -83,7 +88,7 @@ def _run(
     """
     words = [word.replace(NUMBER, values[NUMBER]).replace(SECONDS, values[SECONDS]) for word in sender.words]
     program = TappedProgram(
-        "sender", replace(sender, words=words), parameters=queue.parameters, log=TaskLog(queue.name)
+        SENDER, replace(sender, words=words), parameters=queue.parameters, log=TaskLog(queue.name)
     )
 
     def is_done() -> bool:
@@ -131,7 +136,8 @@ def _routes_to(
         queues = listed(sorted(repr(name) for name in worker.wire.queues if not is_helper_queue(name)))
         raise UsageError(
             f"The sender published to {_destinations(published)}, but the worker consumes from {queues}.",
-            do="Make both use the same queue, without a delay. The judge's own queue is {queue} in a command.",
+            do="Make both use the same queue, without a delay. To use the judge's queue, put {queue} in their"
+            " commands.",
             field="sender",
         )
     queue = deliveries()[0].queue

@@ -37,24 +37,28 @@ def program_stopped(runner: TrialRunner) -> TrialResult:
     stopped = time.perf_counter()
     timeout = SIGTERM_TIMEOUT + max(history.task.seconds or 0 for history in runner.log.tasks)
     if not _stop(runner, program, timeout):
-        what = f"it is still running {timeout:g} s after SIGTERM"
+        what = f"The worker was still running {timeout:g} s after SIGTERM"
         if sys.platform == "win32":
             return _only_imitated(what)
         return failed(what, runner.advise("stop", program))
     runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT)
     expect_done(runner)
     if delivery.answer != "ack":
-        what = "nothing is lost, but it exited without acknowledging its task, and the other worker took over"
+        what = (
+            "Nothing was lost, but the worker exited without acknowledging its task, so the other worker had to take"
+            " over"
+        )
         return warning(what, runner.advise("stop", program))
     if delivery.answered < stopped:
-        raise NothingTriedError("it got SIGTERM between two tasks")
+        raise NothingTriedError("SIGTERM arrived while the worker was between tasks")
     hurried = [history for history in runner.log.tasks if _was_hurried(history)]
     if len(hurried) == 1 and hurried[0].deliveries == [delivery] and not hurried[0].task.from_user:
         what = (
-            f"on SIGTERM, it acknowledged its task without doing the work, after {duration(delivery.seconds)}"
+            f"On SIGTERM, the worker acknowledged its task without doing the work, only {duration(delivery.seconds)}"
+            " after delivery"
         )
         return failed(what, runner.advise("stop", program))
-    return passed("it finished its task and exited")
+    return passed("The worker finished its task and exited")
 
 
 def stopped_during_long_task(runner: TrialRunner) -> TrialResult:
@@ -63,25 +67,27 @@ def stopped_during_long_task(runner: TrialRunner) -> TrialResult:
     seconds = task.seconds or 0.0
     if not MIN_LONG_SECONDS <= seconds <= MAX_LONG_SECONDS:
         return left_out(
-            f"none of the tasks takes about {LONG_SECONDS:g} s", runner.source.how_to_add(LONG_SECONDS)
+            f"None of the tasks takes around {LONG_SECONDS:g} s", runner.source.how_to_add(LONG_SECONDS)
         )
     runner.start("Ada", "Ben")
     (history,) = runner.publish([replace(task, fails=True)])  # this trial checks the work itself
     program, delivery = expect_held_task(runner)
     if runner.wait_until(lambda: delivery.answer, UNDER_WAY):
-        return not_shown(f"it gave up or finished a task of {seconds:g} s after {duration(delivery.seconds)}")
+        return not_shown(
+            f"The worker finished or gave up on a {seconds:g} s task after only {duration(delivery.seconds)}"
+        )
     stopped = time.perf_counter()
     exited = _stop(runner, program, seconds + SIGTERM_TIMEOUT)
     if not exited and sys.platform == "win32":
-        return _only_imitated("it is still running after SIGTERM")
+        return _only_imitated("The worker was still running after SIGTERM")
     runner.wait_until(lambda: delivery.answer, FAULT_TIMEOUT)
     if delivery.answer in ("ack", "reject") and not history.moved_to and not _comes_back(runner, history):
         if delivery.answer == "reject" or delivery.seconds < FINISHED_SHARE * seconds:
             return _dropped(runner, program, history, stopped)
         if exited:
-            return passed(f"it finished and acknowledged a task of {seconds:g} s, and then exited")
+            return passed(f"The worker finished and acknowledged a {seconds:g} s task, and then exited")
     if not exited:
-        what = f"nothing is lost, but it is still running {seconds + SIGTERM_TIMEOUT:g} s after SIGTERM"
+        what = f"Nothing was lost, but the worker was still running {seconds + SIGTERM_TIMEOUT:g} s after SIGTERM"
         return warning(what, runner.advise("stop", program))
     return _handed_over(runner, program, history, delivery, stopped)
 
@@ -100,7 +106,7 @@ def _delivery_in_progress(runner: TrialRunner, program: TappedProgram) -> TaskDe
         runner.pause(began + STARTING_SECONDS - time.perf_counter())
         if oldest.held:
             return oldest
-    raise NothingTriedError("it finished its tasks before the judge could send SIGTERM")
+    raise NothingTriedError("The worker finished its tasks before the judge could send SIGTERM")
 
 
 def _was_hurried(history: TriedTask) -> bool:
@@ -116,7 +122,7 @@ def _stop(runner: TrialRunner, program: TappedProgram, timeout: float) -> bool:
 
 def _only_imitated(what: str) -> TrialResult:
     """Return no verdict, because the same program may exit on Linux."""
-    return not_shown(f"{what}, which the judge can only imitate on Windows", WINDOWS_STOP_ADVICE)
+    return not_shown(f"{what}, but on Windows the judge can only simulate that signal", WINDOWS_STOP_ADVICE)
 
 
 def _comes_back(runner: TrialRunner, history: TriedTask) -> bool:
@@ -132,16 +138,16 @@ def _dropped(runner: TrialRunner, program: TappedProgram, history: TriedTask, st
     (task,) = runner.source.make(1, LONG_SECONDS, measure=True)
     (control,) = runner.publish([replace(task, fails=True)])
     if not runner.wait_until(lambda: control.deliveries, STUCK_AFTER):
-        return not_shown("the other worker didn't take the next task")
+        return not_shown("The other worker didn't pick up the next task")
     undisturbed = control.deliveries[0]
     runner.wait_until(lambda: undisturbed.answer, delivery.seconds + SAME_TIME)
     if undisturbed.answer == delivery.answer and abs(undisturbed.seconds - delivery.seconds) < SAME_TIME:
-        what = f"even without SIGTERM, it ends a task of {seconds:g} s after {duration(undisturbed.seconds)}"
+        what = f"Even without SIGTERM, the worker cuts a {seconds:g} s task short after {duration(undisturbed.seconds)}"
         return not_shown(what, f"If that is its time limit, raise it above {seconds:g} s for this trial.")
-    when = f"{duration(delivery.answered - stopped)} after SIGTERM, it"
+    when = f"{duration(delivery.answered - stopped)} after SIGTERM, the worker"
     if delivery.answer == "reject":
         return rejected_good_task(runner, when, runner.advise("long_stop", program))
-    what = f"{when} acknowledged a task of {seconds:g} s that it hadn't finished: the task is lost"
+    what = f"{when} acknowledged a {seconds:g} s task that it hadn't finished, so the task is lost"
     return failed(what, runner.advise("long_stop", program))
 
 
@@ -152,29 +158,29 @@ def _handed_over(
     seconds = history.task.seconds or 0.0
     do = runner.advise("long_stop", program)
     gave_back = (
-        f"{duration(delivery.answered - stopped)} after SIGTERM, it gave up on a task of {seconds:g} s"
+        f"The worker gave up on a {seconds:g} s task {duration(delivery.answered - stopped)} after SIGTERM"
     )
     if history.moved_to:
         return warning(
-            f"{gave_back} and moved it to {history.moved_to}. Part of the work may be done twice", do
+            f"{gave_back} and moved it to {history.moved_to}. Part of the work may be repeated", do
         )
     if not runner.wait_until(lambda: len(history.deliveries) > 1, STUCK_AFTER):
-        return not_shown(f"{gave_back}, and the other worker didn't get that task")
+        return not_shown(f"{gave_back}, and the other worker didn't receive it")
     second = history.deliveries[1]
     runner.wait_until(lambda: second.answer, second.time + WATCHED_SECONDS - time.perf_counter())
     ran_to_the_end = program.wire.ended - delivery.time >= FINISHED_SHARE * seconds
     dropped = history.finished and not history.moved_to and second.seconds < FINISHED_SHARE * seconds
     if dropped and ran_to_the_end:
         return warning(
-            f"{gave_back} but kept running until it was due to finish. The other worker skipped it", do
+            f"{gave_back}, but kept running long enough to finish it. The other worker skipped it", do
         )
     if dropped:
-        return failed(f"{gave_back}, and the other worker dropped that task without doing it", do)
+        return failed(f"{gave_back}, and the other worker dropped it without doing the work", do)
     if ran_to_the_end:
         what = (
-            f"{gave_back}, and the other worker started it again. The first worker kept running until the task was due"
-            " to finish, so the task was most likely done twice"
+            f"{gave_back}, and the other worker started it over. The first worker kept running long enough to finish,"
+            " so the task most likely ran twice"
         )
         return warning(what, do)
-    what = f"{gave_back}, and the other worker started it again. Nothing is lost, but part of it may be done twice"
+    what = f"{gave_back}, and the other worker started it over. Nothing was lost, but some work may have been repeated"
     return warning(what, do)

@@ -21,8 +21,9 @@ from labkit.words import called, plain
 # Variables of the environment that have the queue's name.
 QUEUE_VARIABLES = ("QUEUE", "QUEUE_NAME", "AMQP_QUEUE", "RABBITMQ_QUEUE")
 FETCH_INTERVAL = 5.0  # seconds in which a program that fetches its tasks does so again
-MOST_QUOTED = 240  # characters of its output
-QUOTATION = "It printed"  # begins each sentence about its output
+MAX_QUOTED = 240  # characters of its output
+SENDER = "sender"  # the name of a program that publishes tasks; all others are workers
+QUOTATION = re.compile(r"'s last output was \"| printed nothing\.")  # finds a sentence about its output
 # Colors, cursor movements and hyperlinks
 _ESCAPE_SEQUENCE = re.compile(r"\x1b(\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(\x07|\x1b\\)|\([0-~])")
 _MARKER = re.compile(r"[~^]+")
@@ -133,19 +134,25 @@ class TappedProgram(Program):
     def last_output(self) -> str:
         """Return a sentence with the last error that it printed, or else its last line."""
         last = last_message(self.output)
-        return f"{QUOTATION} last: {plain(called(last, MOST_QUOTED))}" if last else f"{QUOTATION} nothing."
+        subject = "The sender" if self.name == SENDER else "The worker"
+        if not last:
+            return f"{subject} printed nothing."
+        return f'{subject}\'s last output was "{plain(called(last, MAX_QUOTED))}".'
 
     def advice_on_connecting(self) -> str:
         """Return what to change if it does not consume from its queue."""
         if self.ended:
-            return "Start it by hand, and see what it says. The judge calls it with --arguments."
+            return (
+                "Run the worker by hand and read its output. Use --arguments to change the arguments that the judge"
+                " passes."
+            )
         if queues := sorted(queue for queue in self.wire.queues if not is_helper_queue(queue)):
-            return f"It consumes from {', '.join(queues)}: have it take the queue from its arguments."
+            return f"The worker consumes from {', '.join(queues)}. Make it read the queue name from its arguments."
         if self.wire.heartbeat is not None:
-            return "It is connected, and consumes from no queue."
+            return "The worker is connected, but it isn't consuming from any queue. Make sure that it subscribes."
         return (
-            "It has not connected to the judge's address: have it take that from its environment variable AMQP_URL,"
-            " or from {url} among its --arguments."
+            "The worker never connected to the judge's address. Make it read the address from the AMQP_URL environment"
+            " variable, or pass {url} in --arguments."
         )
 
     def kill(self) -> None:

@@ -33,7 +33,10 @@ TASK_KEYS = {
 }
 MIN_ID_LENGTH = 8  # a shorter id may also occur in a message by chance
 PROPERTIES = tuple(vars(pika.BasicProperties()))
-EXAMPLE = 'A line is a message, or describes it: {"body": {"order": 7}, "properties": {"type": "order"}, "seconds": 2}.'
+EXAMPLE = (
+    'Write one message per line, or describe each message in JSON: {"body": {"order": 7}, "properties": {"type":'
+    ' "order"}, "seconds": 2}.'
+)
 
 
 def read_tasks(path: str | Path) -> list[UserTask]:
@@ -48,15 +51,17 @@ def read_tasks(path: str | Path) -> list[UserTask]:
         text = content.decode(json.detect_encoding(content))
     except OSError as error:
         raise _refused(
-            f"{str(path)!r} cannot be read: {error.strerror}", "Check its name and folder."
+            f"Can't read {str(path)!r}: {error.strerror}", "Check the file's name and folder."
         ) from error
     except UnicodeDecodeError as error:
         line, byte = error.object.count(b"\n", 0, error.start) + 1, error.object[error.start]
-        what = f"Line {line} of {name} is not {error.encoding.upper()} text: it has the byte 0x{byte:02x}"
+        what = (
+            f"Line {line} of {name} isn't valid {error.encoding.upper()}: it contains the byte 0x{byte:02x}"
+        )
         raise _refused(what, "Save the file as UTF-8.") from error
     lines = [(number, line) for number, line in enumerate(re.split(r"\r\n|\n|\r", text), 1) if line.strip()]
     if not lines:
-        raise _refused(f"{name} contains no task", EXAMPLE)
+        raise _refused(f"{name} contains no tasks", EXAMPLE)
     with ignoring(json.JSONDecodeError):
         found = json.loads(text)
         elements = [found] if isinstance(found, dict) and len(lines) > 1 else found
@@ -71,8 +76,8 @@ def _task_in_line(line: str, where: str) -> UserTask:
     try:
         value = json.loads(line)
     except ValueError as error:
-        do = 'Correct it. If your program takes such text, write it as {"body": "…"}.'
-        raise _refused(f"{where} begins like JSON, and is not valid: {error}", do) from error
+        do = 'Fix the JSON. If your worker really expects this text, write it as {"body": "…"}.'
+        raise _refused(f"{where} looks like JSON but isn't valid: {error}", do) from error
     return _task(value, where) if _is_description(value) else _message(line, JSON)
 
 
@@ -92,7 +97,9 @@ def _task(value: Any, where: str) -> UserTask:
     if seconds is not None and not (is_number(seconds) and seconds >= 0):
         raise _refused(f'{where}: "seconds" is {brief(seconds)}', "Use a number of seconds, such as 1.5.")
     if not isinstance(fails, bool):
-        raise _refused(f'{where}: "fails" is {brief(fails)}', "Use true for a task that cannot be done.")
+        raise _refused(
+            f'{where}: "fails" is {brief(fails)}', "Use true for a task that can never succeed, or false."
+        )
     given = {} if value.get("properties") is None else value["properties"]
     if not isinstance(given, dict):
         raise _refused(
@@ -100,24 +107,27 @@ def _task(value: Any, where: str) -> UserTask:
         )
     for name, each in given.items():
         if name not in PROPERTIES:
-            raise _refused(f"{where} has a property {name!r}", f"AMQP has these: {', '.join(PROPERTIES)}.")
+            raise _refused(
+                f"{where} has an unknown property, {name!r}",
+                f"AMQP's properties are {', '.join(PROPERTIES)}.",
+            )
         # Milliseconds, which AMQP carries as a string.
         setattr(task.properties, name, str(each) if name == "expiration" else each)
         try:
             task.properties.encode()
         except Exception as error:  # pika has a different one for each type
-            what = f"{where}: the property {name} is {brief(each)}, which AMQP cannot carry"
-            raise _refused(what, f"Give it another type, or a smaller value ({error}).") from error
+            what = f"{where}: the property {name} is {brief(each)}, which AMQP can't encode"
+            raise _refused(what, f"Use a different type or a smaller value ({error}).") from error
     return _with_ids_and_route(replace(task, seconds=seconds, fails=fails), value, where)
 
 
 def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str) -> UserTask:
     ids = description.get("ids", [])
     if not isinstance(ids, list):
-        raise _refused(f'{where}: "ids" is {brief(ids)}', "Use a list of the ids that occur in the message.")
+        raise _refused(f'{where}: "ids" is {brief(ids)}', "Use a list of the IDs that appear in the message.")
     for task_id in ids:
         if not isinstance(task_id, str) or len(task_id) < MIN_ID_LENGTH or not task.contains(task_id):
-            do = f"List strings of at least {MIN_ID_LENGTH} characters that occur in the message."
+            do = f"List strings of at least {MIN_ID_LENGTH} characters that appear in the message."
             raise _refused(f'{where}: "ids" contains {brief(task_id)}', do)
     for key in ("queue", "exchange", "routing_key"):
         name = description.get(key, "")
@@ -141,8 +151,8 @@ def write_tasks(path: str | Path, tasks: Sequence[UserTask]) -> None:
     try:
         Path(path).write_text("".join(lines), encoding="utf-8")
     except OSError as error:
-        what = f"{str(path)!r} cannot be written: {error.strerror}."
-        raise UsageError(what, do="Check its name and folder.", field="save_tasks") from error
+        what = f"Can't write {str(path)!r}: {error.strerror}."
+        raise UsageError(what, do="Check the file's name and folder.", field="save_tasks") from error
 
 
 def _description(task: UserTask) -> dict[str, Any]:

@@ -51,7 +51,7 @@ class TaskOptions:
         self._save_to = _path("save_tasks", options["save_tasks"]) if "save_tasks" in given else None
 
     def prepare(
-        self, known: KnownQueue, new_queue: Callable[[], TrialQueue], say: Callable[[str], object]
+        self, known: KnownQueue, new_queue: Callable[[], TrialQueue], on_progress: Callable[[str], object]
     ) -> tuple[WorkerCommand, TaskSource]:
         """Return the worker's command and the tasks for the trials. This may start the worker and the sender.
 
@@ -71,7 +71,7 @@ class TaskOptions:
             tasks = record_sender(command, new_queue(), self._sender, self._failing_sender)
             if self._save_to:
                 write_tasks(self._save_to, tasks)
-                say(
+                on_progress(
                     f"Saved {plural(len(tasks), 'task')} to {self._save_to}. Next time, pass that file to --tasks."
                 )
             source = UserTasks(tasks, "--sender")
@@ -86,12 +86,12 @@ class TaskOptions:
 def _check_combination(given: Sequence[str], command: WorkerCommand) -> None:
     sources = [name for name in ("task", "sender", "tasks") if name in given]
     if len(sources) > 1:
-        what = f"{_option(sources[0])} and {_option(sources[1])} both say where the tasks come from."
+        what = f"{_option(sources[0])} and {_option(sources[1])} both specify where the tasks come from."
         raise UsageError(what, do="Use only one of them.", field=sources[1])
     for name, needed in NEEDS.items():
         if name in given and needed not in given:
             what = f"{_option(name)} only works together with {_option(needed)}."
-            raise UsageError(what, do=f"Add {_option(needed)}, or leave {_option(name)} out.", field=name)
+            raise UsageError(what, do=f"Add {_option(needed)}, or remove {_option(name)}.", field=name)
     if "task" in given and command.framework not in HOOKED:
         raise UsageError(
             '--task only works with a command such as "celery -A app worker" or "dramatiq module".',
@@ -106,7 +106,7 @@ def _option(name: str) -> str:
 
 def _path(name: str, value: object) -> Path:
     if not isinstance(value, str | Path):
-        raise checks.refused(name, value, "Use the name of a file.")
+        raise checks.refused(name, value, "Use a file name.")
     return Path(value)
 
 

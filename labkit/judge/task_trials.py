@@ -26,9 +26,12 @@ def good_tasks(runner: TrialRunner) -> TrialResult:
     runner.start("Ada")
     expect_done(runner, histories := runner.publish(runner.source.all()))
     if moved := next((each for each in histories if each.moved_to), None):
-        what = f"it published {moved.task} again, to {moved.moved_to}: that may be the next step, or another attempt"
-        return not_shown(what, "Give it tasks that it can do at the first attempt: --tasks FILE.")
-    return passed("it does every task and acknowledges it")
+        what = (
+            f"The worker republished {moved.task} to {moved.moved_to}. The judge can't tell whether that is a retry or"
+            " the next step in a pipeline"
+        )
+        return not_shown(what, "Use --tasks FILE to give it tasks that succeed on the first attempt.")
+    return passed("Every task was completed and acknowledged")
 
 
 def impossible_task(runner: TrialRunner) -> TrialResult:
@@ -55,41 +58,43 @@ def impossible_task(runner: TrialRunner) -> TrialResult:
     if any(delivery.automatic for delivery in runner.log.deliveries()):
         return failed(AUTOMATIC, runner.advise("automatic"))
     if program.ended and bad.deliveries:
-        what = f"it ended at the task that cannot be done. {program.last_output}"
+        what = f"The worker exited when it got the bad task. {program.last_output}"
         return failed(what, runner.advise("error"))
     if bad.endless:
-        what = f"it puts the task back into its queue again and again: {len(bad.deliveries)} deliveries"
+        what = f"The worker keeps requeuing the bad task, which was delivered {len(bad.deliveries)} times"
         return failed(what, runner.advise("reject"))
     if not in_time and len(bad.deliveries) > 1 and not bad.moved_to:
-        return not_shown(f"after {STUCK_AFTER:g} s it was still trying the bad task again")
+        return not_shown(f"After {STUCK_AFTER:g} s, the worker was still retrying the bad task")
     if program.ended or (in_time and not all(history.acknowledged for history in histories)):
         return why_unfinished(runner)
     if not in_time:
         what = (
-            "the bad task was never answered" if bad.held else "it stopped doing good tasks after the bad one"
+            "The worker neither acknowledged nor rejected the bad task"
+            if bad.held
+            else "The worker stopped processing good tasks after the bad one"
         )
         return failed(f"{what}. {program.last_output}", runner.advise("error"))
     do = ""
     if bad.will_be_retried:
-        how = f"went to {bad.moved_to} to be retried"
+        how = f"was moved to {bad.moved_to} to be retried"
     elif bad.moved_to:
         how = f"was moved to {bad.moved_to}"
     elif not bad.finished:
-        how = f"was given up by RabbitMQ after {len(bad.deliveries)} deliveries"
+        how = f"reached the queue's delivery limit after {plural(len(bad.deliveries), 'delivery', 'deliveries')}"
     elif bad.rejected:
         how = "was rejected"
     else:
         how = "was acknowledged, so RabbitMQ keeps no record of it"
         # A worker that only counts dots has simply done the judge's own bad task.
         do = runner.advise("silent") if runner.source.from_user else ""
-    return passed(f"the others were done, and the bad one {how}", do)
+    return passed(f"The good tasks were completed, and the bad one {how}", do)
 
 
 def repeated_ids(runner: TrialRunner) -> TrialResult:
     """Pass if the program does new tasks although it has seen their ids before."""
     if runner.source.batch:
         return left_out(
-            "it acknowledges in batches, so the judge can't tell a skipped task from a finished one"
+            "The worker acknowledges in batches, so the judge can't tell a skipped task from a finished one"
         )
     runner.start("Ada")
     (first,) = runner.publish_new(1, 0.5)
@@ -106,18 +111,23 @@ def repeated_ids(runner: TrialRunner) -> TrialResult:
             continue
         if same_message_id:
             return not_shown(
-                "it drops a task whose message_id it knows",
-                "That is right if your producers use a message_id a second time only when they publish the same"
-                " message again; otherwise tasks are lost.",
+                "The worker skips a task if it has seen the message_id before",
+                "That is correct if your producers only reuse a message_id when they republish the same message."
+                " Otherwise, tasks will be lost.",
             )
         if task.repeated:
-            return not_shown("it drops a task whose content it knows", runner.source.advice_on_tasks())
+            return not_shown(
+                "The worker skips a task if it has seen the same content before",
+                runner.source.advice_on_tasks(),
+            )
         milliseconds = history.answered_after * 1000
         return failed(
-            f"it answered a new task within {milliseconds:.0f} ms, without work: it knew an id in it",
-            "An order may have several tasks: tell messages apart by their message_id, or do the work again.",
+            "The worker skipped a new task because it had seen one of its IDs before. It responded after only"
+            f" {milliseconds:.0f} ms",
+            "Several tasks can share an ID, such as an order number. Detect duplicates by message_id, or process every"
+            " task.",
         )
-    return passed("it does new tasks although it has seen their ids before")
+    return passed("The worker processed the new tasks even though it had seen their IDs before")
 
 
 def second_worker(runner: TrialRunner) -> TrialResult:
@@ -145,10 +155,10 @@ def second_worker(runner: TrialRunner) -> TrialResult:
     expect_done(runner)
     if single:
         return passed(
-            "its queue has a single active consumer: the second one took over when the first one ended"
+            "The queue uses a single active consumer, and the second worker took over when the first was killed"
         )
     if done := len(runner.log.deliveries(second.wire)):
-        return passed(f"the second one did {done} of {len(runner.log.tasks)}")
+        return passed(f"The second worker processed {done} of the {len(runner.log.tasks)} tasks")
     longest = max(history.task.seconds or LATE_SECONDS for history in unfinished)
     # The first one may have done all of them at the same time, or in several consumers with a modest prefetch each.
     if held < 3 or runner.log.last_progress - second_began < 2 * longest or 0 < prefetch <= LARGE_PREFETCH:
@@ -156,9 +166,12 @@ def second_worker(runner: TrialRunner) -> TrialResult:
         expect_done(runner)
         if runner.log.deliveries(second.wire):
             return passed(
-                "the first one had taken all waiting tasks, and the second one got its share of new ones"
+                "The first worker had already taken all the waiting tasks, but the second got its share of the new"
+                " ones"
             )
-    what = f"the first one held {plural(held, 'task')} at a time, and the second one got none"
+    what = f"The first worker was holding {plural(held, 'task')}, and the second got none"
     if prefetch:
-        return not_shown(f"{what}: the first one may hold {prefetch}", runner.advise("prefetch", second))
+        return not_shown(
+            f"{what}. The worker's prefetch count is {prefetch}", runner.advise("prefetch", second)
+        )
     return failed(what, runner.advise("prefetch", second))

@@ -34,9 +34,10 @@ CANCEL_DELAY = 0.5
 OTHER_QUEUE_DELAY = 1.5  # seconds in which a program with several consumers subscribes to all of its queues
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 NOT_FOUND = 404  # reply code for a queue that does not exist
-TAKE_THE_QUEUE = "Have it take the queue from its arguments, or use a broker where that queue does not exist."
+TAKE_THE_QUEUE = "Make the worker read the queue name from its arguments, or use a broker without that queue."
 USE_PLAIN_AMQP = (
-    "Make sure that it connects with AMQP 0-9-1 and without TLS. If it does, report this as a bug in the lab."
+    "Make sure that the worker connects with AMQP 0-9-1 and without TLS. If it already does, report this as a bug in"
+    " the lab."
 )
 
 
@@ -100,7 +101,9 @@ class TrialRunner:
             *(problem for program in self.programs for problem in program.tap.problems),
         ]
         if problems:
-            raise IncompleteEvidenceError(f"the evidence is incomplete: {problems[0]}", do=USE_PLAIN_AMQP)
+            raise IncompleteEvidenceError(
+                f"The evidence is incomplete because {problems[0]}", do=USE_PLAIN_AMQP
+            )
 
     # --- programs ----------------------------------------------------------------------------
 
@@ -158,9 +161,13 @@ class TrialRunner:
             return self._wait_until_it_consumes(self._start(program.name), again=False)
         if not program.consumes:
             did = (
-                "ended before it consumed" if program.ended else f"did not consume within {START_TIMEOUT:g} s"
+                "exited before it started consuming"
+                if program.ended
+                else f"didn't start consuming within {START_TIMEOUT:g} s"
             )
-            raise NotConsumingError(f"it {did}. {program.last_output}", program.advice_on_connecting())
+            raise NotConsumingError(
+                f"The worker {did}. {program.last_output}", program.advice_on_connecting()
+            )
         self.queue.known.declared_by_program = program.declaration is not None
         return program
 
@@ -169,7 +176,9 @@ class TrialRunner:
         waited = time.perf_counter() - program.wire.last_subscription > OTHER_QUEUE_DELAY
         if waited and (queue := program.other_queue):
             if not self.queue.is_free(queue):  # at once: it may be taking real tasks
-                raise NotConsumingError(f"it consumes from {queue}, which is not the judge's", TAKE_THE_QUEUE)
+                raise NotConsumingError(
+                    f"The worker consumes from {queue}, which may contain real tasks", TAKE_THE_QUEUE
+                )
             self._use(queue)
         return program.consumes
 

@@ -81,7 +81,9 @@ def run_trials(
 
 
 def finding(name: str, result: TrialResult, evidence: Mapping[str, int] | None = None) -> Finding:
-    return Finding(TRIALS[name].title, result.verdict, result.what, evidence or {}, result.do, name=name)
+    """Return the result of a trial as a finding, with its last sentence ending in a period."""
+    what = f"{result.what.rstrip('. ')}."
+    return Finding(TRIALS[name].title, result.verdict, what, evidence or {}, result.do, name=name)
 
 
 def _measure(
@@ -117,7 +119,7 @@ def _findings(trials: Sequence[Future[TrialRecord]], timing: AckTiming) -> Itera
 
 def _with_output(result: TrialResult, output: str) -> TrialResult:
     """Quote the worker when a trial shows nothing: its output often names the cause."""
-    if result.verdict is Verdict.NOT_SHOWN and QUOTATION not in result.what:
+    if result.verdict is Verdict.NOT_SHOWN and not QUOTATION.search(result.what):
         return result.adding(output)
     return result
 

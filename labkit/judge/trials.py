@@ -32,29 +32,30 @@ class Trial:
 
 TIMING = "early"  # the trial that decides what all others are worth
 TRIALS = {
-    "works": Trial("It does its tasks, and acknowledges them", task_trials.good_tasks),
+    "works": Trial("The worker processes and acknowledges its tasks", task_trials.good_tasks),
     TIMING: Trial(
-        "It acknowledges after the work, not before it", lambda runner: measure_ack_timing(runner).result
+        "The worker acknowledges after the work, not before", lambda runner: measure_ack_timing(runner).result
     ),
-    "kill": Trial("kill -9 in the middle of a task", program_killed),
-    "stop": Trial("SIGTERM in the middle of a task", stop_trials.program_stopped),
+    "kill": Trial("The worker is killed mid-task (kill -9)", program_killed),
+    "stop": Trial("The worker receives SIGTERM mid-task", stop_trials.program_stopped),
     "deploy": Trial(
-        "SIGTERM during a long task", stop_trials.stopped_during_long_task, slow=True, optional=True
+        "The worker receives SIGTERM during a long task",
+        stop_trials.stopped_during_long_task,
+        slow=True,
+        optional=True,
     ),
-    "cut": Trial("The connection breaks in the middle of a task", fault_trials.connection_cut),
-    "closed": Trial("RabbitMQ closes its channel in the middle of a task", fault_trials.channel_closed),
-    "cancelled": Trial("Its queue is deleted and declared again", fault_trials.queue_deleted),
-    "long": Trial("A task takes longer than three heartbeats", fault_trials.long_task),
-    "impossible": Trial("One task cannot be done", task_trials.impossible_task),
-    "deadly": Trial("One task crashes every process that starts it", deadly_task),
+    "cut": Trial("The connection drops mid-task", fault_trials.connection_cut),
+    "closed": Trial("RabbitMQ closes the channel mid-task", fault_trials.channel_closed),
+    "cancelled": Trial("The queue is deleted and redeclared", fault_trials.queue_deleted),
+    "long": Trial("A task takes longer than three heartbeat timeouts", fault_trials.long_task),
+    "impossible": Trial("One task can never succeed", task_trials.impossible_task),
+    "deadly": Trial("One task crashes every process that runs it", deadly_task),
     "hang": Trial("One task hangs", hanging_task, slow=True, optional=True),
-    "repeated": Trial("New tasks have ids that it has seen before", task_trials.repeated_ids),
-    "late": Trial("A second worker starts when the first one has its tasks", task_trials.second_worker),
-    "restart": Trial(
-        "The broker restarts in the middle of a task", fault_trials.broker_restarted, disturbs=True
-    ),
+    "repeated": Trial("New tasks reuse IDs that the worker has seen before", task_trials.repeated_ids),
+    "late": Trial("A second worker joins while the first is busy", task_trials.second_worker),
+    "restart": Trial("RabbitMQ restarts mid-task", fault_trials.broker_restarted, disturbs=True),
 }
-"""The trials by name, in the order in which a judgement shows them."""
+"""All the trials by name, in the order in which the judge reports them."""
 
 
 def is_allowed(name: str, allow: Collection[str]) -> bool:

@@ -12,7 +12,9 @@ from labkit.tap import amqp_events
 from labkit.tap.proxied_connection import UNKNOWN_TAG
 from labkit.words import plural
 
-AUTOMATIC = "it uses automatic acknowledgement: RabbitMQ forgets its tasks as soon as it has sent them"
+AUTOMATIC = (
+    "The worker uses automatic acknowledgement, so RabbitMQ deletes each task as soon as it is delivered"
+)
 
 # The judge has a channel closed by acknowledging this tag; RabbitMQ names it in the reason.
 _TAG_OF_THE_JUDGE = str(UNKNOWN_TAG)
@@ -42,21 +44,21 @@ def expect_held_task(runner: TrialRunner) -> tuple[TappedProgram, TaskDelivery]:
         if all(task.acknowledged for task in tasks):
             raise DecidedError(too_quick(runner))
         if not all(task.finished for task in tasks):
-            raise DecidedError(not_shown("it was never seen at work on a task"))
+            raise DecidedError(not_shown("The judge never saw the worker processing a task"))
     raise DecidedError(why_unfinished(runner))
 
 
 def too_quick(runner: TrialRunner) -> TrialResult:
-    return not_shown("all tasks were done before anything could be tried", runner.source.advice_on_tasks())
+    return not_shown("All the tasks finished too quickly for this trial", runner.source.advice_on_tasks())
 
 
 def rejected_good_task(runner: TrialRunner, subject: str, do: str) -> TrialResult:
     """Return the result for a worker that rejected a good task after a fault. ``subject`` begins the sentence."""
     what = f"{subject} rejected the unfinished task"
     if runner.has_dead_letter_exchange:
-        return warning(f"{what}. It isn't lost, but it was dead-lettered instead of being tried again", do)
+        return warning(f"{what}. The task isn't lost, but it was dead-lettered instead of being retried", do)
     if runner.declaration() or runner.queue.user_knows:
-        return failed(f"{what}, and its queue has no dead-letter exchange: the task is lost", do)
+        return failed(f"{what}. The queue has no dead-letter exchange, so the task is lost", do)
     what = f"{what}. That task is lost unless your queue has a dead-letter exchange"
     return warning(what, f"{do} Use --queue to tell the judge how the queue is declared.")
 
@@ -64,50 +66,134 @@ def rejected_good_task(runner: TrialRunner, subject: str, do: str) -> TrialResul
 def why_unfinished(runner: TrialRunner, topic: str = "ack") -> TrialResult:
     """Return why tasks of this trial were not acknowledged.
 
-    ``topic`` is the advice for a program that is still running but does not consume any more.
+    ``topic`` is the advice for a program that is still running but has stopped consuming.
     """
-    tasks = runner.log.tasks
-    if any(delivery.automatic for delivery in runner.log.deliveries()):
-        return failed(AUTOMATIC, runner.advise("automatic"))
-    undone = [task for task in tasks if not task.acknowledged]
-    if endless := next((task for task in tasks if task.endless), None):
-        came_back = any(delivery.answer == "reject" for delivery in endless.deliveries)
-        what = f"{endless.task} is never done, and goes round without an end: {len(endless.deliveries)} deliveries"
-        return failed(
-            f"{what}. {runner.programs[0].last_output}", runner.advise("cycle" if came_back else "reject")
+    return _Diagnosis(runner, topic).result()
+
+
+class _Diagnosis:
+    """The possible causes of unfinished tasks. Each check returns a result if its cause applies, or else None."""
+
+    def __init__(self, runner: TrialRunner, topic: str) -> None:
+        self._runner = runner
+        self._topic = topic
+        self._tasks = runner.log.tasks
+        self._undone = [task for task in self._tasks if not task.acknowledged]
+        self._not_done = _count_unfinished(len(self._undone), len(self._tasks))
+        self._expected = [program for program in runner.programs if not program.stopped_by_judge]
+        self._program = (self._expected or runner.programs)[0]
+
+    def result(self) -> TrialResult:
+        """Return the first cause that applies. The earlier causes also produce the symptoms of the later ones."""
+        checks = (
+            self._auto_ack,
+            self._endless_redelivery,
+            self._worker_exited,
+            self._channel_closed,
+            self._queue_deleted,
+            self._delivery_limit_reached,
+            self._still_retrying,
+            self._task_recognized,
+            self._never_acknowledged,
+            self._task_rejected,
         )
-    not_done = f"{plural(len(undone), 'task')} of {len(tasks)} were not done"
-    expected = [program for program in runner.programs if not program.stopped_by_judge]
-    if not runner.supervised and (ended := [program for program in expected if program.ended]):
-        what = f"{ended[0].name} ended, and {not_done}. {ended[0].last_output}"
-        return failed(what, runner.advise("error" if topic == "ack" else topic, ended[0]))
-    program = (expected or runner.programs)[0]
-    closed = program.wire.all(amqp_events.ChannelClosed)
-    if refused := [each for each in closed if _TAG_OF_THE_JUDGE not in each.text]:
-        what = f"RabbitMQ closed its channel: {refused[0].code} {refused[0].text}"
-        return failed(f"{what}. {not_done}", runner.advise("refused", program))
-    queue = runner.declaration()  # one that goes with the connection of its program, or with the broker
-    if queue is not None and (queue.private or not queue.durable) and not runner.queue.ready_count():
-        what = f"RabbitMQ deleted its queue with the tasks in it: {not_done}"
-        return failed(what, runner.advise("queue", program))
-    counted = [task for task in undone if any(delivery.earlier_deliveries for delivery in task.deliveries)]
-    if lost := next((task for task in counted if not task.finished and runner.given_up(task)), None):
-        what = f"RabbitMQ gave up {lost.task} after {plural(len(lost.deliveries), 'delivery', 'deliveries')}"
-        return failed(f"{what}. {program.last_output}", runner.advise("limit", program))
-    if tried := next((task for task in undone if task.attempts > 1), None):
-        what = f"after {tried.attempts} attempts it was still trying {tried.task}. {program.last_output}"
-        return not_shown(what, runner.source.advice_on_tasks())
-    if undone and all(task.task.repeated and (task.held or task.rejected) for task in undone):
-        what = f"it did not do {undone[0].task}, which was there before: it may remember it. {program.last_output}"
-        return not_shown(what, runner.source.advice_on_tasks())
-    if held := [task for task in tasks if task.held]:
-        what = f"{program.name} holds {plural(len(held), 'task')} and does not acknowledge. {program.last_output}"
-        if not any(delivery.answer == "ack" for delivery in runner.log.deliveries(program.wire)):
-            return failed(what, runner.advise("ack", program))
-        what = f"{what} It has acknowledged others, but not {held[0].task}"
-        return failed(what, runner.advise("error", program))
-    if rejected := [task for task in tasks if task.rejected]:
-        what = f"{program.name} rejected {rejected[0].task}. {program.last_output}"
-        return failed(what, "Find out why it cannot do this task.")
-    what = f"{program.name} is still running and does not consume any more: {not_done}. {program.last_output}"
-    return failed(what, runner.advise(topic, program))
+        for check in checks:
+            if result := check():
+                return result
+        what = f"The worker is still running but has stopped consuming, so {self._not_done}"
+        return failed(self._with_output(what), self._advice(self._topic))
+
+    def _with_output(self, what: str) -> str:
+        return f"{what}. {self._program.last_output}"
+
+    def _advice(self, topic: str) -> str:
+        return self._runner.advise(topic, self._program)
+
+    def _auto_ack(self) -> TrialResult | None:
+        if not any(delivery.automatic for delivery in self._runner.log.deliveries()):
+            return None
+        return failed(AUTOMATIC, self._runner.advise("automatic"))
+
+    def _endless_redelivery(self) -> TrialResult | None:
+        endless = next((task for task in self._tasks if task.endless), None)
+        if endless is None:
+            return None
+        dead_lettered = any(delivery.answer == "reject" for delivery in endless.deliveries)
+        what = (
+            f"The worker never completes {endless.task}, which loops forever"
+            f" ({len(endless.deliveries)} deliveries so far). {self._runner.programs[0].last_output}"
+        )
+        return failed(what, self._runner.advise("cycle" if dead_lettered else "reject"))
+
+    def _worker_exited(self) -> TrialResult | None:
+        if self._runner.supervised:
+            return None
+        exited = next((program for program in self._expected if program.ended), None)
+        if exited is None:
+            return None
+        what = f"The worker exited, and {self._not_done}. {exited.last_output}"
+        return failed(what, self._runner.advise("error" if self._topic == "ack" else self._topic, exited))
+
+    def _channel_closed(self) -> TrialResult | None:
+        for closure in self._program.wire.all(amqp_events.ChannelClosed):
+            if _TAG_OF_THE_JUDGE not in closure.text:
+                what = f"RabbitMQ closed the worker's channel ({closure.code} {closure.text}), and {self._not_done}"
+                return failed(what, self._advice("refused"))
+        return None
+
+    def _queue_deleted(self) -> TrialResult | None:
+        queue = self._runner.declaration()
+        # A private queue is deleted with its connection, and a non-durable one when the broker restarts.
+        if queue is None or (queue.durable and not queue.private) or self._runner.queue.ready_count():
+            return None
+        what = f"RabbitMQ deleted the queue along with its tasks, so {self._not_done}"
+        return failed(what, self._advice("queue"))
+
+    def _delivery_limit_reached(self) -> TrialResult | None:
+        for task in self._undone:
+            counted = any(delivery.earlier_deliveries for delivery in task.deliveries)
+            if counted and not task.finished and self._runner.given_up(task):
+                deliveries = plural(len(task.deliveries), "delivery", "deliveries")
+                what = f"RabbitMQ gave up on {task.task} after {deliveries}"
+                return failed(self._with_output(what), self._advice("limit"))
+        return None
+
+    def _still_retrying(self) -> TrialResult | None:
+        retried = next((task for task in self._undone if task.attempts > 1), None)
+        if retried is None:
+            return None
+        what = f"After {retried.attempts} attempts, the worker was still retrying {retried.task}"
+        return not_shown(self._with_output(what), self._runner.source.advice_on_tasks())
+
+    def _task_recognized(self) -> TrialResult | None:
+        undone = self._undone
+        if not undone or not all(task.task.repeated and (task.held or task.rejected) for task in undone):
+            return None
+        what = (
+            f"The worker didn't complete {undone[0].task}, possibly because it had seen the same task before"
+        )
+        return not_shown(self._with_output(what), self._runner.source.advice_on_tasks())
+
+    def _never_acknowledged(self) -> TrialResult | None:
+        held = [task for task in self._tasks if task.held]
+        if not held:
+            return None
+        what = f"The worker is holding {plural(len(held), 'task')}"
+        if not any(delivery.answer == "ack" for delivery in self._runner.log.deliveries(self._program.wire)):
+            return failed(self._with_output(f"{what} and hasn't acknowledged anything"), self._advice("ack"))
+        what = f"{what}. It has acknowledged others, but not {held[0].task}"
+        return failed(self._with_output(what), self._advice("error"))
+
+    def _task_rejected(self) -> TrialResult | None:
+        rejected = next((task for task in self._tasks if task.rejected), None)
+        if rejected is None:
+            return None
+        what = f"The worker rejected {rejected.task}"
+        return failed(self._with_output(what), "Find out why the worker can't process this task.")
+
+
+def _count_unfinished(count: int, total: int) -> str:
+    """Return a clause such as "2 of the 5 tasks were not completed"."""
+    if count == total:
+        return "the task was not completed" if total == 1 else f"none of the {total} tasks were completed"
+    return f"{count} of the {plural(total, 'task')} {'was' if count == 1 else 'were'} not completed"

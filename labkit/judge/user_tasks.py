@@ -164,8 +164,8 @@ class UserTasks(TaskSource):
         if self._origin == "--sender":
             return "Pass {seconds} to the --sender command, and make the task take that many seconds."
         return (
-            f'Add a task that takes this long to the --tasks file: {{"body": …, "seconds": {seconds:g}}}. Or put'
-            ' "{seconds}" into a body, where your program reads how long to work.'
+            f'Add a long enough task to the --tasks file: {{"body": …, "seconds": {seconds:g}}}. Or put'
+            ' "{seconds}" in the field that tells your worker how long to work.'
         )
 
     def advice_on_tasks(self) -> str:
@@ -173,7 +173,7 @@ class UserTasks(TaskSource):
         steps = []
         if self.adjustable:
             if self._origin != "--task":
-                steps.append("Check that the task really takes as long as {seconds} says.")
+                steps.append("Check that the task really takes the time given in {seconds}.")
         elif self._origin == "--sender":
             steps.append(self.how_to_add(1.0))
         elif any(task.seconds is None for task in self._good):
@@ -181,7 +181,7 @@ class UserTasks(TaskSource):
         elif not any(0.5 <= (task.seconds or 0.0) <= 2 for task in self._good):
             steps.append("Add a few tasks that take 0.5 to 2 seconds to the --tasks file.")
         if not any(task.contains(NUMBER) for task in self._good):
-            steps.append("If your program skips tasks that it has seen before, put {number} into each task.")
+            steps.append("If your worker skips tasks that it has seen before, put {number} in each task.")
         return " ".join(steps)
 
 

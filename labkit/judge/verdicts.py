@@ -8,10 +8,14 @@ from typing import NamedTuple
 
 
 class Verdict(Enum):
-    """What a trial has shown of a program.
+    """The outcome of one trial. Each value is the symbol that the judge prints.
 
-    ``WARNING`` means that no task was lost but the worker could be more robust, ``NOT_SHOWN`` that the evidence is
-    not enough for a verdict, and ``LEFT_OUT`` that the trial is not possible here.
+    Attributes:
+        PASSED: The fault happened during the work, and no task was lost.
+        FAILED: Tasks were lost or never completed.
+        NOT_SHOWN: The trial was inconclusive, because there wasn't enough evidence either way.
+        LEFT_OUT: The trial was skipped, because it isn't possible with this worker, these tasks or this broker.
+        WARNING: No task was lost, but the worker could be more robust. This counts as a pass.
     """
 
     PASSED = "✔"

@@ -45,7 +45,7 @@ def findings(broker, other_broker, monkeypatch):
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
 
     def run(command, trials, **options):
-        judgement = judge(command, trials.split(), broker=broker, say=str, **options)
+        judgement = judge(command, trials.split(), broker=broker, on_progress=str, **options)
         return {finding.name: finding for finding in judgement.findings}
 
     return run
@@ -165,10 +165,10 @@ def test_a_sender_that_does_not_reach_the_worker_is_explained(options, message, 
     ("command", "options", "message"),
     [
         ("-Q archive", {"task": "build", "args": [1]}, "routed to the queue 'monthly'"),
-        ("", {"task": "bild"}, "no task named 'bild'. It has reports.archive"),
+        ("", {"task": "bild"}, "no task named 'bild'. Available tasks: reports.archive"),
         ("", {"task": "build"}, "missing 1 required positional argument: 'month'"),
         ("", {"task": "build", "args": [1], "failing_args": [2]}, "didn't raise an exception"),
-        ("", {"task": "build", "args": [1], "kwargs": {"pages": "{seconds}"}}, "finished sooner"),
+        ("", {"task": "build", "args": [1], "kwargs": {"pages": "{seconds}"}}, "finished in less time"),
         ("-I nowhere", {"task": "build"}, "exited before it could load the app.*nowhere"),
     ],
 )
@@ -291,7 +291,7 @@ def test_the_celery_recipe_passes_its_first_trial(recipe, capsys):
 def test_the_dramatiq_recipe_retries_a_task_that_fails(recipe, capsys):
     status = main([*recipe("dramatiq"), "--trials", "impossible"])
     output = capsys.readouterr()
-    assert status == 0 and "went to invoices.DQ to be retried" in output.out, output
+    assert status == 0 and "moved to invoices.DQ to be retried" in output.out, output
 
 
 @pytest.mark.night

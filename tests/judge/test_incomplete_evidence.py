@@ -24,7 +24,7 @@ def test_a_correct_worker_neither_passes_nor_fails_if_recording_fails(broker, mo
         raise RuntimeError("injected")
 
     monkeypatch.setattr(owner, method, fail)
-    judgement = judge(WORKER, ["works"], broker=broker, say=str)
+    judgement = judge(WORKER, ["works"], broker=broker, on_progress=str)
     (finding,) = judgement.findings
     assert (finding.verdict, judgement.passed) == (Verdict.NOT_SHOWN, False)
     assert "RuntimeError: injected" in finding.what
@@ -34,6 +34,6 @@ def test_a_correct_worker_neither_passes_nor_fails_if_recording_fails(broker, mo
 def test_a_program_that_speaks_another_protocol_is_told_so(broker, tmp_path):
     program = tmp_path / "program.py"
     program.write_text(OTHER_PROTOCOL, encoding="utf-8")
-    (finding,) = judge(program, ["works"], broker=broker, say=str).findings
+    (finding,) = judge(program, ["works"], broker=broker, on_progress=str).findings
     assert finding.verdict is Verdict.NOT_SHOWN
     assert "not AMQP 1.0" in finding.what

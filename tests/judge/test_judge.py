@@ -34,7 +34,7 @@ WORKER = WORKERS / "main_thread.py"
 
 def finding_of(program, *trials, broker, **more):
     """Return the first finding."""
-    return judge(program, trials, broker=broker, say=str, **more).findings[0]
+    return judge(program, trials, broker=broker, on_progress=str, **more).findings[0]
 
 
 @pytest.fixture
@@ -138,7 +138,7 @@ def test_a_queue_that_is_deleted_with_its_last_consumer_is_named_as_the_cause(br
     monkeypatch.setattr(trial_runner, "STUCK_AFTER", 4.0)
     finding = finding_of(program(DECLARES % "auto_delete=True"), "cut", broker=broker)
     assert finding.verdict is Verdict.FAILED
-    assert "RabbitMQ deleted its queue" in finding.what and "auto-delete" in finding.do, finding
+    assert "RabbitMQ deleted the queue" in finding.what and "auto-delete" in finding.do, finding
 
 
 def test_a_program_that_publishes_a_task_again_and_gives_up_has_rejected_it(broker, program):
@@ -162,7 +162,7 @@ def test_a_program_that_publishes_a_task_again_and_gives_up_has_rejected_it(brok
 @pytest.mark.parametrize("trials", [["works", "kill"], ["restart"]])
 def test_a_program_that_ends_before_it_consumes_is_quoted_once(trials, broker):
     command = [sys.executable, "-c", "raise SystemExit('no such host')"]
-    found = judge(command, trials, broker=broker, say=str)
+    found = judge(command, trials, broker=broker, on_progress=str)
     (finding,) = found.findings
     assert finding.verdict is Verdict.NOT_SHOWN and "no such host" in finding.what
     assert not found.passed
@@ -177,7 +177,7 @@ def test_a_program_may_have_a_fixed_queue(declares, broker, program):
             connection.channel().queue_declare(self.queue, durable=True)
         super().consume(connection)
 """
-    found = judge(program(lines), ["works", "cancelled"], broker=broker, say=str)
+    found = judge(program(lines), ["works", "cancelled"], broker=broker, on_progress=str)
     assert found.passed, found
 
 
@@ -194,7 +194,7 @@ def test_without_virtual_hosts_a_fixed_queue_is_used_and_deleted_only_if_it_is_n
         if exists:
             connection.channel().queue_declare("mails", durable=True)
         before = {queue.name for queue in api.queues()}
-        found = judge(program(lines), ["works", "cancelled"], broker=own_user, say=str)
+        found = judge(program(lines), ["works", "cancelled"], broker=own_user, on_progress=str)
         assert found.passed is not exists, found
         assert {queue.name for queue in api.queues()} == before
 
@@ -229,7 +229,7 @@ def test_a_program_that_needs_other_tasks_is_not_failed_and_can_get_a_task_file(
 """
     finding = finding_of(program(orders), "works", broker=broker)
     assert finding.verdict is Verdict.NOT_SHOWN and "--tasks" in finding.do, finding
-    assert finding.what.count("It printed last: cannot do it: 'order'") == 1
+    assert finding.what.count("last output was \"cannot do it: 'order'\"") == 1
     tasks = tmp_path / "tasks.txt"
     tasks.write_bytes(b'\xef\xbb\xbf{"body": {"order": 0.4}, "seconds": 0.4}\r\n\r\n{"order": 0.6}\r\n')
     finding = finding_of(program(orders), "works", broker=broker, tasks=tasks)
@@ -238,14 +238,14 @@ def test_a_program_that_needs_other_tasks_is_not_failed_and_can_get_a_task_file(
 
 def test_a_broker_that_was_given_by_its_url_is_not_restarted(broker):
     remote = RemoteBroker(broker.amqp_url, broker.management_url)
-    found = judge(WORKER, ["works", "restart"], broker=remote, say=str)
-    assert found.findings[1].verdict is Verdict.LEFT_OUT and "given by its URL" in found.findings[1].what
+    found = judge(WORKER, ["works", "restart"], broker=remote, on_progress=str)
+    assert found.findings[1].verdict is Verdict.LEFT_OUT and "specified by URL" in found.findings[1].what
     assert found.passed
     assert broker.running()
 
 
 def test_a_queue_that_only_the_user_knows_does_not_fail_a_worker(broker):
-    found = judge(WORKER, ["works", "deadly"], broker=broker, say=str)
+    found = judge(WORKER, ["works", "deadly"], broker=broker, on_progress=str)
     assert found.findings[1].verdict is Verdict.LEFT_OUT and "--queue" in found.findings[1].do
     assert found.passed
 
@@ -321,7 +321,7 @@ def test_an_interrupted_judge_leaves_no_program(at, broker, monkeypatch):
 )
 def test_an_unknown_trial_program_or_argument_is_refused(program, trials, more, said, broker):
     with pytest.raises(UsageError, match=said):
-        judge(program, trials, broker=broker, say=str, **more)
+        judge(program, trials, broker=broker, on_progress=str, **more)
 
 
 @pytest.mark.night
@@ -333,7 +333,8 @@ def test_a_trial_that_shows_nothing_quotes_the_worker_and_does_not_ask_for_known
     tasks = WORKERS / "StopsAfterBadTask_tasks.txt"
     finding = finding_of(program(lines), "early", broker=broker, tasks=tasks)
     assert finding.verdict is Verdict.NOT_SHOWN, finding
-    assert finding.what.endswith("It printed last: no handler for this task") and "seconds" not in finding.do
+    assert finding.what.endswith('last output was "no handler for this task".')
+    assert "seconds" not in finding.do
 
 
 def test_the_help_names_all_trials():
@@ -381,24 +382,26 @@ def test_a_build_can_read_the_results():
         "tests": "4", "failures": "1", "errors": "1", "skipped": "1"
     }  # fmt: skip
     assert [[child.tag for child in case] for case in suite] == [[], ["failure"], ["error"], ["skipped"]]
-    assert [each.partition("::t: ")[0] for each in found.as_annotations()] == [
+    assert [each.partition("::t. ")[0] for each in found.as_annotations()] == [
         "::error title=worker.py",
         "::warning title=worker.py",
     ]
     written = json.loads(json.dumps(found.as_json()))
-    assert not written["passed"] and written["trials"][1]["verdict"] == "failed"
+    assert not written["passed"]
+    assert [trial["verdict"] for trial in written["trials"]] == ["passed", "failed", "not shown", "left out"]
 
 
 def test_a_warning_is_shown_everywhere_and_breaks_no_build():
-    finding = Finding("One task hangs", Verdict.WARNING, "it kept the task", {}, "Set a limit.", name="hang")
+    finding = Finding("One task hangs", Verdict.WARNING, "It kept the task.", {}, "Set a limit.", name="hang")
     judgement = Judgement("worker.py", (finding,))
     assert judgement.passed
     assert repr(judgement).splitlines() == [
-        "! One task hangs: warning: it kept the task",
+        "! One task hangs",
+        "    Warning: It kept the task.",
         "    → Set a limit.",
         "worker.py passed 1 of 1 trial, with 1 warning.",
     ]
-    assert "warning: it kept the task" in judgement._repr_html_()
+    assert "Warning: It kept the task." in judgement._repr_html_()
     assert judgement.as_json()["trials"][0]["verdict"] == "warning"
     suite = ElementTree.fromstring(judgement.as_junit())
     assert [suite.get(key) for key in ("failures", "errors", "skipped")] == ["0", "0", "0"]
@@ -415,6 +418,6 @@ def test_html_in_a_judgement_is_escaped_for_notebooks():
 def test_three_verdicts_are_counted():
     verdicts = (Verdict.PASSED, Verdict.FAILED, Verdict.NOT_SHOWN, Verdict.PASSED)
     judgement = Judgement("worker.py", tuple(Finding("t", one, "so", {}) for one in verdicts))
-    assert judgement.sentence == "worker.py passed 2 of 4 trials; 1 failed, 1 not shown."
-    assert "? t: not shown: so" in repr(judgement)
+    assert judgement.sentence == "worker.py passed 2 of 4 trials; 1 failed and 1 was inconclusive."
+    assert "? t\n    Inconclusive: so" in repr(judgement)
     assert not judgement.passed

@@ -78,12 +78,15 @@ def test_an_object_of_several_lines_is_one_message(saved):
         ('{"body": "x", "seconds": NaN}', '"seconds" is nan'),
         (
             'one\n{"body": "x", "properties": {"colour": "red"}}',
-            "Line 2 of tasks.txt has a property 'colour'",
+            "Line 2 of tasks.txt has an unknown property, 'colour'",
         ),
         ('{"body": "x", "properties": {"priority": "high"}}', "priority is 'high'"),
-        ('{"body": "x", "properties": {"priority": 5000}}', "cannot carry"),
+        ('{"body": "x", "properties": {"priority": 5000}}', "can't encode"),
         ('{"body": "x", "properties": []}', '"properties" is []'),
-        ("one\nk\u00e4se".encode("latin-1"), "Line 2 of tasks.txt is not UTF-8 text: it has the byte 0xe4"),
+        (
+            "one\nk\u00e4se".encode("latin-1"),
+            "Line 2 of tasks.txt isn't valid UTF-8: it contains the byte 0xe4",
+        ),
         (" \n\r\n", "contains no task"),
         (b"", "contains no task"),
     ],
@@ -98,7 +101,7 @@ def test_the_error_for_an_invalid_line_names_it(saved, content, said):
 def test_the_error_for_a_missing_file_names_it(tmp_path):
     with pytest.raises(UsageError, match="nothing.txt"):
         read_tasks(tmp_path / "nothing.txt")
-    with pytest.raises(UsageError, match="cannot be read"):
+    with pytest.raises(UsageError, match="Can't read"):
         read_tasks(tmp_path)
 
 

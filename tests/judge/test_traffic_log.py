@@ -143,8 +143,8 @@ def test_a_failed_dramatiq_task_is_followed_to_its_retry_queue(log, listen):
 @pytest.mark.parametrize(
     ("killed", "second_attempt", "sentence"),
     [
-        (False, 1.0, "One task was redelivered and may have been done twice"),
-        (True, 1.0, "One task was redelivered, so part of the work may have been done twice"),
+        (False, 1.0, "One task was redelivered and may have run twice"),
+        (True, 1.0, "One task was redelivered, so part of the work may have been repeated"),
         (False, 0.01, ""),
     ],
 )

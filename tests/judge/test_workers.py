@@ -72,6 +72,12 @@ SINGLE_TRIALS = [
     )
     for name, _, trial, verdict, says in read_rows(5)
 ]
+VERDICTS = {
+    "passed": Verdict.PASSED,
+    "warning": Verdict.WARNING,
+    "failed": Verdict.FAILED,
+    "skipped": Verdict.LEFT_OUT,
+}
 # By default: a program and one trial of it.
 QUICK = (
     ("EarlyAck", "kill"),
@@ -153,7 +159,7 @@ def findings_of(worker, command, trials, broker):
         tasks=tasks if tasks.exists() else None,
         queue=LIMITED if "deadly" in trials else None,
         broker=broker,
-        say=lambda _: None,
+        on_progress=lambda _: None,
     )
     return {finding.name: finding for finding in found.findings}
 
@@ -167,9 +173,9 @@ def test_a_right_worker_passes_every_trial(broker, command):
     assert trials_with(Verdict.PASSED, findings) >= set(TOGETHER) - {"stop"}, findings
     assert findings["kill"].evidence["acknowledged"] == findings["kill"].evidence["tasks"] == 8
     assert findings["kill"].evidence["redelivered"] >= 1
-    assert "may have been done twice" in findings["cut"].what
+    assert "may have run twice" in findings["cut"].what
     assert findings["cut"].evidence["possibly done twice"] >= 1
-    assert "twice" not in findings["works"].what
+    assert "redelivered" not in findings["works"].what
     assert "finished its task" in findings["stop"].what
 
 
@@ -192,7 +198,7 @@ def test_a_worker_gets_the_verdict_in_the_table_of_single_trials(
     if worker.endswith(".js") and os.name == "nt":
         pytest.skip("Its command needs a POSIX shell.")
     (finding,) = findings_of(worker, command(worker), [trial], broker).values()
-    assert finding.verdict is Verdict[verdict.upper().replace(" ", "_")], finding
+    assert finding.verdict is VERDICTS[verdict], finding
     assert says in finding.what
 
 
@@ -204,10 +210,10 @@ def test_the_released_lesson_worker_is_warned_about_a_long_stop_and_a_hanging_ta
     (cell,) = (source for source in cells if source.startswith("%%keep 06 worker.py"))
     worker = tmp_path / "worker.py"
     worker.write_text(cell.partition("\n")[2], encoding="utf-8")
-    judgement = judge(worker, ["deploy", "hang"], broker=broker, say=str)
+    judgement = judge(worker, ["deploy", "hang"], broker=broker, on_progress=str)
     deploy, hang = judgement.findings
     assert (deploy.verdict, hang.verdict) == (Verdict.WARNING, Verdict.WARNING), judgement
-    assert "done twice" in deploy.what and "still holding the task" in hang.what
+    assert "started it over" in deploy.what and "still holding the task" in hang.what
     assert judgement.passed
 
 
@@ -220,14 +226,18 @@ def test_the_production_worker_passes_the_long_trials_without_a_warning(broker):
 @pytest.mark.night
 def test_the_judge_waits_for_a_time_limit_that_the_user_names(broker, command, monkeypatch):
     monkeypatch.setattr(hanging_task, "DEFAULT_WAIT", 1.0)
-    (finding,) = judge(command("ShortLimit"), ["hang"], time_limit=10, broker=broker, say=str).findings
+    (finding,) = judge(
+        command("ShortLimit"), ["hang"], time_limit=10, broker=broker, on_progress=str
+    ).findings
     assert finding.verdict is Verdict.PASSED, finding
 
 
 @pytest.mark.night
 def test_a_file_without_long_tasks_leaves_the_long_trials_out_and_still_passes(broker, command):
     tasks = WORKERS / "StopsAfterBadTask_tasks.txt"
-    judgement = judge(command("StopsAfterBadTask"), ["early", *SLOW], tasks=tasks, broker=broker, say=str)
+    judgement = judge(
+        command("StopsAfterBadTask"), ["early", *SLOW], tasks=tasks, broker=broker, on_progress=str
+    )
     assert [finding.verdict for finding in judgement.findings[1:]] == [Verdict.LEFT_OUT] * len(SLOW)
     assert judgement.passed and all('"seconds"' in finding.do for finding in judgement.findings[1:])
 
@@ -294,7 +304,7 @@ def test_the_table_of_workers_has_what_the_judge_says(worker, command, broker):
 
 @pytest.mark.parametrize("supervised", [True, False])
 def test_a_worker_that_ends_may_be_started_again(supervised, broker, command):
-    found = judge(command("NoReconnect"), ["cut"], supervised=supervised, broker=broker, say=str)
+    found = judge(command("NoReconnect"), ["cut"], supervised=supervised, broker=broker, on_progress=str)
     assert found.passed is supervised, found
 
 
@@ -305,7 +315,7 @@ def test_celery_needs_late_acknowledgements(broker, command, monkeypatch):
     monkeypatch.setenv("LATE_ACK", "1")
     findings = findings_of("with_celery.py", command("with_celery.py"), ["early", "kill", "closed"], broker)
     assert trials_with(Verdict.FAILED, findings) == {"closed"}, findings
-    assert "went back to the queue" in findings["kill"].what
+    assert "requeued and completed" in findings["kill"].what
     monkeypatch.setenv("ACKS_LOST_TASKS", "1")
     findings = findings_of("with_celery.py", command("with_celery.py"), ["kill"], broker)
     assert findings["kill"].verdict is Verdict.FAILED and "task_reject_on_worker_lost" in findings["kill"].do
@@ -314,7 +324,11 @@ def test_celery_needs_late_acknowledgements(broker, command, monkeypatch):
 @pytest.mark.night
 @pytest.mark.parametrize(
     ("worker", "said"),
-    [("main_thread.py", ""), ("NoReconnect", "Ada ended"), ("TransientQueue", "RabbitMQ deleted its queue")],
+    [
+        ("main_thread.py", ""),
+        ("NoReconnect", "The worker exited"),
+        ("TransientQueue", "RabbitMQ deleted the queue"),
+    ],
 )
 def test_a_restart_shows_who_loses_a_connection_or_a_queue(worker, said, broker, command):
     if not broker.can_restart:
