@@ -1,13 +1,14 @@
-"""Raise alerts: metrics of the broker, rules about them, and a thread that checks the rules.
+"""Monitor RabbitMQ's metrics, and raise an alert when something goes wrong.
 
-``metrics_snapshot``  the metrics of one moment, from Prometheus and from the queues themselves
-``queue_activity``    each queue's own counters and gauges, on every version of RabbitMQ
-``rules``             what is wrong, and for how long it may be; each rule in PromQL as well
-``watcher``           takes snapshots, and raises an alert when a rule has been true for too long; also measures how
-                      long a failure was not seen
+A ``Watcher`` takes a ``Snapshot`` of the metrics at regular intervals and checks it against each ``Rule``. When a
+rule's condition has held for long enough, the watcher raises an ``Alert``. Every rule also comes as a PromQL
+expression that you can use in Prometheus.
+
+The broker needs the ``rabbitmq_prometheus`` plugin, which the lab's own broker already has.
 """
 
 from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
+from labkit.alerts.queue_activity import QueueActivity
 from labkit.alerts.rules import RULES, Rule, named, rules_for
 from labkit.alerts.watcher import Alert, Detection, Watcher
 
@@ -16,6 +17,7 @@ __all__ = [
     "Alert",
     "Detection",
     "MetricsReader",
+    "QueueActivity",
     "Rule",
     "Snapshot",
     "Watcher",

@@ -29,12 +29,24 @@ UNROUTABLE = tuple(f"{GLOBAL}unroutable_{what}_total" for what in ("dropped", "r
 
 @dataclass(frozen=True)
 class Snapshot:
-    """The metrics at ``time`` (seconds). Counters are those of the whole broker since it started.
+    """The broker's metrics at one point in time.
 
-    ``queues`` has (ready, consumers) of each watched queue; ``unacknowledged`` is a gauge of the whole broker.
-    ``activity`` has each queue's own metrics, which ``only(queue)`` puts in place of the broker's.
-    ``dead_lettered`` is 0 if RabbitMQ does not count it: see ``not_counted``. ``oldest`` is the age in seconds of the
-    oldest ready message, 0 without a timestamp. While the broker is ``down`` there are no metrics.
+    The counters cover the whole broker since it started. To get a single queue's numbers, call ``only``.
+
+    Attributes:
+        time: When the snapshot was taken, in seconds on the reader's clock.
+        queues: The number of ready messages and the number of consumers of each watched queue, by queue name.
+        delivered: A counter of delivered messages.
+        acknowledged: A counter of acknowledged messages.
+        redelivered: A counter of redelivered messages.
+        dead_lettered: A counter of messages that were dead-lettered after a reject or at the delivery limit.
+        unroutable: A counter of messages that couldn't be routed to any queue.
+        unacknowledged: How many messages the broker's consumers are currently holding.
+        alarms: How many resource alarms are in effect.
+        oldest: The age of the oldest ready message in seconds, or 0 if it has no timestamp.
+        down: Whether the broker failed to respond, in which case the snapshot has no metrics.
+        not_counted: The names of the counters that this RabbitMQ version doesn't provide. Their value is 0.
+        activity: Each watched queue's own metrics, by queue name.
     """
 
     time: float
@@ -48,21 +60,24 @@ class Snapshot:
     alarms: int = 0
     oldest: float = 0.0
     down: bool = False
-    not_counted: tuple[str, ...] = ()  # the fields of counters that this version of RabbitMQ does not have
+    not_counted: tuple[str, ...] = ()
     activity: Mapping[str, QueueActivity] = field(default_factory=dict)
 
     @property
     def ready(self) -> int:
-        """Ready messages in all watched queues."""
+        """The total number of ready messages in the watched queues."""
         return sum(ready for ready, _ in self.queues.values())
 
     @property
     def consumers(self) -> int:
-        """Consumers of all watched queues."""
+        """The total number of consumers of the watched queues."""
         return sum(consumers for _, consumers in self.queues.values())
 
     def only(self, queue: str) -> Snapshot:
-        """Return a snapshot of this queue alone, with its own ``activity`` in place of the broker's totals."""
+        """Return a snapshot of just this queue, with its own ``activity`` in place of the broker's totals.
+
+        The result has no metrics if the queue isn't being watched.
+        """
         if queue not in self.queues:
             return Snapshot(self.time, down=self.down)
         alone = replace(self, queues={queue: self.queues[queue]}, activity={})
@@ -79,15 +94,22 @@ class Snapshot:
 
     @property
     def unattended(self) -> list[str]:
-        """The queues with ready messages and without a consumer."""
+        """The names of the queues that have ready messages but no consumer."""
         return [name for name, (ready, consumers) in self.queues.items() if ready and not consumers]
 
 
 class MetricsReader:
-    """Take snapshots of these queues; for one thread. ``clock()`` returns the time in seconds.
+    """Take snapshots of a broker's metrics. A reader isn't thread-safe.
 
-    If ``queues`` is None, a snapshot has every queue of the virtual host that has reported its metrics.
-    ManagementError if the broker has no metrics, BrokerError if it does not answer AMQP.
+    Args:
+        broker: The broker to read from.
+        queues: The names of the queues to watch, or None for every queue in the virtual host that has reported its
+            metrics.
+        clock: A function that returns the current time in seconds.
+
+    Raises:
+        ManagementError: If the broker doesn't provide metrics.
+        BrokerError: If the broker doesn't accept an AMQP connection.
     """
 
     def __init__(
@@ -102,7 +124,12 @@ class MetricsReader:
         self._connection = connect(self._parameters)
 
     def take(self) -> Snapshot:
-        """Return the metrics now; a queue that does not exist has no messages and no consumers."""
+        """Return a snapshot of the current metrics. A queue that doesn't exist counts as empty, with no consumers.
+
+        Raises:
+            ManagementError: If the metrics can't be fetched.
+            BrokerError: If the AMQP connection has failed.
+        """
         samples = self._metrics.detailed(*FAMILIES, vhost=self._vhost)
         reported = self._tracker.update(samples)
         names = self.queues
@@ -143,7 +170,7 @@ class MetricsReader:
         return found.message_count, found.consumer_count
 
     def close(self) -> None:
-        """Close its connections. Harmless when repeated."""
+        """Close the reader's connections. It's safe to call this more than once."""
         self._metrics.close()
         with ignoring(AMQPError):
             self._connection.close()

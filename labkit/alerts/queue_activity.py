@@ -25,10 +25,14 @@ REDELIVERED = "messages_redelivered_total"
 
 @dataclass(frozen=True)
 class QueueActivity:
-    """The metrics of one queue. ``acknowledged`` and ``redelivered`` are counters, and the others are gauges.
+    """The metrics of a single queue.
 
-    ``oldest`` is the age of the oldest ready message in seconds, or 0 if the queue is not a classic queue or the
-    message has no timestamp.
+    Attributes:
+        unacknowledged: How many messages the workers are currently holding.
+        acknowledged: A counter of the messages that have been acknowledged.
+        redelivered: A counter of the messages that have been redelivered.
+        oldest: The age of the oldest ready message in seconds. It's 0 if the queue isn't a classic queue or the
+            message has no timestamp.
     """
 
     unacknowledged: int = 0

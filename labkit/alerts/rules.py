@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from labkit import checks
 from labkit.alerts.metrics_snapshot import Snapshot
 from labkit.alerts.queue_activity import ACKNOWLEDGED, CHANNEL, QUEUE, REDELIVERED
+from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.management.prometheus import GLOBAL
 
@@ -66,28 +67,47 @@ def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snap
     return max(earlier, key=ready), max(recent, key=ready)
 
 
+@earlier_names(of_queues="per_queue")
 @dataclass(frozen=True)
 class Rule:
-    """One alert rule. ``test(before, now)`` compares two snapshots, and is true while something is wrong."""
+    """An alert rule, in both Python and PromQL.
+
+    To adjust one of the built-in rules, pass it to ``dataclasses.replace``.
+
+    Attributes:
+        name: The name of the alert, such as ``"RedeliveryLoop"``.
+        sentence: A one-sentence description of the problem.
+        promql: The rule's condition as a PromQL expression.
+        test: The condition in Python. ``test(before, now)`` compares two snapshots, and returns a true value while
+            something is wrong.
+        for_: How many seconds the condition must hold before the alert is raised, like ``for`` in Prometheus.
+        over: How many seconds apart the two snapshots are. They're closer together when monitoring has just started.
+        per_queue: Whether the rule is evaluated for each queue separately, rather than for the whole broker.
+        select: A function that picks the two snapshots for a per-queue rule. It receives all snapshots, ``over`` and
+            the queue's name. The default picks the snapshots at the start and the end of the period.
+    """
 
     name: str
     sentence: str
     promql: str
     test: Test
-    for_: float = 0.0  # seconds
-    over: float = 10.0  # seconds between the two snapshots, or less at the beginning
-    of_queues: bool = False  # evaluated for each queue, not for the whole broker
+    for_: float = 0.0
+    over: float = 10.0
+    per_queue: bool = False
     select: Callable[[Sequence[Snapshot], float, str], tuple[Snapshot, Snapshot]] = _endpoints
 
     def queues(self, before: Snapshot, now: Snapshot) -> list[str]:
-        """Return the queues for which the rule is true; none for a rule about the whole broker."""
+        """Return the names of the queues that meet the condition. The list is empty for a broker-wide rule."""
         return [
-            name for name in now.queues if self.of_queues and self.test(before.only(name), now.only(name))
+            name for name in now.queues if self.per_queue and self.test(before.only(name), now.only(name))
         ]
 
     def true_for(self, snapshots: Sequence[Snapshot]) -> list[str]:
-        """Return the queues for which the rule is true at the last of these snapshots, or ``[WHOLE_BROKER]``."""
-        if not self.of_queues or not snapshots[-1].queues:
+        """Return the names of the queues that meet the condition as of the last of these snapshots.
+
+        A broker-wide rule returns ``[""]`` if its condition holds, and an empty list otherwise.
+        """
+        if not self.per_queue or not snapshots[-1].queues:
             return [WHOLE_BROKER] if self.test(*_endpoints(snapshots, self.over, WHOLE_BROKER)) else []
         queues = []
         for queue in snapshots[-1].queues:
@@ -136,10 +156,20 @@ def _any_increase(first: str, second: str, seconds: int) -> str:
 
 
 def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_WAIT) -> tuple[Rule, ...]:
-    """Return all rules for a system with these limits, in seconds. Raises UsageError for an invalid number.
+    """Return the built-in rules, tuned to your workload.
 
-    A worker that is busy looks exactly like one that is stuck until ``longest_task`` has passed, so the alerts about
-    progress wait at least that long. ``longest_wait`` is how long a message may wait before a worker gets it.
+    Args:
+        longest_task: How many seconds your longest task takes. Until that much time has passed, a busy worker looks
+            exactly like a stuck one, so the alerts about progress wait at least this long.
+        longest_wait: How many seconds a message may wait in its queue before it's delivered to a worker.
+
+    Raises:
+        UsageError: If either argument isn't a valid number of seconds.
+
+    Example:
+        >>> rules = rules_for(longest_task=300)
+        >>> named("NothingAcknowledged", rules).for_
+        300
     """
     task = max(1, math.ceil(checks.seconds("longest_task", longest_task)))
     wait = checks.seconds("longest_wait", longest_wait)
@@ -150,55 +180,55 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
     return (
         Rule(
             "NobodyConsumes",
-            "Messages are ready, and the queue has no consumer.",
+            "Messages are waiting, but the queue has no consumer.",
             f"{ready} > 0\nand on (vhost, queue) {QUEUE}consumers == 0",
             lambda before, now: now.unattended,
             for_=2,
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "NothingAcknowledged",
-            "Workers are holding messages but acknowledging none.",
+            "Workers are holding messages but not acknowledging any.",
             f"{QUEUE}messages_unacked > 0\n"
             f"unless on (vhost, queue)\n  {acknowledged} > 0\n"
             f"unless on (vhost, queue)\n  {redelivered} >= {LOOP_REDELIVERIES}",
             _in_any_queue(_nothing_acknowledged),
             for_=task,
             over=1,
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "RedeliveryLoop",
-            "More messages are redelivered than acknowledged.",
+            "More messages are being redelivered than acknowledged.",
             f"  {redelivered} >= {LOOP_REDELIVERIES}\nand\n  {redelivered}\n  > {acknowledged}",
             _in_any_queue(_redelivery_loop),
             # The messages of a crashed worker are redelivered only once.
             for_=2,
             over=1,
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "ConsumersFell",
-            "A queue has fewer consumers than before.",
+            "The number of consumers has dropped.",
             f"{QUEUE}consumers < max_over_time({QUEUE}consumers[{2 * short}s])",
             _in_any_queue(lambda before, now: now.consumers < before.consumers),
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "DeadLettered",
-            "Messages were dead-lettered: rejected, or delivered too often.",
+            "Messages were dead-lettered after a reject or too many deliveries.",
             _any_increase("dead_lettered_rejected", "dead_lettered_delivery_limit", 2 * short),
             lambda before, now: now.dead_lettered > before.dead_lettered,
         ),
         Rule(
             "Unroutable",
-            "Messages were published that couldn't be routed to any queue.",
+            "Some messages couldn't be routed to any queue.",
             _any_increase("unroutable_dropped", "unroutable_returned", 2 * short),
             lambda before, now: now.unroutable > before.unroutable,
         ),
         Rule(
             "BacklogGrows",
-            "Messages are arriving faster than the workers process them.",
+            "Messages are arriving faster than the workers can process them.",
             f"max_over_time({ready}[{task}s])\n"
             f"  - max_over_time({ready}[{task}s] offset {task}s) > {BACKLOG_NOISE}\n"
             f"and {ready} > 0",
@@ -206,7 +236,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
             # A single burst keeps the rule true for one period, so this has to be longer.
             for_=math.ceil(1.5 * task),
             over=task,
-            of_queues=True,
+            per_queue=True,
             select=_peaks,
         ),
         Rule(
@@ -219,7 +249,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
             # By then, the rate no longer includes the idle time before a burst.
             for_=task + short,
             over=task + short,
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "OldestTooOld",
@@ -227,7 +257,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
             f"time() - ({QUEUE}head_message_timestamp > 0) > {wait:g}",
             _in_any_queue(lambda before, now: now.oldest > wait),
             for_=2,
-            of_queues=True,
+            per_queue=True,
         ),
         Rule(
             "ResourceAlarm",
@@ -245,12 +275,25 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
     )
 
 
+#: The built-in rules, for tasks that take up to 15 seconds and messages that may wait up to 10 seconds.
 RULES = rules_for()
 
 
 def named(name: str, rules: Iterable[Rule] = RULES) -> Rule:
-    """Return the rule with this name. Raises UsageError if there is none."""
+    """Look up a rule by name.
+
+    Args:
+        name: The name of the rule.
+        rules: The rules to search. The default is ``RULES``.
+
+    Raises:
+        UsageError: If no rule has this name.
+
+    Example:
+        >>> named("RedeliveryLoop").sentence
+        'More messages are being redelivered than acknowledged.'
+    """
     by_name = {rule.name: rule for rule in rules}
     if name not in by_name:
-        raise UsageError(f"There is no rule {name!r}.", do=f"Use one of {', '.join(by_name)}.")
+        raise UsageError(f"There is no rule named {name!r}.", do=f"Use one of {', '.join(by_name)}.")
     return by_name[name]

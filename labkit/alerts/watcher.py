@@ -11,6 +11,7 @@ from labkit import checks
 from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
 from labkit.alerts.rules import RULES, WHOLE_BROKER, Rule
 from labkit.brokers import Broker
+from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import LabError, WaitTimeoutError
 from labkit.words import listed
 
@@ -20,9 +21,14 @@ STOP_TIMEOUT = 15.0  # seconds
 
 @dataclass
 class Alert:
-    """A rule that is or was true ``since`` a time, ``until`` another (None: still).
+    """A period during which a rule's condition held. Times are in seconds on the watcher's clock.
 
-    ``raised`` is when the alert was raised; None if it was not. ``queue`` is empty for a rule about the whole broker.
+    Attributes:
+        rule: The rule whose condition held.
+        since: When the condition started to hold.
+        raised: When the alert was raised, or None if the condition hasn't held for long enough.
+        until: When the condition stopped holding, or None if it still holds.
+        queue: The name of the affected queue, or an empty string for a broker-wide rule.
     """
 
     rule: Rule
@@ -33,16 +39,46 @@ class Alert:
 
     @property
     def name(self) -> str:
+        """The name of the rule."""
         return self.rule.name
 
 
 class Watcher(threading.Thread):
-    """Watch these queues, and the broker's counters, until ``stop()``; use it as a context manager.
+    """Check alert rules against a broker's metrics in a background thread.
 
-    Without any names, it watches every queue of the virtual host. Each queue raises its own alerts.
+    Use a watcher as a context manager, or call ``start`` and ``stop``. It takes its first snapshot as soon as you
+    create it, so it sees every change from then on. Each queue raises its own alerts.
 
-    The first snapshot is taken before it starts, so that it sees every change after that. Times are those of
-    ``clock()``, in seconds. While the broker does not answer, ``problem`` says why.
+    Args:
+        broker: The broker to watch.
+        *queues: The names of the queues to watch. The default is every queue in the virtual host.
+        rules: The rules to check.
+        clock: A function that returns the current time in seconds.
+        interval: The number of seconds between snapshots.
+
+    Attributes:
+        snapshots: Every snapshot so far, oldest first.
+        alerts: Every alert so far, in the order in which the conditions started to hold. This includes alerts that
+            were never raised because their condition didn't hold for long enough.
+        problem: Why the broker isn't responding, or an empty string if it is.
+
+    Raises:
+        BrokerError: If the broker doesn't accept an AMQP connection.
+        ManagementError: If the broker doesn't provide metrics.
+        UsageError: If ``interval`` isn't a valid number of seconds.
+
+    Example:
+        >>> from dataclasses import replace
+        >>> from labkit import alerts, tasks
+        >>> from labkit.lab import Lab
+        >>> rule = replace(alerts.named("NobodyConsumes"), for_=0)
+        >>> with Lab("alerts", progress=False) as lab:
+        ...     queue = lab.queue("orders")
+        ...     producer = lab.publish(queue, tasks.equal(3))
+        ...     with alerts.Watcher(lab.broker, queue, rules=[rule]) as watcher:
+        ...         alert = watcher.wait_for("NobodyConsumes")
+        >>> alert.queue
+        'orders'
     """
 
     def __init__(
@@ -53,12 +89,11 @@ class Watcher(threading.Thread):
         clock: Callable[[], float] = time.monotonic,
         interval: float = SNAPSHOT_INTERVAL,
     ) -> None:
-        """BrokerError or ManagementError if there are no metrics, UsageError for a value that cannot be used."""
         super().__init__(name="alerts", daemon=True)
         self.interval = checks.seconds("interval", interval)
         self.rules = tuple(rules)
         self.snapshots: list[Snapshot] = []
-        self.alerts: list[Alert] = []  # in the order in which their rules became true
+        self.alerts: list[Alert] = []
         self.problem = ""
         self._true: dict[str, dict[str, Alert]] = {}  # by rule, then by queue
         self._stop_event = threading.Event()
@@ -73,20 +108,26 @@ class Watcher(threading.Thread):
 
     @property
     def raised(self) -> list[str]:
-        """The names of the alerts that were raised so far, in order."""
+        """The names of the alerts that have been raised so far, in order."""
         alerts = [alert for alert in self.alerts if alert.raised is not None]
         return [alert.name for alert in sorted(alerts, key=lambda alert: alert.raised or 0)]
 
     def alert(self, name: str) -> Alert | None:
-        """Return the first alert with this name that was raised; None if there is none."""
+        """Return the first raised alert with this name, or None if there isn't one."""
         return next((one for one in self.alerts if one.name == name and one.raised is not None), None)
 
     def wait_for(self, name: str, timeout: float = 30) -> Alert:
-        """Wait until the alert is raised, and return it; WaitTimeoutError after ``timeout`` seconds."""
+        """Wait until the alert with this name has been raised, and return it.
+
+        Raises:
+            WaitTimeoutError: If it isn't raised within ``timeout`` seconds.
+        """
         deadline = time.monotonic() + timeout
         while (found := self.alert(name)) is None:
             if time.monotonic() > deadline:
-                others = f"Raised were {listed(self.raised)}." if self.raised else "No alert was raised."
+                others = "No other alert was raised either."
+                if self.raised:
+                    others = f"The watcher did raise {listed(self.raised)}."
                 raise WaitTimeoutError(
                     f"The alert {name} was not raised within {timeout:g} s. {self.problem}".rstrip(),
                     do=others,
@@ -96,7 +137,7 @@ class Watcher(threading.Thread):
         return found
 
     def run(self) -> None:
-        """Check the rules until ``stop()``."""
+        """Check the rules until ``stop`` is called. ``start`` runs this in the background."""
         while not self._stop_event.wait(self.interval):
             try:
                 self._check()
@@ -132,7 +173,7 @@ class Watcher(threading.Thread):
             self._reader = None
 
     def stop(self) -> None:
-        """End the thread, and close its connections. Harmless when repeated."""
+        """Stop watching, and close the connections. It's safe to call this more than once."""
         self._stop_event.set()
         if self.is_alive():
             self.join(STOP_TIMEOUT)
@@ -147,28 +188,42 @@ class Watcher(threading.Thread):
         self.stop()
 
 
+@earlier_names(true="started", unseen="metric_delay", silent="alert_delay")
 @dataclass(frozen=True)
 class Detection:
-    """A ``failure``, its ``alert``, and when it was true, visible in a metric, and raised, in seconds."""
+    """How long it took to detect a failure. Times are in seconds on the watcher's clock.
+
+    Attributes:
+        failure: A short description of the failure.
+        alert: The name of the alert that detected it.
+        started: When the failure started.
+        visible: When it first showed up in the metrics.
+        raised: When the alert was raised.
+    """
 
     failure: str
     alert: str
-    true: float
+    started: float
     visible: float
     raised: float
 
     @classmethod
-    def of(cls, failure: str, alert: str, true: float, watcher: Watcher, timeout: float = 30) -> Detection:
-        """Wait for the alert, and return its times; WaitTimeoutError after ``timeout`` seconds."""
+    @earlier_arguments(true="started")
+    def of(cls, failure: str, alert: str, started: float, watcher: Watcher, timeout: float = 30) -> Detection:
+        """Wait for the watcher to raise the alert, and return how long the detection took.
+
+        Raises:
+            WaitTimeoutError: If the alert isn't raised within ``timeout`` seconds.
+        """
         found = watcher.wait_for(alert, timeout)
-        return cls(failure, alert, true, found.since, found.raised or found.since)
+        return cls(failure, alert, started, found.since, found.raised or found.since)
 
     @property
-    def unseen(self) -> float:
-        """Seconds until a metric showed it."""
-        return max(0.0, self.visible - self.true)
+    def metric_delay(self) -> float:
+        """The number of seconds until the failure showed up in the metrics."""
+        return max(0.0, self.visible - self.started)
 
     @property
-    def silent(self) -> float:
-        """Seconds until the alert."""
-        return max(self.unseen, self.raised - self.true)
+    def alert_delay(self) -> float:
+        """The number of seconds until the alert was raised."""
+        return max(self.metric_delay, self.raised - self.started)

@@ -1,4 +1,4 @@
-"""Print the state of a broker: its queues, its workers, its counters, and the alerts that would be raised."""
+"""Show a broker's queues, workers and counters, and any alerts that would be raised."""
 
 from __future__ import annotations
 
@@ -28,10 +28,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit metrics``."""
     arguments.add_url(parser)
     arguments.add_option(
-        parser, "--queue Q", "look at this queue alone (default: all queues)", arguments.name
+        parser, "--queue Q", "show only this queue (default: all queues)", arguments.name
     )
-    look = "how long to watch, longer than a task takes (default: 3, or up to 15 if a queue seems stuck)"
-    arguments.add_option(parser, "--seconds S", look, arguments.above_zero)
+    duration = (
+        "how long to watch; allow more time than your longest task takes"
+        " (default: 3, or up to 15 if a queue seems stuck)"
+    )
+    arguments.add_option(parser, "--seconds S", duration, arguments.above_zero)
 
 
 def run(args: argparse.Namespace) -> int:
@@ -89,7 +92,7 @@ def _print_tables(
     """Print the queues, the workers, and the counters of the whole broker."""
     from labkit.results.table_text import text_table
 
-    period = f"in {now.time - before.time:.0f} s"
+    period = f"{round(now.time - before.time, 1):g} s"
     rows = []
     for name, (ready, consumers) in now.queues.items():
         # A queue may have been deleted in the meantime.
@@ -98,7 +101,7 @@ def _print_tables(
             acknowledged = activity.acknowledged - before.activity[name].acknowledged
             rows.append((name, queues[name].type, ready, activity.unacknowledged, consumers, acknowledged))
     rows.sort(key=lambda row: not any(row[2:]))  # those in use first
-    heads = ["queue", "type", "ready", "unacked", "consumers", f"acked {period}"]
+    heads = ["Queue", "Type", "Ready", "Unacked", "Consumers", f"Acked in {period}"]
     say(text_table(rows, heads, align=_align(2, 4)) if rows else "There are no queues.")
     busy = [
         (
@@ -111,9 +114,9 @@ def _print_tables(
         )
         for worker in workers
     ]
-    heads = ["worker", "queue", "delivered", "acknowledged", "unacked", "prefetch"]
+    heads = ["Worker", "Queue", "Delivered", "Acknowledged", "Unacked", "Prefetch"]
     say("\n" + (text_table(busy, heads, align=_align(2, 4)) if busy else "There are no consumers."))
-    heads = ["the whole broker", "since its start", period]
+    heads = ["Broker totals", "Since startup", f"Last {period}"]
     say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, align=_align(1, 2)))
 
 
@@ -127,9 +130,12 @@ def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str]) -> bool:
         queues = stuck if rule.name == STUCK else rule.queues(before, now)
         if queues:
             lines.append(f" [!] {rule.name} ({listed(queues)}): {rule.sentence}")
-        elif not rule.of_queues and rule.test(before, now):
-            lines.append(f" [!] {rule.name} (the whole broker): {rule.sentence}")
-    say(f"\n{plural(len(lines), 'alert')} would be raised if this continues{':' if lines else '.'}")
+        elif not rule.per_queue and rule.test(before, now):
+            lines.append(f" [!] {rule.name} (broker-wide): {rule.sentence}")
+    if lines:
+        say(f"\nIf this continued, it would raise {plural(len(lines), 'alert')}:")
+    else:
+        say("\nNothing here would raise an alert.")
     for line in lines:
         say(line)
     return bool(lines)

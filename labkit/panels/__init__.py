@@ -1,8 +1,13 @@
-"""The lessons' "Try it" panels: change a few settings, press Run, and watch a real experiment on the broker.
+"""Show the lessons' *Try it* panels, where you change a few settings and run a real experiment on the broker.
 
-Each function shows its panel and returns immediately; nothing runs until Run is pressed. ``experiment`` defines what a
-panel is made of, ``runner`` runs it in the background, and ``panel`` is the widget.
+Each function takes the lesson's ``Lab``, shows a panel and returns immediately. Nothing runs until you press Run. The
+experiment then runs in the background in a separate lab, so it doesn't disturb the lesson's queues or workers. Outside
+a notebook, the functions print the panel's questions instead.
+
+Every function raises ``UsageError`` if its argument isn't a ``Lab``.
 """
+
+# ``experiment`` defines what a panel consists of, ``runner`` runs it in the background, and ``panel`` is the widget.
 
 from labkit.lab import Lab
 from labkit.panels import crashes, dispatch, failing_tasks, restart
@@ -20,35 +25,57 @@ __all__ = [
 
 
 def round_robin(lab: Lab) -> None:
-    """Show the panel for lesson 01: the number of workers, the task mix, and when the workers start."""
+    """Show lesson 01's panel on round-robin dispatch.
+
+    You choose the number of workers, the mix of tasks, and whether the workers start before or after publishing.
+    """
     show(lab, dispatch.ROUND_ROBIN)
 
 
 def lost_messages(lab: Lab) -> None:
-    """Show the panel for lesson 02: the ack mode, when a worker crashes, and the number of tasks and workers."""
+    """Show lesson 02's panel on lost messages.
+
+    You choose automatic or manual acknowledgements, when a worker crashes, and the number of tasks and workers.
+    """
     show(lab, crashes.LOST_MESSAGES)
 
 
 def acknowledgements(lab: Lab) -> None:
-    """Show the panel for lesson 03: when a worker acknowledges, and when it crashes."""
+    """Show lesson 03's panel on manual acknowledgements.
+
+    You choose when the workers acknowledge a task, and when one of them crashes.
+    """
     show(lab, crashes.ACKNOWLEDGEMENTS)
 
 
 def rejections(lab: Lab) -> None:
-    """Show the panel for lesson 03b: ack, nack or reject a failed task, with or without requeue."""
+    """Show lesson 03b's panel on failed tasks.
+
+    You choose the number of workers, whether they ack, nack or reject a failed task, and whether they requeue it.
+    """
     show(lab, failing_tasks.REJECTIONS)
 
 
 def durability(lab: Lab) -> None:
-    """Show the panel for lesson 04: which queues and messages survive a restart. Run restarts the broker."""
+    """Show lesson 04's panel on what survives a restart.
+
+    You choose the queue type, whether the queue is durable, and whether the messages are persistent. Pressing Run
+    restarts the broker. If the lab isn't allowed to restart it, the panel shows a recorded result instead.
+    """
     show(lab, restart.DURABILITY)
 
 
 def fair_dispatch(lab: Lab) -> None:
-    """Show the panel for lesson 05: the prefetch, the number of workers, the task mix, and a slow worker."""
+    """Show lesson 05's panel on fair dispatch.
+
+    You choose the prefetch count, the number of workers, the mix of tasks, and whether one worker is slow.
+    """
     show(lab, dispatch.FAIR_DISPATCH)
 
 
 def retries(lab: Lab) -> None:
-    """Show the panel for lesson 06: the delivery limit, the dead-letter queue, and how a task fails."""
+    """Show lesson 06's panel on poison messages.
+
+    You choose the delivery limit, whether there's a dead-letter queue, and how one of the tasks fails.
+    """
     show(lab, failing_tasks.RETRIES)

@@ -32,10 +32,10 @@ def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[s
         lab.workers(1, QUEUE, names=[name], loads=False, **acks)
     run = lab.run(emails([TASK_DOTS] * tasks), QUEUE)
     if ada.state == "crashed":
-        return _fates(run, "Ada crashed, and in the end")
+        return _fates(run, "Ada crashed. In the end,")
     if crash.get("crash_in"):
-        return _fates(run, f"Ada never got a {ORDINALS[crash['crash_in']]} task to crash in, so")
-    return _fates(run, "Nobody crashed, and")
+        return _fates(run, f"Ada didn't crash, because she never received a {ORDINALS[crash['crash_in']]} task. In the end,")
+    return _fates(run, "Nobody crashed. In the end,")
 
 
 def _fates(run: Run, opening: str) -> Result:
@@ -71,7 +71,7 @@ LOST_MESSAGES = Experiment(
             "Task that crashes Ada",
             {**ORDINALS, None: "none"},
             2,
-            "crash in task: {}",
+            "task that crashes Ada: {}",
         ),
         count_setting("tasks", (4, 6, 8, 10), default=8),
         count_setting("workers", range(1, 4), default=2),
@@ -100,12 +100,12 @@ ACKNOWLEDGEMENTS = Experiment(
             "middle",
             "crash {}",
         ),
-        Setting("crash_in", "In which of her tasks", ORDINALS, 2, "{} task"),
+        Setting("crash_in", "On which of her tasks", ORDINALS, 2, "{} task"),
     ),
     questions=(
         "Which settings lose a task? Which ones process a task twice?",
-        "Is there a time to acknowledge that avoids both, whenever Ada crashes?",
-        "If the workers never acknowledge, how much work does a late crash repeat?",
+        "Can you time the acknowledgement to avoid both, no matter when Ada crashes?",
+        "If the workers never acknowledge, how much work is repeated after a late crash?",
     ),
     perform=acknowledgements,
 )

@@ -111,7 +111,7 @@ def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> 
 
     start_ada()
     lab.publish(QUEUE, WORKLOAD)
-    lab.wait(settled, "every task to be processed or given up on", RUN_TIMEOUT)
+    lab.wait(settled, "every task to succeed or reach the delivery limit", RUN_TIMEOUT)
     run = lab.finish()
     verb = "crashed Ada" if failure == "crash" else "failed"
     if handler.cut_off:
@@ -167,8 +167,8 @@ def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
 
 
 def _endless_loop(run: Run, verb: str) -> Result:
-    story = f"{verb} {MAX_ATTEMPTS} times and kept coming back, so the panel cut the loop off"
-    return _result(run, story, "requeue loop, cut off")
+    story = f"{verb} {MAX_ATTEMPTS} times and kept coming back, so the panel stopped the loop"
+    return _result(run, story, "endless requeue loop")
 
 
 def _result(run: Run, story: str, summary: str) -> Result:
@@ -196,7 +196,7 @@ REJECTIONS = Experiment(
         count_setting("workers", range(1, 4), default=2),
     ),
     questions=(
-        "Which changes what happens to task 2: switching between nack and reject, or switching requeue?",
+        "What decides the fate of task 2: the choice between nack and reject, or the requeue flag?",
         "Can more workers get rid of a task that keeps being requeued?",
         "Does the queue end up any different if you acknowledge the failed task instead of rejecting it?",
     ),

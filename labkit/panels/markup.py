@@ -12,7 +12,7 @@ from labkit.panels.experiment import Experiment, Result, Values
 from labkit.results.run import Run
 
 TIMELINE = "Timeline"
-LOAD = "API load"
+LOAD = "Load chart"
 MAX_COMPARED = 6  # runs
 
 

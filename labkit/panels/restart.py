@@ -17,11 +17,11 @@ def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) ->
     except BrokerError as error:
         if queue_type == "quorum" and not durable:
             return Result(
-                "RabbitMQ refused to declare the queue: a quorum queue is always durable.", "refused"
+                "RabbitMQ refused to declare the queue, because quorum queues must be durable.", "refused"
             )
         if isinstance(error, FeatureRefusedError):
             return Result(
-                "This RabbitMQ refused to declare the queue: it only allows durable ones.", "refused"
+                "RabbitMQ refused to declare the queue, because this broker only allows durable queues.", "refused"
             )
         raise
     if not lab.broker.can_restart:
@@ -70,7 +70,7 @@ def _recorded(queue_type: str, durable: bool, persistent: bool) -> Result:
         queue = "durable classic" if durable else "non-durable classic"
     recorded = survival.RESTART[queue, "persistent" if persistent else "transient"]
     story, summary = _story(recorded.kept, recorded.sent)
-    sentence = f"The lab can't restart this broker. In a restart recorded on another one, {story}."
+    sentence = f"The lab can't restart this broker. When we restarted a different broker, {story}."
     return Result(sentence, f"{summary} (recorded)")
 
 

@@ -17,8 +17,8 @@ from labkit.log import logger
 from labkit.panels.experiment import Experiment, Result, Values
 
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first
-STOPPED = "Stopped before the run finished."
-DISPLACED = "Stopped because the notebook moved on. Press Run to start again."
+STOPPED = "The run was stopped before it finished."
+DISPLACED = "The run was stopped because another cell ended the experiment. Press Run to start again."
 
 _broker_lock = threading.Lock()  # one run at a time, since a run may restart the broker
 

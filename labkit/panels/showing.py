@@ -17,7 +17,7 @@ from labkit.panels.experiment import Experiment
 from labkit.panels.runner import Runner
 
 NEEDS_LAB = (
-    "The controls need a running lab. Start it with python3 -m labkit, open this lesson, and run this cell."
+    "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
 )
 
 

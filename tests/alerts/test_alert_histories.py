@@ -189,7 +189,7 @@ def series(queue, history, counted_by):
 @pytest.mark.parametrize("counted_by", [["queue", "channel"], ["channel"]], ids=["4.x", "3.x"])
 def test_prometheus_raises_the_same_alerts(counted_by, tmp_path):
     # The other rules have no input here.
-    rules = [rule for rule in RULES if rule.of_queues]
+    rules = [rule for rule in RULES if rule.per_queue]
     (tmp_path / "rules.yml").write_text(json.dumps(rule_file(rules)))
     fired = 'max by (alertname, queue) (max_over_time(ALERTS{alertstate="firing"}[1h]))'
     tests = [

@@ -36,7 +36,7 @@ def test_a_failure_raises_its_alert_and_none_before_it(lab, failure):
     watched = watch(lab, failure)
     assert watched.quiet == []
     assert watched.detection.alert == failure.alert
-    true, visible, raised = (getattr(watched.detection, name) for name in ("true", "visible", "raised"))
+    true, visible, raised = (getattr(watched.detection, name) for name in ("started", "visible", "raised"))
     # Different threads record ``true`` and ``visible``, so either may come first.
     assert watched.before.time < true
     assert watched.before.time < visible <= raised
@@ -241,5 +241,5 @@ def test_every_rule_has_promql():
 
 
 def test_a_detection_never_took_less_than_no_time():
-    found = Detection("x", "X", true=2.0, visible=1.0, raised=1.0)  # a poll that began just before
-    assert found.unseen == found.silent == 0
+    found = Detection("x", "X", started=2.0, visible=1.0, raised=1.0)  # a poll that began just before
+    assert found.metric_delay == found.alert_delay == 0

@@ -29,7 +29,7 @@ def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, m
         status = cli.main(["metrics"])
     printed = capsys.readouterr()
     assert status == 0, printed
-    assert "0 alerts would be raised" in printed.out
+    assert "Nothing here would raise an alert." in printed.out
     (of_ada,) = [line.split() for line in printed.out.splitlines() if line.startswith("Ada")]
     assert of_ada[1] == queue and of_ada[-1] == "5"
     (acknowledged,) = [line.split() for line in printed.out.splitlines() if line.startswith("acknowledged")]
@@ -43,7 +43,7 @@ def test_ready_messages_without_a_consumer_are_an_alert(broker):
         lab.publish(queue, tasks.equal(3))
         answer = labkit("metrics", "--seconds", "0.5", "--url", lab.broker.amqp_url, **metrics_urls(broker))
     assert answer.returncode == 1, answer.stderr
-    assert f"NobodyConsumes ({queue}): Messages are ready, and the queue has no consumer." in answer.stdout
+    assert f"NobodyConsumes ({queue}): Messages are waiting, but the queue has no consumer." in answer.stdout
     assert "There are no consumers." in answer.stdout
 
 
@@ -96,7 +96,7 @@ def test_a_task_that_takes_ten_seconds_is_not_an_alert(holding, monkeypatch, cap
     printed = capsys.readouterr().out
     assert status == 0, printed
     assert "in case a task is slow" in printed
-    assert "acked in 10 s" in printed
+    assert "Acked in 10 s" in printed
     assert "stuck" not in printed
 
 
