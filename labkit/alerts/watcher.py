@@ -69,8 +69,7 @@ class Watcher(threading.Thread):
 
     Example:
         >>> from dataclasses import replace
-        >>> from labkit import alerts, tasks
-        >>> from labkit.lab import Lab
+        >>> from labkit import Lab, alerts, tasks
         >>> rule = replace(alerts.named("NobodyConsumes"), for_=0)
         >>> with Lab("alerts", progress=False) as lab:
         ...     queue = lab.queue("orders")

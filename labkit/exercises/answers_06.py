@@ -15,11 +15,11 @@ from labkit.results.run import Run
 
 
 def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
-    """Show the outcome for “A poison message”."""
+    """Show the outcome for “A poison message blocks the queue”."""
     prediction.reveal(
         run.counts.done,
         "Email 3 goes back to the front of the queue every time. With a prefetch of 1, it's"
-        " the only message Ada ever sees again, and seven good emails starve behind it."
+        " the only message Ada ever sees again, and seven good emails are stuck behind it."
         " A message whose task fails on every attempt is called a poison message.",
     )
     lesson.claims(
@@ -33,7 +33,7 @@ def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 
 def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
-    """Show the outcome for “Delivery limits and dead-lettering”."""
+    """Show the outcome for “Delivery limits and dead-letter exchanges”."""
     crashes = lesson_06.count_crashes(run)
     reasons = lesson_06.dead_letter_reasons(lab, "failed")
     prediction.reveal(
@@ -58,7 +58,7 @@ def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "Open Get messages, press Get Message(s), and find x-death. What is the reason?",
+        "Open Get messages, press Get Message(s), and find the x-death header. What reason does it give?",
         at="queues",
         queue="failed",
         answer=lambda: ["delivery_limit", "delivery limit"],
@@ -74,26 +74,26 @@ def check_dead_letter(lab: Lab, error_code: int, death: dict[str, object]) -> No
         {
             "redeclaring the queue fails with 406": (error_code, 406),
             "x-death says that the message was rejected": (death["reason"], "rejected"),
-            "it names the original queue": (death["queue"], "orders"),
-            "it counts one rejection": (death["count"], 1),
+            "x-death names the original queue": (death["queue"], "orders"),
+            "x-death counts one rejection": (death["count"], 1),
         },
     )
 
 
 def check_later(lab: Lab, properties: pika.BasicProperties, body: bytes) -> None:
-    """Check the results for “Retry after a delay”."""
+    """Check the results for “Delayed retries with a TTL”."""
     death = (properties.headers or {})["x-death"][0]
     lesson.claims(
         lab,
         {
-            "it's the same message": (body, b"a task that failed"),
+            "the same message came back": (body, b"a task that failed"),
             "it expired in the delay queue": ((death["reason"], death["queue"]), ("expired", "tasks.wait")),
         },
     )
 
 
 def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[str]) -> None:
-    """Show the outcome for “Retry temporary errors, park permanent ones”."""
+    """Show the outcome for “Retries with exponential backoff”."""
     prediction.reveal(
         lesson_06.tasks_behind_a_retry(run),
         "Email 3 waits in a delay queue, so it isn't in anyone's way. It makes that trip"
@@ -105,8 +105,8 @@ def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[st
         lab,
         {
             "email 3 was tried three times": (len(starts), 3),
-            "it waited at least half a second": starts[1] - starts[0] >= 0.48,
-            "and then at least a second": starts[2] - starts[1] >= 0.98,
+            "the first delay was at least half a second": starts[1] - starts[0] >= 0.48,
+            "the second delay was at least a second": starts[2] - starts[1] >= 0.98,
             "email 4 was tried only once": (attempts.count("4"), 1),
             "nothing was lost": (run.ledger.lost(), []),
         },
@@ -126,8 +126,8 @@ def reveal_delay_order(lab: Lab, prediction: Prediction, runs: list[Run]) -> Non
     lesson.claims(
         lab,
         {
-            "one queue: in the order they failed": (orders[0], "1, 2, 3"),
-            "a queue per delay: in the order of their delays": (orders[1], "2, 3, 1"),
+            "with one queue, tasks return in the order they failed": (orders[0], "1, 2, 3"),
+            "with a queue per delay, the shortest delay ends first": (orders[1], "2, 3, 1"),
             "the 0.2 s delay grew to more than 1.2 s": shared[1] - shared[0] > 1.2,
             "task 2 didn't come back early": separate[1] - separate[0] >= 0.18,
         },
@@ -148,7 +148,7 @@ def check_counted_deliveries(lab: Lab, counts: dict[tuple[str, str], int | None]
 
 
 def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
-    """Show the outcome for “Good tasks that reach the limit”."""
+    """Show the outcome for “When good tasks hit the delivery limit”."""
     dead_lettered = lab.depth("failed")[0]
     prediction.reveal(
         dead_lettered,
@@ -158,7 +158,7 @@ def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(
         lab,
         {
-            "all ten are in the queue failed": (dead_lettered, 10),
+            "all ten are in the dead-letter queue": (dead_lettered, 10),
             "the table counts them as dead-lettered": (run.counts.dead_lettered, 10),
             "at most three were ever started": len(lesson_06.start_times(run)) <= 3,
         },
@@ -185,7 +185,7 @@ def reveal_crash_between(lab: Lab, prediction: Prediction, copies: dict[str, int
 
 
 def check_replay(lab: Lab, replay: Program, run: Run, retries: Retries) -> None:
-    """Check the results for “Replay parked tasks”."""
+    """Check the results for “Replay dead-lettered tasks”."""
     lesson.claims(
         lab,
         {
@@ -202,7 +202,7 @@ def check_delayed_retry(lab: Lab, gaps: list[float], starts: list[float]) -> Non
     lesson.claims(
         lab,
         {
-            "it was tried at least four times": len(starts) >= 4,
-            "since 4.3, it waits 0.3 s, 0.6 s and 0.8 s": lab.version < (4, 3) or delayed,
+            "the task was tried at least four times": len(starts) >= 4,
+            "on 4.3 and later, the delays are 0.3 s, 0.6 s and 0.8 s": lab.version < (4, 3) or delayed,
         },
     )

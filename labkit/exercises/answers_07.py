@@ -13,12 +13,13 @@ from labkit.lab import Lab
 from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
+from labkit.words import plural
 
 
-def reveal_typo(lab: Lab, prediction: Prediction, heard: dict[bool, list[str]]) -> None:
-    """Show the outcome for “A typo in the queue name”."""
+def reveal_typo(lab: Lab, prediction: Prediction, replies: dict[bool, list[str]]) -> None:
+    """Show the outcome for “Unroutable messages and the mandatory flag”."""
     prediction.reveal(
-        lesson_07.describe_answers(heard[False]),
+        lesson_07.describe_answers(replies[False]),
         "The order was confirmed, and yet it's lost. A confirm only says that RabbitMQ has finished handling"
         " the message, and a message that matches no queue is simply discarded. With mandatory=True, RabbitMQ"
         " returns the message before confirming it. So use both.",
@@ -26,21 +27,21 @@ def reveal_typo(lab: Lab, prediction: Prediction, heard: dict[bool, list[str]]) 
     lesson.claims(
         lab,
         {
-            "a message that matches no queue is confirmed": (heard[False], ["Basic.Ack"]),
-            "with mandatory, it's returned first": (heard.get(True), ["Basic.Return", "Basic.Ack"]),
+            "a message that matches no queue is confirmed": (replies[False], ["Basic.Ack"]),
+            "with mandatory, it's returned first": (replies.get(True), ["Basic.Return", "Basic.Ack"]),
             "the queue is empty": (lab.depth("orders")[0], 0),
         },
     )
 
 
-def reveal_doubt(lab: Lab, prediction: Prediction, told: dict[int, str], tap: LabTap) -> None:
-    """Show the outcome for “The network fails: an order in doubt”."""
+def reveal_doubt(lab: Lab, prediction: Prediction, results: dict[int, str], tap: LabTap) -> None:
+    """Show the outcome for “When the network fails before the confirm”."""
     stored = [body for _, body in lesson_07.peek(lab, "doubt")]
-    outcome = "yes" if len(set(told.values())) > 1 else "no"
+    outcome = "yes" if len(set(results.values())) > 1 else "no"
     prediction.reveal(
         outcome,
         "Order 2 is in the queue and order 1 is lost, but the shop got no answer in either case. An"
-        " unanswered message is in doubt, so publish it again with the same message_id. It may then exist"
+        " unanswered message is in doubt, so publish it again with the same message_id. It may then be stored"
         " twice, but it's never lost.",
     )
     struck = [(fault.fault, fault.connections) for fault in tap.struck]
@@ -50,7 +51,7 @@ def reveal_doubt(lab: Lab, prediction: Prediction, told: dict[int, str], tap: La
             struck[-3:],
             [("silence", 1), ("cut", 1), ("swallow_confirm", 1)],
         ),
-        "neither order got an answer": (list(told.values()), ["connection lost, no answer"] * 2),
+        "neither order got an answer": (list(results.values()), ["connection lost, no answer"] * 2),
     }
     lesson.claims(lab, claims)
 
@@ -59,49 +60,54 @@ def ask_ui_question(lab: Lab, loser: str) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "On which channel are messages lost? See “unroutable (drop)”, and type its name.",
+        "Which channel is losing messages? Check the “unroutable (drop)” column, and enter the channel's name.",
         at="channels",
         answer=lambda: lesson_07.channel_of(lab, loser),
-        why=f"It is the channel of {loser}. RabbitMQ confirmed its messages and deleted them. Set an alert on this.",
+        why=f"That channel belongs to {loser}. RabbitMQ confirms its messages and then discards them, so this"
+        " number is worth an alert.",
     )
 
 
-def check_outbox(lab: Lab, struck: int) -> None:
-    """Check the results for “An outbox”."""
+def check_outbox(lab: Lab, affected: int) -> None:
+    """Check the results for “The transactional outbox pattern”."""
     ids = [properties.message_id for properties, _ in lesson_07.peek(lab, "emails")]
-    print(f"{len(ids)} messages for {len(set(ids))} orders")
+    print(f"The queue holds {plural(len(ids), 'message')} for {plural(len(set(ids)), 'order')}.")
     claims: Claims = {
-        "the fault struck the relay": (struck, 1),
-        "each order has a message": (len(set(ids)), 21),
-        "the one in doubt was published again": (len(ids), 22),
+        "the relay lost a confirm": (affected, 1),
+        "every order has a message": (len(set(ids)), 21),
+        "the unconfirmed email was published again": (len(ids), 22),
     }
     lesson.claims(lab, claims)
 
 
 def reveal_eight(
-    lab: Lab, prediction: Prediction, heard: dict[tuple[str, str], str], switches: list[str]
+    lab: Lab, prediction: Prediction, replies: dict[tuple[str, str], str], switches: list[str]
 ) -> None:
     """Show the outcome for “With and without confirms and mandatory”."""
-    eight_heard = {case: lesson_07.ANSWERS.get(answer, "nothing") for case, answer in heard.items()}
-    prediction.reveal(eight_heard, "Only the four orders without a typo are in the queue.")
+    described = {case: lesson_07.ANSWERS.get(answer, "nothing") for case, answer in replies.items()}
+    prediction.reveal(
+        described,
+        "Only the four orders with the correct queue name were stored. The others were unroutable, which the shop"
+        " can only find out with mandatory.",
+    )
     claims: Claims = {
-        "four are in the queue": (lab.depth("orders")[0], 4),
-        "mandatory returns it, with confirms or without": (
-            [eight_heard[row, "typo"] for row in switches if "mandatory" in row],
+        "four orders are in the queue": (lab.depth("orders")[0], 4),
+        "with mandatory, an unroutable order is returned whether or not confirms are on": (
+            [described[row, "typo"] for row in switches if "mandatory" in row],
             ["a return"] * 2,
         ),
-        "without either there is no answer": (eight_heard["neither", "typo"], "nothing"),
+        "with neither setting, RabbitMQ doesn't answer": (described["neither", "typo"], "nothing"),
     }
     lesson.claims(lab, claims)
 
 
-def check_full(lab: Lab, heard: list[str]) -> None:
-    """Check the results for “A full queue”."""
+def check_full(lab: Lab, replies: list[str]) -> None:
+    """Check the results for “A full queue with reject-publish”."""
     left = [body for _, body in lesson_07.peek(lab, "small")]
     print("Orders in the queue:", b", ".join(left).decode() or "none")
     claims: Claims = {
-        "RabbitMQ refused some": "Basic.Nack" in heard,
-        "the first three are in the queue": (left, [b"0", b"1", b"2"]),
+        "RabbitMQ refused some of the orders": "Basic.Nack" in replies,
+        "the first three orders are in the queue": (left, [b"0", b"1", b"2"]),
     }
     lesson.claims(lab, claims)
 
@@ -115,7 +121,7 @@ def reveal_frames(
     frames: list[tuple[int, bool]],
     in_doubt: set[int],
 ) -> Markdown:
-    """Show the outcome for “Publish many before you wait”."""
+    """Show the outcome for “Asynchronous confirms: keep many messages in flight”."""
     times = median(rates[f"{max(windows)} in flight"]) / median(rates[f"{min(windows)} in flight"])
     if 0.67 <= times < 1.5:
         outcome = "about the same"
@@ -125,23 +131,25 @@ def reveal_frames(
         outcome = "100 times as fast"
     else:
         outcome = f"{times:,.2f} times as fast"
-    prediction.reveal(outcome, f"It was {times:.1f} times as fast in this run.")
-    print(f"The first confirms for {burst} messages, as (tag, multiple): {frames[:6]}")
+    prediction.reveal(
+        outcome, f"In this run, the largest window was {times:.1f} times as fast as the smallest."
+    )
+    print(f"The first few confirms for the {burst} orders, as (tag, multiple): {frames[:6]}")
     claims: Claims = {
         "every message was confirmed": (in_doubt, set()),
-        "a frame confirms more than one message": len(frames) < burst,
+        "a single frame can confirm several messages": len(frames) < burst,
         "some frames have multiple=True": any(multiple for _, multiple in frames),
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "One answer with **[`multiple=True`](https://www.rabbitmq.com/docs/confirms#publisher-confirms)**"
-        " confirms all messages up to its number, and RabbitMQ writes many messages to disk at once. The"
-        " numbers count the publishes of a channel, from 1. The answers may come in another order. When the"
-        " connection breaks, all messages of the window are in doubt, so keep them until they are"
-        " confirmed.\n"
+        "Each message that you publish on a channel gets a delivery tag, counting up from 1. RabbitMQ writes"
+        " messages to disk in batches, and a single ack with"
+        " **[`multiple=True`](https://www.rabbitmq.com/docs/confirms#publisher-confirms)** confirms every"
+        " message up to and including its tag. Confirms can arrive out of order. If the connection breaks,"
+        " every message in the window is in doubt, so hold on to each one until it's confirmed.\n"
         "\n"
-        "**Transactions** (`tx_select`, `tx_commit`) promise the same for one queue. With a commit for each"
-        " message they are no faster than one by one."
+        "**Transactions** (`tx_select`, `tx_commit`) give you the same guarantee for a single queue. If you"
+        " commit after every message, though, they're no faster than waiting for each confirm."
     )
 
 
@@ -159,27 +167,29 @@ def reveal_drop(
     outcome = f"{confirms}, {which}"
     prediction.reveal(outcome, "Every order was confirmed, but the first seven are gone.")
     claims: Claims = {
-        "all ten were confirmed": (confirms, 10),
-        "the last three are left": (kept, ["order 8", "order 9", "order 10"]),
+        "all ten orders were confirmed": (confirms, 10),
+        "only the last three are left": (kept, ["order 8", "order 9", "order 10"]),
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "The default is *drop-head*: the [oldest messages are"
-        " deleted](https://www.rabbitmq.com/docs/maxlength#overflow-behaviour) *after* they were confirmed."
-        " For tasks take **reject-publish**, or a dead-letter exchange that gets the deleted ones. (On"
-        " quorum queues the limit is approximate.)"
+        "The default overflow behavior is *drop-head*, which [discards the oldest"
+        " messages](https://www.rabbitmq.com/docs/maxlength#overflow-behaviour) even though they have already"
+        " been confirmed. For a task queue, use **reject-publish**, or add a dead-letter exchange to catch the"
+        " dropped messages. (On quorum queues, the length limit is approximate.)"
     )
 
 
 def reveal_crash(lab: Lab, prediction: Prediction, message_ids: list[str], stock: sqlite3.Connection) -> None:
-    """Show the outcome for “The outbox, and a crash at the worst moment”."""
+    """Show the outcome for “When the outbox relay crashes”."""
     prediction.reveal(
         str(len(message_ids)),
-        "Order 4 is there twice, with the same id. If it were marked before the publish, it could be lost.",
+        "Order 4 is in the queue twice, with the same ID. Marking it as sent before publishing would avoid the"
+        " duplicate, but then a crash could lose the order.",
     )
     claims: Claims = {
-        "eleven messages": (len(message_ids), 11),
-        "ten ids, ten effects": stock.execute("select count(*) from done").fetchone() == (10,),
-        "it is order 4 that is there twice": (message_ids.count("order-4"), 2),
+        "the queue held eleven messages": (len(message_ids), 11),
+        "each of the ten orders was processed once": stock.execute("select count(*) from done").fetchone()
+        == (10,),
+        "order 4 is the duplicate": (message_ids.count("order-4"), 2),
     }
     lesson.claims(lab, claims)

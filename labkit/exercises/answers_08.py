@@ -14,6 +14,7 @@ from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
 from labkit.results.run import Run
+from labkit.words import plural
 
 
 def reveal_forgetful(
@@ -23,26 +24,26 @@ def reveal_forgetful(
     first: tuple[int, int, int],
     done: list[bytes],
 ) -> None:
-    """Show the outcome for “Three numbers”."""
+    """Show the outcome for “Three queue metrics to monitor”."""
     ready, consumers, acknowledged = last
     outcome = f"{ready}, {consumers}, {acknowledged - first[2]}"
     prediction.reveal(
         outcome,
-        "No messages are waiting and a worker is connected, so all seems well. Only the third number reveals the bug.",
+        "No messages are waiting and a worker is connected, so all seems well. Only the third metric reveals the bug.",
     )
     lesson.claims(
         lab,
         {
-            "all five were done": (len(done), 5),
-            "nothing was ready, one consumer was there": (last[:2], (0, 1)),
-            "the counter has not grown": (last[2], first[2]),
+            "all five tasks were processed": (len(done), 5),
+            "the queue had one consumer and no ready messages": (last[:2], (0, 1)),
+            "the acknowledgement counter didn't grow": (last[2], first[2]),
         },
     )
 
 
 def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) -> None:
-    """Show the outcome for “Nine failures, and an alert for each”."""
-    latest = max(seen, key=lambda watched: watched.detection.silent)
+    """Show the outcome for “Alert rules for nine common failures”."""
+    latest = max(seen, key=lambda watched: watched.detection.alert_delay)
     prediction.reveal(
         latest.failure.name,
         "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
@@ -51,25 +52,25 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
     )
     claims: Claims = {
         **{
-            f"{watched.failure.alert} was raised: {watched.failure.name}": (
+            f"{watched.failure.alert} was raised for “{watched.failure.name}”": (
                 watched.detection.alert,
                 watched.failure.alert,
             )
             for watched in seen
         },
         "no alert was raised too early": all(
-            watched.detection.visible > watched.detection.true - 0.1 for watched in seen
+            watched.detection.visible > watched.detection.started - 0.1 for watched in seen
         ),
     }
     # On a broker that the lab did not start, others may be at work, too.
     if lab.broker.can_restart:
         quiet = [watched.quiet for watched in seen]
-        claims["no alert was raised while a system was well"] = (quiet, [[]] * len(seen))
+        claims["no alert was raised while the system was healthy"] = (quiet, [[]] * len(seen))
     lesson.claims(lab, claims)
 
 
 def check_table(lab: Lab, seen: list[Watched]) -> None:
-    """Check the results for “Nine failures, and an alert for each”."""
+    """Check the results for “Alert rules for nine common failures”."""
     by_alert = {watched.failure.alert: watched for watched in seen}
 
     grew = {
@@ -85,22 +86,29 @@ def check_table(lab: Lab, seen: list[Watched]) -> None:
     few = by_alert["BacklogGrows"]
     alarm = by_alert.get("ResourceAlarm")
     claims: Claims = {
-        "nobody consumes: ready, and no consumers": ((nobody.after.ready, nobody.after.consumers), (5, 0)),
-        "forgotten: five unacknowledged": (by_alert["NothingAcknowledged"].after.unacknowledged, 5),
-        "killed: a consumer less": ((killed.before.consumers, killed.after.consumers), (2, 1)),
-        "too few workers: much is ready, and tasks are done": few.after.ready > 5
+        "with no consumer, five messages are ready": ((nobody.after.ready, nobody.after.consumers), (5, 0)),
+        "a worker that forgets to acknowledge holds five messages": (
+            by_alert["NothingAcknowledged"].after.unacknowledged,
+            5,
+        ),
+        "killing a worker leaves one consumer fewer": (
+            (killed.before.consumers, killed.after.consumers),
+            (2, 1),
+        ),
+        "with too few workers, the backlog grows even though tasks are being acknowledged": few.after.ready
+        > 5
         and "BacklogGrows" in grew["acknowledged"],
-        "memory runs low: an alarm": not alarm or alarm.after.alarms > 0,
+        "low memory raises an alarm": not alarm or alarm.after.alarms > 0,
     }
     # On a broker that the lab did not start, others may be at work, too.
     if lab.broker.can_restart:
         claims |= {
             "only the poison message is redelivered": (grew["redelivered"], ["RedeliveryLoop"]),
-            "only the refused task is dead-lettered": (
+            "only the rejected task is dead-lettered": (
                 grew["dead_lettered"],
                 ["DeadLettered"] if "DeadLettered" in by_alert else [],
             ),
-            "only a wrong name is unroutable": (grew["unroutable"], ["Unroutable"]),
+            "only the wrong queue name makes messages unroutable": (grew["unroutable"], ["Unroutable"]),
         }
     lesson.claims(lab, claims)
 
@@ -110,10 +118,11 @@ def ask_ui_question(lab: Lab) -> None:
     _, parcels, _ = lesson_08.three(lab)
     lesson.look(
         lab,
-        "In which of mails, parcels, reports is one task delivered again and again?",
+        "Which queue is redelivering the same task over and over: emails, parcels or reports?",
         at="queues",
         answer=lambda: parcels,
-        why="Its deliver / get rate is high, and its ack rate is 0. mails has 5 unacked, reports has 5 ready.",
+        why="Its deliver / get rate is high, but its ack rate is 0. The queue emails has 5 unacked messages, and"
+        " reports has 5 ready messages.",
     )
 
 
@@ -130,11 +139,11 @@ def check_per_queue(lab: Lab, alert: Alert, stuck: str, total: int) -> None:
 def reveal_late(
     lab: Lab, prediction: Prediction, last: dict[str, float], counts: dict[str, int], run: Run
 ) -> Markdown:
-    """Show the outcome for “Is a long queue a late queue?”"""
+    """Show the outcome for “Queue length versus waiting time”."""
     slowest = max(last, key=lambda queue: last[queue])
-    outcome = f"{slowest}, with {counts[slowest]}"
+    outcome = f"{slowest}, with {plural(counts[slowest], 'task')}"
     if min(last.values()) > 0.9 * last[slowest]:
-        outcome = "in both about the same"
+        outcome = "about the same in both"
     rate = {queue: max(counts[queue] - 1, 1) / last[queue] for queue in counts}
     law = {queue: counts[queue] / rate[queue] for queue in counts}
     prediction.reveal(
@@ -143,37 +152,44 @@ def reveal_late(
         f" {counts['reports']} / {rate['reports']:.1f} = {law['reports']:.1f} s.",
     )
     claims: Claims = {
-        "every task is done": (run.counts.done, 38),
+        "every task was processed": (run.counts.done, 38),
         "tasks wait longer in the shorter queue": last["reports"] > last["emails"],
-        "ready divided by the rate predicts that": law["reports"] > law["emails"],
+        "dividing the queue length by the rate predicts the same result": law["reports"] > law["emails"],
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "*Ready* divided by *acknowledged per second* is how long the next message will wait. (This is"
-        " Little's law, which returns in lesson 13.) Set an alert on the waiting time (`WaitsTooLong`) or"
-        " on the age of the oldest message (`OldestTooOld`), not on the length of the queue."
+        "To estimate how long a new message will wait, divide the number of *ready* messages by the"
+        " *acknowledgements per second*. (This is Little's law, which you'll meet again in lesson 13.) Alert on"
+        " the waiting time (`WaitsTooLong`) or on the age of the oldest message (`OldestTooOld`) rather than on"
+        " the length of the queue."
     )
 
 
-def check_age(lab: Lab, seen_old: float, props: pika.BasicProperties, now: int) -> None:
+def check_age(lab: Lab, age: float, properties: pika.BasicProperties, now: int) -> None:
     """Check the results for “The age of the oldest message”."""
     lesson.claims(
         lab,
         {
-            "the figure was the first one's": 3500 < seen_old < 3900,
-            "who gets it has its timestamp": (props.timestamp, now - 3600),
+            "the metric reports the age of the first message": 3500 < age < 3900,
+            "the consumer can read the timestamp too": (properties.timestamp, now - 3600),
         },
     )
 
 
 def reveal_frozen(
-    lab: Lab, prediction: Prediction, watcher: Watcher, told: float, noticed: float, tap: LabTap, queue: str
+    lab: Lab,
+    prediction: Prediction,
+    watcher: Watcher,
+    alert_delay: float,
+    broker_delay: float,
+    tap: LabTap,
+    queue: str,
 ) -> Markdown:
-    """Show the outcome for “A frozen process, a silent network”."""
+    """Show the outcome for “Detect a frozen worker or a dead connection”."""
     watcher.stop()
     prediction.reveal(
-        "the alert" if told < noticed else "RabbitMQ, by heartbeats",
-        "Until then RabbitMQ shows two healthy consumers.",
+        "the alert" if alert_delay < broker_delay else "RabbitMQ's heartbeat check",
+        "Until the heartbeat check fails, RabbitMQ keeps showing two healthy consumers.",
     )
     counts = lab.ledger.counts()
     lab.begin()
@@ -181,12 +197,12 @@ def reveal_frozen(
     lesson.claims(
         lab,
         {
-            "the alert and RabbitMQ noticed it": (
+            "both the alert and RabbitMQ noticed the problem": (
                 sorted(watcher.raised),
                 ["ConsumersFell", "NothingAcknowledged"],
             ),
-            "it was not raised before": told > 0,
-            "the messages of both are ready again": (lab.depth(queue), (90 - counts.done, 0)),
+            "the alert wasn't raised before the failure": alert_delay > 0,
+            "both workers' messages were requeued": (lab.depth(queue), (90 - counts.done, 0)),
         },
     )
     return Markdown(
@@ -196,17 +212,19 @@ def reveal_frozen(
     )
 
 
-def check_logs(lab: Lab, known: dict[str, str]) -> None:
-    """Check the results for “Lines in RabbitMQ's log”."""
+def check_logs(lab: Lab, search_terms: dict[str, str]) -> None:
+    """Check the results for “Read RabbitMQ's log”."""
 
     def matching_lines() -> dict[str, list[str]]:
         text = lab.broker.logs(400).splitlines()
-        return {number: [line for line in text if words in line] for number, words in known.items()}
+        return {number: [line for line in text if words in line] for number, words in search_terms.items()}
 
     if lab.broker.can_restart:
         lab.wait(lambda: all(matching_lines().values()), "the log")
         for number, log in matching_lines().items():
-            print(number, log[-1][:300])
-        lesson.claims(lab, {"each of the three is in the log": all(matching_lines().values())})
+            print(f"{number}. {log[-1][:300]}")
+        lesson.claims(lab, {"all three errors are in the log": all(matching_lines().values())})
     else:
-        print("This broker's log is read where it runs.")
+        print(
+            "The lab didn't start this broker, so you'll have to read its log on the machine where it runs."
+        )

@@ -20,27 +20,27 @@ from labkit.tasks.task import Task
 def reveal_kill(
     lab: Lab, prediction: Prediction, run: Run, orders: list[Task], paid: str, old_leader: str
 ) -> None:
-    """Show the outcome for “The leader is killed”."""
+    """Show the outcome for “Failover: kill the leader's node”."""
     if run.counts.lost:
         outcome = "some are lost"
     elif run.counts.done == len(orders):
-        outcome = "none is lost"
+        outcome = "none are lost"
     else:
         outcome = f"{run.counts.done} of {len(orders)} orders were processed"
     failover = Failover.of(run)
     new_leader = lab.management.queue(paid).leader
     prediction.reveal(
         outcome,
-        f"Nothing was confirmed for {failover.gap:.1f} s, and then {new_leader} took over from {old_leader} as"
+        f"Nothing was confirmed for {failover.gap:.1f} s, until node {new_leader} took over from {old_leader} as"
         " leader. A confirm means that a majority of the replicas, here two of three, have the message. So at"
         " least one surviving node has every confirmed order, and the survivors elect a new leader. This is the best"
         " case, because kill -9 closes the node's connections immediately. If a machine freezes or loses power,"
         " the other nodes need five to ten seconds to notice.",
     )
     claims: Claims = {
-        "all 300 orders are done, and none is lost": ((run.counts.done, run.counts.lost), (300, 0)),
-        "another node is the leader": new_leader in lab.broker.up() and new_leader != old_leader,
-        "it was elected in a later term": failover.reigns[-1].term > failover.reigns[0].term,
+        "all 300 orders were processed, and none were lost": ((run.counts.done, run.counts.lost), (300, 0)),
+        "another node became the leader": new_leader in lab.broker.up() and new_leader != old_leader,
+        "the new leader was elected in a later term": failover.reigns[-1].term > failover.reigns[0].term,
         "the gap was shorter than 10 seconds": failover.gap < 10,
     }
     lesson.claims(lab, claims)
@@ -49,7 +49,7 @@ def reveal_kill(
 def reveal_alone(
     lab: Lab, prediction: Prediction, error: LabError | None, later: int, confirmed: int, shop: Producer
 ) -> None:
-    """Show the outcome for “Only one of three nodes is left”."""
+    """Show the outcome for “Losing the majority: two of three nodes fail”."""
     if error is not None:
         outcome = "an error"
     elif later > confirmed:
@@ -60,15 +60,15 @@ def reveal_alone(
         outcome = "no answer"
     prediction.reveal(
         outcome,
-        "Neither a confirm nor an error. The last node cannot know whether the others are dead or only out of"
-        " reach. If they are alive, they have elected a leader of their own, and two leaders could promise"
-        " different things. So only a majority may confirm. A producer should not wait forever: after some"
-        " seconds it connects again, and publishes again.",
+        "The producer gets neither a confirm nor an error. The surviving node can't tell whether the other two are"
+        " down or just unreachable. If they're still running, they will have elected their own leader, and two"
+        " leaders could make conflicting promises. That's why only a majority can confirm a message. A producer"
+        " shouldn't wait forever, though. After a few seconds, it should reconnect and publish again.",
     )
     claims: Claims = {
-        "one node alone confirms nothing": (later, confirmed),
-        "it sends no error": error is None,
-        "all 60 are confirmed when the others run again": (shop.published, 60),
+        "a lone node doesn't confirm anything": (later, confirmed),
+        "the producer doesn't get an error": error is None,
+        "all 60 orders are confirmed once the other nodes are back": (shop.published, 60),
     }
     lesson.claims(lab, claims)
 
@@ -77,11 +77,11 @@ def ask_ui_question(lab: Lab, led_by: str) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "Which node leads this queue?",
+        "Which node is this queue's leader?",
         at="queues",
         queue=led_by,
         answer=lambda: lesson_09.leader(lab, led_by),
-        why="The page calls it Leader. The other two have copies, and one of them replaces it when it fails.",
+        why="The other two nodes hold replicas, and one of them takes over if the leader fails.",
     )
 
 
@@ -95,7 +95,7 @@ def check_reconnect(lab: Lab, shop: Program) -> None:
     lesson.claims(
         lab,
         {
-            "its node was gone, and it found another one": "retrying" in shop.output,
+            "the producer reconnected after its node was killed": "retrying" in shop.output,
             "every confirmed email is in the queue": len(ids) >= confirmed,
         },
     )
@@ -113,23 +113,26 @@ def reveal_classic(
     lab.broker.start()
     lab.wait(lambda: lab.depth(box)[0] >= count, "the stored messages")
     claims: Claims = {
-        "the producer is told": refusal is not None,
-        "when the node runs again, its messages are there": (lab.depth(box)[0], 20),
+        "the producer learns that the message wasn't stored": refusal is not None,
+        "the messages are still there when the node comes back": (lab.depth(box)[0], 20),
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "Nothing is lost, but you cannot use the queue until its node runs again. Do not try to *read* from"
-        " it: from 4.0 on such a call waits for a minute and a half."
+        "The stored messages aren't lost, but the queue is unavailable until its node comes back. Don't try to"
+        " *read* from it in the meantime, because on RabbitMQ 4.0 and later, the call blocks for a minute and a half."
     )
 
 
 def check_cost(lab: Lab, rates: dict[tuple[str, int], tuple[int, int]]) -> None:
-    """Check the results for “What three copies cost”."""
+    """Check the results for “The cost of replication”."""
     single, window = rates["quorum", 3]
-    claims: Claims = {"with three copies, too, it is faster not to wait for each confirm": window > single}
+    claims: Claims = {
+        "even with three replicas, it's faster to keep many messages in flight": window > single
+    }
     lesson.claims(lab, claims)
 
 
-def check_drain(lab: Lab, leads: str, led: str) -> None:
-    """Check the results for “Update a node”."""
-    lesson.claims(lab, {"another node is the leader": leads in lab.broker.nodes and leads != led})
+def check_drain(lab: Lab, new_leader: str, old_leader: str) -> None:
+    """Check the results for “Rolling upgrades: drain a node”."""
+    moved = new_leader in lab.broker.nodes and new_leader != old_leader
+    lesson.claims(lab, {"another node became the leader": moved})

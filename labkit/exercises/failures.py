@@ -35,7 +35,7 @@ BROKEN = tasks.job("dance", {}, job_id="0")  # no worker can do it
 def always_fail(_: Task) -> None:
     """Fail: this is the handler of the task that no worker can do."""
     time.sleep(ATTEMPT_SECONDS)
-    raise TaskError("No worker can do that.", field="operation")
+    raise TaskError("No worker can process this task.", field="operation")
 
 
 def _publish(lab: Lab, queue: str) -> None:
@@ -82,8 +82,8 @@ class Failure:
         lab.begin()
         if self.of_the_broker:
             return ""
-        graveyard = lab.queue("graveyard")
-        dead_letters = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": graveyard}
+        failed = lab.queue("failed")
+        dead_letters = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": failed}
         queue = lab.queue("orders", arguments=dead_letters)
         if self.workers:
             names = ["Ada", "Ben"][: self.workers]
@@ -105,24 +105,24 @@ class Failure:
         def times() -> list[float]:
             return [event.time for event in lab.ledger.events(kinds)]
 
-        lab.wait(times, f"the ledger to show this failure: {self.name}", FAILURE_TIMEOUT)
+        lab.wait(times, f"the failure “{self.name}” to take effect", FAILURE_TIMEOUT)
         return times()[0]
 
 
 FAILURES = (  # in the order of the lessons
-    Failure("nobody consumes", "NobodyConsumes", Kind.PUBLISHED, 0, _publish),
-    Failure("a worker killed", "ConsumersFell", Kind.CRASHED, 2, lambda lab, _: lab.active[0].crash()),
+    Failure("no consumer", "NobodyConsumes", Kind.PUBLISHED, 0, _publish),
+    Failure("a killed worker", "ConsumersFell", Kind.CRASHED, 2, lambda lab, _: lab.active[0].crash()),
     Failure(
         "a forgotten acknowledgement", "NothingAcknowledged", Kind.FINISHED, 1, _publish, {"ack": "forgotten"}
     ),
-    Failure("the broker was away", "BrokerAway", Kind.BROKER_DOWN, 0, _kill_broker, of_the_broker=True),
+    Failure("a broker outage", "BrokerAway", Kind.BROKER_DOWN, 0, _kill_broker, of_the_broker=True),
     Failure("too few workers", "BacklogGrows", Kind.PUBLISHED, 1, _flood, {"prefetch": 1}),
     Failure("a poison message", "RedeliveryLoop", Kind.REQUEUED, 1, _publish_broken, {"on_error": "requeue"}),
-    Failure("a task refused", "DeadLettered", Kind.DEAD_LETTERED, 1, _publish_broken),
+    Failure("a rejected task", "DeadLettered", Kind.DEAD_LETTERED, 1, _publish_broken),
     Failure(
         "a wrong queue name", "Unroutable", Kind.PUBLISHED, 1, lambda lab, queue: _publish(lab, f"{queue}s")
     ),
-    Failure("memory runs low", "ResourceAlarm", None, 0, _raise_alarm, of_the_broker=True),
+    Failure("low memory", "ResourceAlarm", None, 0, _raise_alarm, of_the_broker=True),
 )
 
 
@@ -160,9 +160,9 @@ def watch(lab: Lab, failure: Failure, rules: Sequence[Rule] = LESSON_RULES) -> W
         clock=lab.ledger.now,
         interval=SNAPSHOT_INTERVAL,
     ) as watcher:
-        lab.wait(lambda: len(watcher.snapshots) > 1, "two snapshots of the system before its failure")
+        lab.wait(lambda: len(watcher.snapshots) > 1, "two snapshots of the healthy system")
         quiet = watcher.raised
-        with waiting(f"Waiting for an alert about “{failure.name}”", shown=lab.progress):
+        with waiting(f"Waiting for an alert to detect “{failure.name}”", shown=lab.progress):
             began = failure.break_it(lab, queue)
             found = Detection.of(failure.name, failure.alert, began, watcher, ALERT_TIMEOUT)
         first, last = watcher.snapshots[0], watcher.snapshots[-1]
@@ -181,7 +181,7 @@ def metrics_table(watched: Sequence[Watched]) -> pd.DataFrame:
     import pandas as pd
 
     rows = [[_change(metric, each) for metric in METRICS] for each in watched]
-    titles = [metric.replace("acknowledged", "acked").replace("_", " ") for metric in METRICS]
+    titles = [metric.replace("acknowledged", "acked").replace("_", "-").capitalize() for metric in METRICS]
     return pd.DataFrame(rows, [each.failure.name for each in watched], titles)
 
 

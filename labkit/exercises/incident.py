@@ -13,6 +13,7 @@ from labkit.exercises.failures import always_fail
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.tasks.handlers import HANDLERS
+from labkit.words import listed, plural
 
 JOB_INTERVAL, JOBS = 0.2, 3000  # seconds between two jobs, and how many: enough for ten minutes
 BREAK_TIMEOUT = 15.0  # seconds until the ledger must show that the system is broken
@@ -20,11 +21,11 @@ BACKLOG = 8  # waiting tasks that show that there are too few workers
 
 # What may be broken, by the letter of the answer.
 CAUSES = {
-    "a": "no consumer is subscribed",
-    "b": "a worker forgets to acknowledge",
-    "c": "a task that no worker can do is redelivered in a loop",
-    "d": "tasks are refused, and dead-lettered",
-    "e": "tasks are published under a name that no queue has",
+    "a": "no worker is consuming from the queue",
+    "b": "a worker is forgetting to acknowledge",
+    "c": "a poison message is being redelivered over and over",
+    "d": "tasks are being rejected and dead-lettered",
+    "e": "tasks are being published with a routing key that matches no queue",
     "f": "there are too few workers",
 }
 _HANDLERS = {**HANDLERS, "dance": always_fail}
@@ -35,16 +36,17 @@ class Incident(Exercise):
 
     def __init__(self) -> None:
         super().__init__(
-            "The incident",
+            "Diagnose an incident",
             self._judge,
             hints=[
-                "On the page with all queues: does Ready grow, does Unacked grow, or neither?",
-                "If Ready grows: are there consumers? If Unacked grows: are there acknowledgements?",
-                "If neither grows, look at Redelivered, at the queue graveyard, and in a terminal at"
-                " `python -m labkit metrics`.",
+                "Open the queue list in the management UI. Is Ready growing, is Unacked growing, or neither?",
+                "If Ready is growing, check whether there are any consumers. If Unacked is growing, check whether"
+                " anything is being acknowledged.",
+                "If neither is growing, check the Redelivered rate and the queue 'failed', and run"
+                " `python -m labkit metrics` in a terminal.",
             ],
             solution="lesson_08.incident.reveal()",
-            why="It names the cause, and shows the evidence in the lab's records.",
+            why="Run this line to see the cause, along with the evidence that the lab recorded.",
         )
         self.cause = ""
         self._lab: Lab | None = None
@@ -54,8 +56,8 @@ class Incident(Exercise):
         self.cause, self._lab = "", lab
         chosen = cause or random.choice(list(CAUSES))
         lab.begin()
-        graveyard = lab.queue("graveyard")
-        dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": graveyard}
+        failed = lab.queue("failed")
+        dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": failed}
         orders = lab.queue("orders", arguments=dead)
         ada: dict[str, Any] = {"names": ["Ada"], "loads": False, "dead_letters": True, "handlers": _HANDLERS}
         ben = {**ada, "names": ["Ben"]}
@@ -76,14 +78,15 @@ class Incident(Exercise):
             for worker in lab.active:
                 worker.crash()
         self.cause = chosen
-        lab.wait(lambda: self._evidence()[0], f"the incident to begin: {CAUSES[chosen]}", BREAK_TIMEOUT)
-        print(f"The system runs, and something is wrong. Its queues are {orders} and {graveyard}.")
+        lab.wait(lambda: self._evidence()[0], "the incident to begin", BREAK_TIMEOUT)
+        print(f"The system is running, but something is wrong. Its queues are {orders!r} and {failed!r}.")
 
     def reveal(self) -> None:
         """Print the cause, with its evidence."""
-        print(
-            f"{self.cause}: {CAUSES[self.cause]}. {self._evidence()[1]}" if self.cause else "Start it first."
-        )
+        if self.cause:
+            print(f"The answer is {self.cause}: {CAUSES[self.cause]}. {self._evidence()[1]}")
+        else:
+            print("Start the incident first.")
 
     def _evidence(self) -> tuple[bool, str]:
         """Return if the lab's records show the cause, and a sentence about it."""
@@ -92,26 +95,30 @@ class Incident(Exercise):
         seen, counts = Counter(event.kind for event in ledger.events()), ledger.counts()
         forgotten, dead, again = len(ledger.finished_by("Ben")), seen[Kind.DEAD_LETTERED], seen[Kind.REQUEUED]
         shown, sentence = {
-            "a": (seen[Kind.CRASHED] == 2, f"Both workers crashed; {counts.waiting} tasks wait."),
-            "b": (forgotten > 2, f"Ben had finished {forgotten} tasks and acknowledged none."),
-            "c": (again > 2, f"One task was requeued {again} times."),
-            "d": (dead > 2, f"{dead} tasks were dead-lettered."),
-            "e": (True, f"{seen[Kind.PUBLISHED]} tasks were published, and none was ever delivered."),
+            "a": (
+                seen[Kind.CRASHED] == 2,
+                f"both workers crashed, leaving {plural(counts.waiting, 'task')} in the queue",
+            ),
+            "b": (forgotten > 2, f"Ben finished {forgotten} tasks without acknowledging any"),
+            "c": (again > 2, f"one task was requeued {again} times"),
+            "d": (dead > 2, f"{dead} tasks were dead-lettered"),
+            "e": (True, f"{seen[Kind.PUBLISHED]} tasks were published, but none was ever delivered"),
             "f": (
                 counts.waiting > BACKLOG,
-                f"A task comes every {JOB_INTERVAL:g} s, and Ada needs a second for it.",
+                f"a task arrives every {JOB_INTERVAL:g} s, but Ada takes a full second to process each one",
             ),
         }[self.cause]
-        return shown and seen[Kind.PUBLISHED] > 2, f"The ledger: {sentence}"
+        return shown and seen[Kind.PUBLISHED] > 2, f"The lab's records show that {sentence}."
 
     def _judge(self, answer: object) -> str:
         if not self.cause:
             raise NotAttempted("Start the incident first.")
         letter = str(answer).strip().lower()
         if letter not in CAUSES:
-            raise Wrong(f"Answer with one of the letters {', '.join(CAUSES)}.")
+            raise Wrong(f"Answer with one of the letters {listed(list(CAUSES), 'or')}.")
         if letter != self.cause:
             raise Wrong(
-                f"Not that: {CAUSES[letter]}. What did you see, and what would you see if that was the cause?"
+                f"You answered that {CAUSES[letter]}. What would the metrics show in that case, and what do they actually"
+                " show?"
             )
         return f"{CAUSES[letter][:1].upper()}{CAUSES[letter][1:]}. {self._evidence()[1]}"

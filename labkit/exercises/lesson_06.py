@@ -206,7 +206,7 @@ def put_policy(lab: Lab, queue: str, policy: Mapping[str, Any]) -> str:
         lab.management.put(path, policy)
     except AccessRefusedError:
         print(
-            "Setting a policy needs the policymaker tag, so the lab recreates the queue with arguments instead."
+            "Setting a policy requires the policymaker tag, so the lab recreates the queue with arguments instead."
         )
         arguments = {f"x-{key}": value for key, value in policy["definition"].items()}
         return lab.queue(queue, arguments=arguments)
@@ -217,7 +217,7 @@ def put_policy(lab: Lab, queue: str, policy: Mapping[str, Any]) -> str:
 
 def first_death(lab: Lab, dead: str) -> dict[str, object]:
     """Return why the message in the queue ``dead`` was last dead-lettered: the first entry of its header x-death."""
-    lab.wait(lambda: lab.depth(dead)[0] > 0, "the dead letter")
+    lab.wait(lambda: lab.depth(dead)[0] > 0, "the message to be dead-lettered")
     with lab.channel() as channel:
         properties: Any = channel.basic_get(dead, auto_ack=True)[1]
     death = properties.headers["x-death"][0]
@@ -285,7 +285,7 @@ def declare(answer: Function) -> str:
         failed = trial.unique_name("failed")
         trial.call(trial.channel(), queue, failed)
         declared = {event.queue: event.settings for event in trial.wire.all(amqp_events.QueueDeclared)}
-        expect(queue in declared, "Declare the queue whose name is in the parameter queue.")
+        expect(queue in declared, "Declare the main queue, using the name in the parameter queue.")
         trial.publish(queue, [b"invoice 1"])
         deliveries = _reject_until_gone(trial.channel(), queue)
         _expect_dead_lettering(declared[queue].arguments, failed)
@@ -399,7 +399,7 @@ def give_up(answer: Function) -> str:
     # The worker crashes after its first attempt at the hopeless email, as it starts the flaky one.
     hopeless = b"email 2"
     flaky = b"email 3"
-    error = ConnectionError("the mail server isn't responding")
+    error = ConnectionError("the email server isn't responding")
     errors = {hopeless: (error, ALWAYS), flaky: (error, 3)}
     emails = [b"email 1", hopeless, flaky]
     report = try_worker(worker, emails, crash_at="work", errors=errors, queues=["wait", "parked"])
@@ -412,7 +412,7 @@ def give_up(answer: Function) -> str:
     )
     expect(
         tries == 3,
-        f"Email 2 was tried {plural(tries, 'time')} instead of 3. (Your worker was restarted after the first.)",
+        f"Email 2 was tried {plural(tries, 'time')} instead of 3. (The checker restarted your worker after one attempt.)",
     )
     report.expect_nothing_left()
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
@@ -448,12 +448,12 @@ def read(answer: Mapping[str, object]) -> str:
     )
     expect(
         answer["attempts"] == 3,
-        "Attempts: count the lines where a worker starts the task. A delivery alone isn't an attempt.",
+        "To get the attempts, count the lines where a worker starts the task. A delivery by itself doesn't count.",
     )
     expect(
         isinstance(wait, int | float) and 0.9 <= wait <= 1.6,
-        "For the longest wait, find the largest + between a move to a delay queue and the next delivery.",
+        "For the longest wait, look in the + column for the longest time from a delay queue to the next delivery.",
     )
-    expect(now in ("parked", "dead-lettered"), "Now: what does the last line say about the task?")
+    expect(now in ("parked", "dead-lettered"), "Where is the task now? Look at the last line.")
     expect(kind in ("temporary", "passing"), "A task with a permanent error isn't retried. Was this one?")
-    return "The worker tried three times, doubling the delay, then parked the task. The error outlasted the retries."
+    return "The error outlasted all three attempts, even though the delay doubled, so the worker parked the task."

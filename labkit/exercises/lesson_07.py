@@ -25,7 +25,7 @@ from labkit.lesson import card, html_lines
 from labkit.lesson.asking import ask
 from labkit.log import ignoring
 from labkit.waiting import becomes_true
-from labkit.words import natural
+from labkit.words import brief, listed, natural, plural
 
 texts = Texts("lesson_07")
 before, pager = texts.questions("before", "pager")
@@ -106,44 +106,48 @@ def deliver(answer: Function) -> str:
     if isinstance(left, list | tuple | set):  # the pairs that it got are as good as their orders
         left = [each[1] if each in orders else each for each in left]
     if not isinstance(left, list) or any(order not in bodies for order in left):
-        raise Wrong(f"Return a list of the orders that are in no queue; this is {left!r}.")
+        raise Wrong(
+            f"Return a list of the orders that didn't reach a queue. Your function returned {brief(left)}."
+        )
     stored = Counter(body for _, body in found)
     gone = {*bodies} - {*stored}
     possible = _names(gone - typo - {*for_full[1:]})
     expect(
         not possible,
-        f"{possible} could have been stored, and was not. What does your program do after the first error?",
+        f"RabbitMQ had room for {possible}, which never arrived. Does your function keep going after the first error?",
     )
     missed = gone - {*left}
-    why = "No such queue" if missed & typo else f"The queue had room for one, {for_full[0].decode()}"
+    why = f"The queue only had room for {for_full[0].decode()}. How does RabbitMQ tell you that a queue is full?"
+    if missed & typo:
+        why = "How does RabbitMQ tell you that a queue doesn't exist?"
     expect(
         not missed,
-        f"Neither in a queue nor in your list: {_names(missed)}. {why}: who tells you? A returned message has a"
-        " confirm, too, which must not be taken for that of the next order.",
+        f"Your list is missing {_names(missed)}, which never reached a queue. {why} Keep in mind that a returned"
+        " message is confirmed too, so don't mistake that confirm for the next order's.",
     )
     wrongly = _names({*left} - gone)
     expect(
         not wrongly,
-        f"{wrongly} is in a queue, but also in your list. If you think that it is lost, you send it twice.",
+        f"Your list includes {wrongly}, which did reach a queue. Republishing a stored order creates a duplicate.",
     )
     twice = _names(body for body, count in stored.items() if count > 1)
-    expect(not twice, f"{twice} is in the queue twice.")
+    expect(not twice, f"Your function published {twice} more than once.")
     expect(
         {properties.delivery_mode for properties, _ in found} == {2},
-        "Your list is right. But a restart of RabbitMQ would drop messages that are not persistent.",
+        "Your list is correct, but the messages aren't persistent, so they would be lost if RabbitMQ restarted.",
     )
-    return f"{len(stored)} orders are in their queues, and your program knows the other {len(left)}."
+    return f"{len(stored)} orders reached their queues, and your function reported the other {len(left)} as lost."
 
 
 def _names(bodies: Iterable[bytes]) -> str:
-    """Return the bodies for a sentence: "order 1, order 2"."""
-    return ", ".join(sorted(body.decode() for body in bodies))
+    """Return the bodies for a sentence: "order 1 and order 2"."""
+    return listed(sorted(body.decode() for body in bodies))
 
 
 @texts.exercise
 def next_step(answer: Mapping[str, object]) -> str:
     steps = {  # by answer: the right letter, and why
-        "Basic.Ack": ("a", "Nothing was returned, and RabbitMQ has confirmed: the order is in its queue."),
+        "Basic.Ack": ("a", "RabbitMQ confirmed the order without returning it, so it's safely in its queue."),
         "Basic.Nack": (
             "c",
             "The queue is full or its node is down. If you retry immediately, RabbitMQ will refuse it again.",
@@ -154,34 +158,38 @@ def next_step(answer: Mapping[str, object]) -> str:
         ),
         "no answer": (
             "b",
-            "The order is in doubt: perhaps it is in the queue. The same id lets the worker notice that.",
+            "The order is in doubt, so it may or may not be in the queue. Reusing its ID lets the worker spot a duplicate.",
         ),
     }
-    form = f"Keep the four answers of RabbitMQ, and give each a letter; this is {answer!r}."
+    form = f"Keep the dictionary's four keys, and fill in a letter for each. You passed {brief(answer)}."
     expect(isinstance(answer, Mapping) and answer.keys() >= steps.keys(), form)
     for event, (letter, why) in steps.items():
         found = str(answer[event]).strip().lower()
-        expect(found in {*"abcd"}, f"After {event!r}: choose a letter from a to d, not {answer[event]!r}.")
-        expect(found == letter, f"After {event!r}, not {found}. {why}")
-    return "Only a confirm without a return means that the order is safe. In every other case, keep it."
+        expect(found in {*"abcd"}, f"For {event!r}, choose a letter from a to d, not {answer[event]!r}.")
+        expect(found == letter, f"For {event!r}, {found} isn't the right step. {why}")
+    return "Only a confirm without a return means that the order is safe. In every other case, hold on to it."
 
 
 # How many were published; the frames that arrived before the connection was lost (what, tag, multiple); a hint.
 _CASES: list[tuple[int, list[tuple[str, int, bool]], str]] = [
-    (3, [("ack", 1, False), ("ack", 2, False), ("ack", 3, False)], "All three were confirmed"),
+    (
+        3,
+        [("ack", 1, False), ("ack", 2, False), ("ack", 3, False)],
+        "An ack confirms the message with that tag",
+    ),
     (
         6,
         [("ack", 4, True), ("ack", 6, False)],
-        "With multiple=True a frame speaks of all up to its tag, without it of that tag alone",
+        "A frame with multiple=True covers every tag up to its own, and any other frame covers only its own tag",
     ),
-    (5, [("ack", 2, False), ("ack", 1, False)], "Confirms may come out of order: 2 before 1"),
+    (5, [("ack", 2, False), ("ack", 1, False)], "Confirms can arrive out of order, such as 2 before 1"),
     (
         5,
         [("ack", 2, True), ("nack", 4, True)],
-        "A nack has multiple, too. It is about the tags that are still open",
+        "A nack can have multiple=True too. It then covers only the tags that are still in doubt",
     ),
     (4, [("nack", 2, False), ("ack", 3, True)], "A refused tag stays refused"),
-    (3, [], "No frame at all"),
+    (3, [], "If no frame arrives, every message is in doubt"),
 ]
 
 
@@ -192,13 +200,15 @@ def settle(answer: Function) -> str:
         try:
             doubt, refused = (set(each) for each in found)
         except (TypeError, ValueError):
-            raise Wrong(f"Return two sets, in_doubt and refused; this is {found!r}.") from None
+            raise Wrong(
+                f"Return two sets, in_doubt and refused. Your function returned {brief(found)}."
+            ) from None
         expect(
             (doubt, refused) == _expected_sets(count, frames),
-            f"{count} published, and these frames: {frames or 'none'}. You say in doubt {_in_order(doubt)}, refused"
-            f" {_in_order(refused)}; that is not right. {hint}.",
+            f"settle({count}, {frames}) reported {_in_order(doubt)} as in doubt and {_in_order(refused)} as refused,"
+            f" which isn't correct. {hint}.",
         )
-    return "Publish again what is in doubt, with the same id. For refused messages you have to decide what to do."
+    return "Republish the messages that are in doubt, with the same IDs. What to do with the refused ones is up to you."
 
 
 def _in_order(tags: Iterable[object]) -> list[object]:
@@ -233,9 +243,9 @@ def alarmed(lab: Lab, publish: Callable[[], object], queue: str) -> tuple[str, i
 def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
     """Show a button that does the same and shows the result. Nothing happens unless it is clicked."""
     if can_alarm(lab.broker):
-        text = "The lab raises the alarm with rabbitmqctl while your program publishes. After a few seconds it is over."
+        text = "The lab uses rabbitmqctl to raise the alarm while your program publishes, and clears it a few seconds later."
     else:
-        text = "This RabbitMQ does not belong to the lab, so there is no alarm here: it would block all producers."
+        text = "The button is disabled because this broker isn't the lab's own, and an alarm would block all its producers."
 
     def widgets() -> list[Any]:
         import ipywidgets
@@ -247,10 +257,13 @@ def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
 
         def clicked(_: object) -> None:
             button.disabled = True
-            said.value = card("neutral", "", "The alarm is being raised. This takes up to half a minute.")
+            said.value = card("neutral", "", "Raising the alarm. This can take up to half a minute.")
             try:
                 result, during, after = alarmed(lab, publish, queue)
-                text = f"Your program: {result}.\nIn the queue during the alarm: {during}; after it: {after}."
+                text = (
+                    f"The shop's result: {result}.\nThe queue held {plural(during, 'message')} during the alarm,"
+                    f" and {after} after it cleared."
+                )
                 said.value = card("neutral", "", html_lines(text))
             except LabError as error:
                 said.value = card("wrong", "", html.escape(str(error)))
@@ -260,4 +273,4 @@ def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
         button.on_click(clicked)
         return [button, said]
 
-    ask(card("question", "A memory alarm, on your own RabbitMQ", html_lines(text)), text, widgets)
+    ask(card("question", "Trigger a memory alarm", html_lines(text)), text, widgets)

@@ -1,4 +1,4 @@
-"""Lesson 08, observability: three systems to look at, an alert to repair, and how long tasks waited."""
+"""Lesson 08, observability: three systems to look at, an alert to fix, and how long tasks waited."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.results.run import Run
 from labkit.tasks.handlers import HANDLERS
+from labkit.words import plural
 
 __all__ = ["Figures", "failures", "metrics_table", "prometheus", "watch"]  # the notebook finds them here
 
@@ -37,14 +38,16 @@ def three(lab: Lab) -> tuple[str, str, str]:
     Return the names of their queues, in this order. They run until the experiment ends.
     """
     lab.begin()
-    mails, parcels, reports = lab.queue("mails"), lab.queue("parcels"), lab.queue("reports")
-    lab.workers(1, mails, names=["Ada"], ack="forgotten", loads=False)
+    emails = lab.queue("emails")
+    parcels = lab.queue("parcels")
+    reports = lab.queue("reports")
+    lab.workers(1, emails, names=["Ada"], ack="forgotten", loads=False)
     handlers = {**HANDLERS, "dance": always_fail}
     lab.workers(1, parcels, names=["Ben"], on_error="requeue", handlers=handlers, loads=False)
     lab.publish(parcels, [BROKEN])
-    for queue in (mails, reports):
+    for queue in (emails, reports):
         lab.publish(queue, tasks.equal(5))
-    return mails, parcels, reports
+    return emails, parcels, reports
 
 
 # ---------------------------------------------------------------- an alert that never fires
@@ -67,7 +70,7 @@ _SITUATIONS = {
 def _measured() -> dict[str, tuple[Snapshot, Snapshot]]:
     """Return two snapshots of each situation, a quarter of a second apart, from the real broker."""
     found = {}
-    with Lab("08-check", progress=False, say=lambda *_: None) as lab:
+    with Lab("08-check", progress=False, on_progress=lambda *_: None) as lab:
         for name, (ack, count, shows) in _SITUATIONS.items():
             queue = lab.queue("alarm")
             with lab.channel() as channel:
@@ -107,27 +110,27 @@ def alarm(answer: Function) -> str:
     for name, (earlier, now) in _measured().items():
         result = call_function(answer, earlier, now)
         if result is None:
-            raise Wrong("It returns None. Return True if the alert is to be raised.")
+            raise Wrong("Your function returned None. Return True to raise the alert, and False otherwise.")
         raised[name] = bool(result)
     works, forgets = _measured()["works"], _measured()["forgets"]
     if not raised["forgets"]:
         raise Wrong(
-            f"Your alert should have been raised, and it was silent: a worker held {forgets[1].unacknowledged} tasks,"
-            f" and acknowledged none. The queue's counter of acknowledgements was {forgets[0].acknowledged:,} before"
-            f" and is {forgets[1].acknowledged:,} now; ready was {forgets[1].ready}."
+            f"Your alert stayed silent while a worker was holding {plural(forgets[1].unacknowledged, 'task')} without"
+            f" acknowledging any. In that situation, before.acknowledged was {forgets[0].acknowledged:,},"
+            f" now.acknowledged was {forgets[1].acknowledged:,}, and now.ready was {forgets[1].ready}."
         )
     if raised["works"]:
         raise Wrong(
-            f"It wakes people for a worker that is well: it acknowledged {_acknowledged(*works)} tasks between the two"
-            " snapshots."
+            "Your alert fires for a healthy worker, which acknowledged"
+            f" {plural(_acknowledged(*works), 'task')} between the two snapshots."
         )
     expect(
         not raised["idle"],
-        "It wakes people when there is nothing to do: no worker has a message, so none can acknowledge one.",
+        "Your alert fires when the queue is idle. A worker that isn't holding any messages has nothing to acknowledge.",
     )
     return (
-        "Your alert is raised when a worker forgets to acknowledge. It is silent when one works, and when there is"
-        " no task."
+        "Your alert fires when a worker forgets to acknowledge, and stays silent when the worker is healthy or the"
+        " queue is idle."
     )
 
 

@@ -19,6 +19,7 @@ from labkit.exercises.outages import watching_for_outage
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
 from labkit.setup.ports import LOOPBACK
+from labkit.words import brief
 
 texts = Texts("lesson_09")
 before, pager = texts.questions("before", "pager")
@@ -33,7 +34,7 @@ def node_of(lab: Lab, client: str) -> str:
     def nodes() -> list[str]:
         return [each.node for each in lab.management.connections() if each.user_provided_name == client]
 
-    lab.wait(nodes, f"the connection of {client} in the management API")
+    lab.wait(nodes, f"the management API to list the connection {client!r}")
     return nodes()[0]
 
 
@@ -79,10 +80,10 @@ def members(lab: Lab, queue: str) -> None:
     replicas = f"queues/quorum/{vhost}/{name}/replicas"
     lab.management.delete(f"{replicas}/delete", {"node": follower})
     lab.wait(lambda: len(lab.management.queue(queue).members) == 2, "two replicas")
-    print("two replicas:  ", *lab.management.queue(queue).members)
+    print("After removing a replica:", *lab.management.queue(queue).members)
     lab.management.post(f"{replicas}/add", {"node": follower})
     lab.wait(lambda: len(lab.management.queue(queue).members) == 3, "three replicas")
-    print("three replicas:", *lab.management.queue(queue).members)
+    print("After adding it back:    ", *lab.management.queue(queue).members)
 
 
 def drain(lab: Lab, node: str) -> None:
@@ -117,15 +118,15 @@ def partition(lab: Lab, queue: str) -> None:
     lab.wait(lambda: all(producer.published > 20 for producer in producers.values()), "the first confirms")
     with cut_off(lab.broker, alone):
         # A message may still be confirmed if another node had stored it before the cut: hence the first second.
-        for moment, seconds in (("one second after the cut", 1), ("five seconds later", 5)):
+        for moment, seconds in (("One second into the partition", 1), ("Five seconds later", 5)):
             time.sleep(seconds)
-            found = {node: producer.published for node, producer in producers.items()}
             print(
-                f"{moment}: confirmed through {alone}, which is alone: {found[alone]}; through {other}: {found[other]}"
+                f"{moment}, the isolated node {alone} had confirmed {producers[alone].published} messages,"
+                f" and node {other} had confirmed {producers[other].published}."
             )
     for producer in producers.values():
         producer.wait(120)
-    print("The nodes are connected again: all messages are confirmed.")
+    print("After the partition healed, every message was confirmed.")
     lab.begin()
 
 
@@ -136,21 +137,20 @@ def partition(lab: Lab, queue: str) -> None:
 def may_die(answer: object) -> str:
     for members, count in expect_numbers(answer, 2, 3, 4, 5).items():
         left = members - count
-        expect(0 <= count <= members, f"{members}: of {members}, {count} cannot die.")
+        expect(0 <= count <= members, f"With {members} nodes, the answer must be between 0 and {members}.")
         expect(
             2 * left != members,
-            f"{members}: then {left} of {members} are left. That is half of them, and more than half are needed.",
+            f"Losing {count} of {members} nodes leaves exactly half, but a majority is more than half.",
         )
         expect(
-            2 * left >= members, f"{members}: then {left} of {members} are left. Can they outvote the others?"
+            2 * left >= members,
+            f"Losing {count} of {members} nodes leaves {left or 'none'}. Is that still a majority?",
         )
         expect(
             2 * (left - 1) <= members,
-            f"{members}: one more may die: {left - 1} of {members} would still be most of them.",
+            f"With {members} nodes, you can afford to lose more, because {left - 1} of {members} is still a majority.",
         )
-    return (
-        "A fourth replica costs more and adds no safety. That is why queues have an odd number of replicas."
-    )
+    return "A fourth replica adds cost but no fault tolerance, which is why queues use an odd number of replicas."
 
 
 # ---------------------------------------------------------------- reach
@@ -166,7 +166,8 @@ def reach(answer: Function) -> str:
             found = call_function(answer, list(nodes), timeout=15)
             if not isinstance(found, pika.BlockingConnection | pika.Connection) or not found.is_open:
                 raise Wrong(
-                    f"With the running node in place {where} of 3 it returned {found!r}, which is no open connection."
+                    f"When node {where} of 3 was the only one running, your function returned {brief(found)} instead"
+                    " of an open connection."
                 )
             found.close()
         try:
@@ -174,9 +175,10 @@ def reach(answer: Function) -> str:
         except Wrong as error:
             expect(
                 isinstance(error.__cause__, pika.exceptions.AMQPConnectionError),
-                f"No node is running, and the error should be pika's own AMQPConnectionError. {error}",
+                f"When every node is down, your function should raise pika's AMQPConnectionError. {error}",
             )
-            return "It finds the node that is running, and raises an error if there is none."
+            return "Your function connects to whichever node is running, and raises an error if they're all down."
     raise Wrong(
-        f"No node is running, and it returned {found!r}. Its caller would think that it is connected."
+        f"When every node was down, your function returned {brief(found)} instead of raising an error. Its caller"
+        " would think it was connected."
     )

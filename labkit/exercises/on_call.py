@@ -20,15 +20,15 @@ from labkit.ledger import Kind
 from labkit.lesson import card
 from labkit.lesson.management_page import page
 from labkit.notebook import show
-from labkit.words import listed, plural, seconds
+from labkit.words import duration, listed, plural, seconds
 
 FOLDER = Path("on_call")  # with the programs, beside the notebook
 BUG_TIMEOUT = 60.0  # seconds until the effect of the bug must show
-ENOUGH = 50  # mails by which a fixed system is checked: ten seconds
-ANSWER_TIMEOUT = 6.0  # seconds after the last mail in which all must be acknowledged or rejected
-MAX_MAIL_SECONDS = 2.0  # from publishing to the answer; a mail with an attachment takes 0.5
+ENOUGH = 50  # emails by which a fixed system is checked: ten seconds
+ANSWER_TIMEOUT = 6.0  # seconds after the last email in which all must be acknowledged or rejected
+MAX_EMAIL_SECONDS = 2.0  # from publishing to the answer; an email with an attachment takes 0.5
 
-WORKER = '''"""python worker.py NAME QUEUE: sends mails. Two of these run."""
+WORKER = '''"""python worker.py NAME QUEUE: send emails. Two copies of this program run at once."""
 import os
 import sys
 import time
@@ -40,15 +40,15 @@ parameters = pika.URLParameters(os.environ["AMQP_URL"])
 parameters.client_properties = {"connection_name": name}
 
 
-def do(body):
+def send_email(body):
     if b"nobody" in body:
-        raise ValueError("this mail has no address")
+        raise ValueError("this email has no recipient")
     time.sleep(body.count(b".") / 10)
 
 
 def work(channel, method, properties, body):
     try:
-        do(body)
+        send_email(body)
     except ValueError as error:
         print("rejected", body, repr(error))
         channel.basic_reject(method.delivery_tag, requeue=False)
@@ -63,7 +63,7 @@ channel.basic_consume(queue, work)
 while channel.is_open:
     time.sleep(1)
 '''
-PRODUCER = '''"""python producer.py QUEUE: the shop's mails, five a second. Every second one has an attachment."""
+PRODUCER = '''"""python producer.py QUEUE: publish five emails per second, every other one with an attachment."""
 import os
 import sys
 import time
@@ -71,22 +71,24 @@ from queue import SimpleQueue
 
 import pika
 
-queue, number = sys.argv[1], 1
+queue = sys.argv[1]
+number = 1
 parameters = pika.URLParameters(os.environ["AMQP_URL"])
 parameters.client_properties = {"connection_name": "shop"}
-channel, answers = pika.Connection(parameters).channel(), SimpleQueue()
+channel = pika.Connection(parameters).channel()
+answers = SimpleQueue()
 channel.confirm_delivery(lambda frame: answers.put(frame.method.NAME))
 channel.add_on_return_callback(lambda *_: answers.put("no such queue"))
 while True:
-    mail = f"mail {number} to {'nobody' if number % 9 == 0 else 'ada'} ."
+    email = f"email {number} to {'nobody' if number % 9 == 0 else 'ada'} ."
     if number % 2 == 0:
-        mail += "...."
-    about = pika.BasicProperties(delivery_mode=2, message_id=str(number))
-    channel.basic_publish("", queue, mail, about, mandatory=True)
+        email += "...."
+    properties = pika.BasicProperties(delivery_mode=2, message_id=str(number))
+    channel.basic_publish("", queue, email, properties, mandatory=True)
     answer = answers.get(timeout=30)  # seconds
     if answer != "Basic.Ack":
         sys.exit(answer)
-    print("published", mail)
+    print("published", email)
     number += 1
     time.sleep(0.2)  # seconds
 '''
@@ -112,56 +114,66 @@ class InjectedBug:
 
 
 CAUSES = {
-    "round and round": InjectedBug(
-        call="“Mails come later and later, and then none at all.”",
+    "requeue loop": InjectedBug(
+        call="“Emails kept arriving later and later, and now they've stopped altogether.”",
         file="worker.py",
         right="requeue=False",
         wrong="requeue=True",
         shows=lambda incident: incident.seen(Kind.REQUEUED) > 20,
-        hint="Which mails do the workers print again and again? How do they answer the broker?",
-        why="Mails that cannot be sent were requeued, redelivered at once, and kept both workers busy (lesson 06)."
-        " The alert for it is RedeliveryLoop.",
+        hint="Which emails keep showing up in the workers' logs? What do the workers tell RabbitMQ to do with them?",
+        why="Emails that could never be sent were requeued and immediately redelivered, which kept both workers busy"
+        " (lesson 06). The RedeliveryLoop alert would have caught this.",
     ),
-    "no answer": InjectedBug(
-        call="“No mail goes out. After a restart it works, for some seconds.”",
+    "missing reject": InjectedBug(
+        call="“No emails are going out. Restarting the workers helps, but only for a few seconds.”",
         file="worker.py",
         right="        channel.basic_reject(method.delivery_tag, requeue=False)\n",
         wrong="",
         shows=lambda incident: incident.lab.ledger.counts().waiting > 10,
-        hint="Each worker holds one mail, and does nothing. What did it print last?",
-        why="For a mail without an address the worker sent no answer, neither ack nor reject. With prefetch_count=1 the"
-        " broker then sends it no other mail (lesson 03). The alert for it is NothingAcknowledged.",
+        hint="Each worker is holding one email and sitting idle. What was the last thing it printed?",
+        why="When an email had no recipient, the worker neither acknowledged nor rejected it. With prefetch_count=1,"
+        " RabbitMQ then stopped delivering to that worker (lesson 03). The NothingAcknowledged alert would have"
+        " caught this.",
     ),
-    "the pill": InjectedBug(
-        call="“No mail goes out. I have started the workers three times, and each time they ended again.”",
+    "double ack": InjectedBug(
+        call="“No emails are going out. I've restarted the workers three times, and they keep exiting.”",
         file="worker.py",
         right="        return\n",
         wrong="",
         shows=lambda incident: all(worker.exit_code is not None for worker in incident.workers),
-        hint="There are no consumers. What did the workers print last? How often did they answer the broker?",
-        why="After a mail without an address the worker went on, and sent a second answer for it. RabbitMQ closes the"
-        " channel then, and the worker ended (lesson 03b). The alert for it is NobodyConsumes.",
+        hint="The queue has no consumers. What did the workers print last? How many times did they ack or reject that"
+        " email?",
+        why="After rejecting an email with no recipient, the worker went on to acknowledge it as well. RabbitMQ"
+        " responded by closing the channel, and the worker exited (lesson 03b). The NobodyConsumes alert would have"
+        " caught this.",
     ),
-    "another name": InjectedBug(
-        call="“Nobody gets a mail. There is no error anywhere, and the queue is empty.”",
+    "wrong queue name": InjectedBug(
+        call="“Nobody is getting any emails. There are no errors anywhere, and the queue is empty.”",
         file="producer.py",
-        right='channel.basic_publish("", queue, mail, about, mandatory=True)',
-        wrong='channel.basic_publish("", queue + "s", mail, about)',
+        right='channel.basic_publish("", queue, email, properties, mandatory=True)',
+        wrong='channel.basic_publish("", queue + "s", email, properties)',
         shows=lambda incident: len(incident.published()) > 10,
-        hint="The shop prints that it publishes, but no mail is delivered. Where do its mails go?",
-        why="The mails went to a queue that does not exist. Without mandatory=True that is not an error, not even with"
-        " confirms (lesson 07). The alert for it is Unroutable.",
+        hint="The shop says it's publishing, but nothing is being delivered. Where are its emails going?",
+        why="The emails were published to a queue that doesn't exist. Without mandatory=True, that isn't an error,"
+        " even with confirms (lesson 07). The Unroutable alert would have caught this.",
     ),
-    "one has it all": InjectedBug(
-        call="“Some mails arrive at once, others take minutes. Two workers should be enough!”",
+    "no prefetch limit": InjectedBug(
+        call="“Some emails arrive right away, but others take minutes. Two workers should be enough!”",
         file="worker.py",
         right="channel.basic_qos(prefetch_count=1)\n",
         wrong="",
         shows=lambda incident: incident.lab.ledger.counts().in_flight > 8,
-        hint="Compare how many mails the two workers hold. Why does the other one not help?",
-        why="Without a prefetch count the broker sends the mails to the workers in turn, and all mails with attachments"
+        hint="Compare how many emails each worker is holding. Why isn't the idle worker helping out?",
+        why="Without a prefetch limit, RabbitMQ delivered the emails round-robin, so every email with an attachment"
         " went to the same worker (lesson 05).",
     ),
+}
+EARLIER_CAUSES = {
+    "round and round": "requeue loop",
+    "no answer": "missing reject",
+    "the pill": "double ack",
+    "another name": "wrong queue name",
+    "one has it all": "no prefetch limit",
 }
 
 
@@ -175,7 +187,8 @@ class OnCallIncident(Exercise):
             "On call",
             self._judge,
             hints=[
-                "On the queue's page: does Ready grow, does Unacked grow, or neither? How many consumers are there?",
+                "Open the queue's page in the management UI. Is Ready growing, is Unacked growing, or neither? How many"
+                " consumers are there?",
                 cause.hint,
                 f"One line of {cause.file} is wrong or missing.",
             ],
@@ -184,9 +197,9 @@ class OnCallIncident(Exercise):
         )
         self.lab, self.cause = lab, cause
         lab.begin()
-        refused = lab.queue("refused")
-        dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": refused}
-        self.queue = lab.queue("mails", arguments=dead)
+        failed = lab.queue("failed")
+        dead = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": failed}
+        self.queue = lab.queue("emails", arguments=dead)
         if not lab.taps:
             lab.tap()
         FOLDER.mkdir(exist_ok=True)
@@ -195,7 +208,7 @@ class OnCallIncident(Exercise):
         self.workers: list[Program] = []
         self._begin()
         self._began = time.monotonic()
-        lab.wait(lambda: cause.shows(self), "the effect of the bug", BUG_TIMEOUT)
+        lab.wait(lambda: cause.shows(self), "the bug to take effect", BUG_TIMEOUT)
 
     def _begin(self) -> None:
         queue = self.queue
@@ -227,50 +240,55 @@ class OnCallIncident(Exercise):
             for name, text in self.cause.broken().items()
         ):
             raise NotAttempted(
-                f"Both programs in the folder {folder} are as they were. Fix one of them, and check again."
+                f"You haven't changed either program in the {folder} folder yet. Fix the bug, then run this cell again."
             )
         down = time.monotonic() - self._began
         print("Your programs are running. This takes ten seconds.")
         self.lab.begin()
-        self.lab.wait(lambda: self.lab.depth(self.queue)[1] == 0, "the end of the old workers")
+        self.lab.wait(lambda: self.lab.depth(self.queue)[1] == 0, "the old workers to exit")
         with self.lab.channel() as channel:
             channel.queue_purge(self.queue)
         with watching_for_outage(self.lab.broker.parameters("check of an exercise")):
             try:
                 self._begin()
-                self.lab.wait(lambda: len(self.published()) >= ENOUGH, f"{ENOUGH} mails", ENOUGH)
+                self.lab.wait(lambda: len(self.published()) >= ENOUGH, f"{ENOUGH} emails", ENOUGH)
             except (ProgramError, WaitTimeoutError) as error:
                 raise Wrong(f"{error.what}\n{error.do}") from error
             verdict = self._check_system()
-        return f"{verdict}\n{self.cause.why}\nThe shop could not send its mails for {seconds(down)}."
+        return f"{verdict}\n{self.cause.why}\nThe incident lasted {duration(down)}."
 
     def _check_system(self) -> str:
         """Return a sentence about a system that works; raise Wrong for one that does not."""
-        ledger, mails = self.lab.ledger, set(self.published()[:ENOUGH])
+        ledger, emails = self.lab.ledger, set(self.published()[:ENOUGH])
         if unacknowledged := ledger.counts().handed_over:
             raise Wrong(
-                f"{plural(unacknowledged, 'mail')} went to workers that acknowledge nothing. What if one of them"
-                " crashes?"
+                f"Your workers received {plural(unacknowledged, 'email')} with automatic acknowledgement. What would"
+                " happen if a worker crashed?"
             )
         try:
-            self.lab.wait(lambda: mails <= self._answered().keys(), "all answers", ANSWER_TIMEOUT)
+            self.lab.wait(
+                lambda: emails <= self._answered().keys(), "every email to be handled", ANSWER_TIMEOUT
+            )
         except WaitTimeoutError:
-            left = len(mails - self._answered().keys())
-            raise Wrong(f"Of {len(mails)} mails {left} are not acknowledged or rejected yet.") from None
+            left = len(emails - self._answered().keys())
+            raise Wrong(
+                f"Your workers still haven't acknowledged or rejected {left} of the {len(emails)} emails."
+            ) from None
         began = {event.task_id: event.time for event in ledger.events([Kind.PUBLISHED])}
         answered = self._answered()
-        slowest = max(answered[mail] - began[mail] for mail in mails)
+        slowest = max(answered[email] - began[email] for email in emails)
         expect(
-            slowest <= MAX_MAIL_SECONDS, f"Every mail was answered, but one of them after {seconds(slowest)}."
+            slowest <= MAX_EMAIL_SECONDS,
+            f"Every email was handled, but the slowest one took {seconds(slowest)}. That's too long.",
         )
-        return f"{len(mails)} mails, and each was answered within {seconds(slowest)}."
+        return f"All {len(emails)} emails were handled, and none took longer than {seconds(slowest)}."
 
     def published(self) -> list[str]:
-        """Return the ids of the mails that the shop printed as published, oldest first."""
-        return re.findall(r"^published mail (\d+)", self.shop.output, re.M)
+        """Return the ids of the emails that the shop printed as published, oldest first."""
+        return re.findall(r"^published email (\d+)", self.shop.output, re.M)
 
     def _answered(self) -> dict[str, float]:
-        """Return when each mail was acknowledged or rejected, by its id."""
+        """Return when each email was acknowledged or rejected, by its id."""
         answers = self.lab.ledger.events([Kind.ACKNOWLEDGED, Kind.REJECTED, Kind.DEAD_LETTERED])
         return {event.task_id: event.time for event in answers if event.task_id}
 
@@ -280,11 +298,12 @@ def start(lab: Lab, cause: str = "") -> OnCallIncident:
 
     ``cause`` is one of ``CAUSES`` (default: at random); UsageError for another one.
     """
+    cause = EARLIER_CAUSES.get(cause, cause)
     if cause and cause not in CAUSES:
         raise checks.refused("cause", cause, f"Leave it out, or choose from {listed(list(CAUSES), 'or')}.")
     incident = OnCallIncident(lab, CAUSES[cause or random.choice(list(CAUSES))])
     title, address = page(lab, "queues", incident.queue)
-    link = f'<a href="{html.escape(address)}" target="_blank">Management page → {html.escape(title)}</a>'
-    text = f"{incident.cause.call}\nManagement page → {title}: {address}"
+    link = f'<a href="{html.escape(address)}" target="_blank">Management UI → {html.escape(title)}</a>'
+    text = f"{incident.cause.call}\nManagement UI → {title}: {address}"
     show(text, card("question", html.escape(incident.cause.call), link * bool(address)))
     return incident

@@ -20,7 +20,7 @@ def raise_after_outage(queues: TrialQueues) -> None:
     """Raise BrokerDownError if the check's own connection was lost. The learner's code has no access to that one."""
     if queues.was_disconnected():
         raise BrokerDownError(
-            "The connection to RabbitMQ was lost during the check, so your answer hasn't been marked.",
+            "The connection to RabbitMQ was lost during the check, so your answer hasn't been graded.",
             do="Run the cell again.",
         )
 

@@ -81,7 +81,7 @@ class Runner(threading.Thread):
             broker=lesson_lab.broker,
             seconds_per_dot=lesson_lab.seconds_per_dot,
             progress=False,
-            say=logger.debug,
+            on_progress=logger.debug,
         ) as lab:
             open_labs.discard(lab)  # only this thread may end its experiment or delete its queues
             self._lab = lab

@@ -22,7 +22,7 @@ def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, m
 
     # The work replaces the pause between the two readings, so the test doesn't depend on the machine's speed.
     monkeypatch.setattr(metrics_command, "time", SimpleNamespace(sleep=lambda seconds: process(3)))
-    with Lab("metrics", progress=False, say=lambda *_: None) as lab:
+    with Lab("metrics", progress=False, on_progress=lambda *_: None) as lab:
         queue = lab.queue("jobs")
         lab.workers(1, queue, names=["Ada"], prefetch=5)
         process(4)
@@ -38,7 +38,7 @@ def test_it_shows_queues_workers_and_counters_and_the_number_of_alerts(broker, m
 
 
 def test_ready_messages_without_a_consumer_are_an_alert(broker):
-    with Lab("metrics", progress=False, say=lambda *_: None) as lab:
+    with Lab("metrics", progress=False, on_progress=lambda *_: None) as lab:
         queue = lab.queue("jobs")
         lab.publish(queue, tasks.equal(3))
         answer = labkit("metrics", "--seconds", "0.5", "--url", lab.broker.amqp_url, **metrics_urls(broker))
@@ -103,7 +103,7 @@ def test_a_task_that_takes_ten_seconds_is_not_an_alert(holding, monkeypatch, cap
 def test_queues_in_use_come_first_and_the_others_show_which_lesson_has_them(broker, channel, new_queue):
     idle = new_queue("a-first-by-its-name")
     channel.queue_declare(idle, durable=True)
-    with Lab("metrics", progress=False, say=lambda *_: None) as lab:
+    with Lab("metrics", progress=False, on_progress=lambda *_: None) as lab:
         queue = lab.queue("jobs")
         lab.workers(1, queue, loads=False)
         answer = labkit("metrics", "--seconds", "0.5")

@@ -25,15 +25,15 @@ def write(name, text):
 
 # Changes that only hide the bug, by its cause, and why they are refused.
 HIDDEN = {
-    "one has it all": ([], "answered, but one of them after"),  # only a comment
-    "no answer": (
+    "no prefetch limit": ([], "handled, but the slowest one took"),  # only a comment
+    "missing reject": (
         [
             ("basic_consume(queue, work)", "basic_consume(queue, work, auto_ack=True)"),
             ("    channel.basic_ack(method.delivery_tag)\n", ""),
         ],
-        "workers that acknowledge nothing",
+        "with automatic acknowledgement",
     ),
-    "the pill": ([("import pika", "import pica")], "No module named 'pica'"),
+    "double ack": ([("import pika", "import pica")], "No module named 'pica'"),
 }
 
 
@@ -45,10 +45,10 @@ def with_the_bug_hidden(incident, changes):
     return text
 
 
-def with_longer_mails():
-    """Return a producer whose mails with attachments are soon too many for one worker, also on a busy machine."""
+def with_longer_emails():
+    """Return a producer whose emails with attachments are soon too many for one worker, also on a busy machine."""
     text = on_call.PRODUCER
-    for old, new in (('mail += "....', 'mail += "........'), ("time.sleep(0.2)", "time.sleep(0.3)")):
+    for old, new in (('email += "....', 'email += "........'), ("time.sleep(0.2)", "time.sleep(0.3)")):
         assert old in text
         text = text.replace(old, new)
     return text
@@ -56,9 +56,9 @@ def with_longer_mails():
 
 @pytest.mark.parametrize("cause", on_call.CAUSES)
 def test_an_incident_is_solved_by_fixing_its_bug_and_not_by_hiding_it(call, cause, monkeypatch):
-    monkeypatch.setattr(on_call, "ENOUGH", 24)  # mails, among them two that cannot be sent
-    if cause == "one has it all":
-        monkeypatch.setitem(on_call.PROGRAMS, "producer.py", with_longer_mails())
+    monkeypatch.setattr(on_call, "ENOUGH", 24)  # emails, among them two that cannot be sent
+    if cause == "no prefetch limit":
+        monkeypatch.setitem(on_call.PROGRAMS, "producer.py", with_longer_emails())
     incident = call(cause)
     assert incident.check().mark is Mark.NOT_ATTEMPTED
     if cause in HIDDEN:
@@ -80,10 +80,10 @@ def test_the_notebook_runs_and_does_not_show_the_answer(broker, tmp_path):
     client = NotebookClient(notebook, timeout=120, resources={"metadata": {"path": str(tmp_path)}})
     client.execute()
     seen = str([cell.get("outputs") for cell in notebook.cells if not cell.metadata.get("jupyter")])
-    assert "as they were" in seen
+    assert "haven't changed either program" in seen
     assert not any(cause.hint in seen or cause.why in seen for cause in on_call.CAUSES.values())
 
 
 def test_an_unknown_cause_is_refused(call):
-    with pytest.raises(UsageError, match="(?s)cause is 'printer'.*the pill"):
+    with pytest.raises(UsageError, match="(?s)cause is 'printer'.*double ack"):
         call("printer")

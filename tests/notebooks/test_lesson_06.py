@@ -25,7 +25,7 @@ LIMIT = '"x-delivery-limit": 4,'
         ({"channel.queue_declare(failed, durable=True)": ""}, "doesn't exist"),
         ({LIMIT: '"x-delivery-limit": 5,'}, "6 times instead of 5"),
         ({LIMIT: "", '"quorum"': '"classic"'}, "still being redelivered"),
-        ({"channel.queue_declare(queue, durable=True, arguments=arguments)": ""}, "Declare the queue"),
+        ({"channel.queue_declare(queue, durable=True, arguments=arguments)": ""}, "Declare the main queue"),
     ],
 )
 def test_a_queue_that_loses_invoices_or_retries_too_often_is_refused(changes, said, broker):
@@ -144,8 +144,8 @@ COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**heade
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({COUNT: 'headers.get("x-death", [{"count": 0}])[0]["count"] + 1', WRITE: ""}, "does not give up"),
-        ({WRITE: ""}, "does not give up"),
+        ({COUNT: 'headers.get("x-death", [{"count": 0}])[0]["count"] + 1', WRITE: ""}, "hasn't given up"),
+        ({WRITE: ""}, "hasn't given up"),
         ({CONFIRMS: ""}, "When wait and parked were full"),
         ({", mandatory=True": ""}, "When wait and parked didn't exist"),
         ({"attempts < 3": "attempts < 4"}, "4 times instead of 3"),
@@ -180,7 +180,7 @@ RIGHT = {"attempts": 3, "longest wait": 1, "now": "parked", "kind of error": "pa
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({"attempts": 6}, "Attempts"),
+        ({"attempts": 6}, "count the lines"),
         ({"longest wait": 0.5}, "longest wait"),
         ({"now": "done"}, "last line"),
         ({"kind of error": "permanent"}, "isn't retried"),

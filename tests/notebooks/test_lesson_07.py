@@ -56,20 +56,20 @@ def with_the_return_callback(channel, orders):
     return left
 
 
-LEFT, NACKED = "left.append(order)", " or isinstance(confirm, pika.spec.Basic.Nack)"
+LEFT, NACKED = "lost.append(order)", " or isinstance(confirm, pika.spec.Basic.Nack)"
 
 
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"mandatory=True": "mandatory=False", LEFT: "pass"}, "who tells you"),
-        ({"mandatory=True": "mandatory=False"}, "No such queue"),
-        ({NACKED: ""}, "had room for one"),
+        ({"mandatory=True": "mandatory=False", LEFT: "pass"}, "never reached a queue"),
+        ({"mandatory=True": "mandatory=False"}, "a queue doesn't exist"),
+        ({NACKED: ""}, "only had room for order 4"),
         ({LEFT: f"{LEFT}; break"}, "after the first error"),
-        ({"return left": "return [order for _, order in orders]"}, "send it twice"),
-        ({"in orders:": "in [each for each in orders for _ in range(2)]:"}, "twice"),
-        ({"delivery_mode=2": ""}, "not persistent"),
-        ({"return left": "return len(left)"}, "Return a list"),
+        ({"return lost": "return [order for _, order in orders]"}, "creates a duplicate"),
+        ({"in orders:": "in [each for each in orders for _ in range(2)]:"}, "creates a duplicate"),
+        ({"delivery_mode=2": ""}, "aren't persistent"),
+        ({"return lost": "return len(lost)"}, "Return a list"),
     ],
 )
 def test_a_producer_that_loses_orders_unnoticed_is_refused(changes, said, broker):
@@ -85,7 +85,7 @@ def test_a_producer_that_expects_only_returned_messages_is_refused(broker):
 
 @pytest.mark.parametrize("right", [one_by_one, looking_first, with_the_return_callback])
 def test_a_producer_that_returns_the_lost_orders_is_accepted(broker, right):
-    accepted(lesson_07.deliver, right, "4 orders are in their queues")
+    accepted(lesson_07.deliver, right, "4 orders reached their queues")
 
 
 def test_a_list_of_pairs_is_as_good_as_one_of_orders(broker):
@@ -93,7 +93,7 @@ def test_a_list_of_pairs_is_as_good_as_one_of_orders(broker):
         in_no_queue = one_by_one(channel, orders)
         return [pair for pair in orders if pair[1] in in_no_queue]
 
-    accepted(lesson_07.deliver, deliver, "4 orders are in their queues")
+    accepted(lesson_07.deliver, deliver, "4 orders reached their queues")
 
 
 # ---------------------------------------------------------------- next_step
@@ -140,13 +140,13 @@ RETURN = "return in_doubt, refused"
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({" or (multiple and t < tag)": ""}, "all up to its tag"),
-        ({"multiple and ": ""}, "of that tag alone"),
-        ({'"nack"': '"no"'}, "nack has multiple"),
-        ({RETURN: "return in_doubt | refused, refused"}, "nack has multiple"),
-        ({"t in in_doubt": "t in range(1, count + 1)"}, "nack has multiple"),
+        ({" or (multiple and t < tag)": ""}, "every tag up to its own"),
+        ({"multiple and ": ""}, "only its own tag"),
+        ({'"nack"': '"no"'}, "nack can have multiple"),
+        ({RETURN: "return in_doubt | refused, refused"}, "nack can have multiple"),
+        ({"t in in_doubt": "t in range(1, count + 1)"}, "nack can have multiple"),
         ({RETURN: "return set()"}, "two sets"),
-        ({RETURN: "return set(), set()"}, "all up to its tag"),
+        ({RETURN: "return set(), set()"}, "every tag up to its own"),
     ],
 )
 def test_a_wrong_result_for_the_frames_is_refused_with_an_example(changes, said):

@@ -34,13 +34,13 @@ NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "08_observability.ipynb"
 @pytest.mark.parametrize(
     ("changes", "said"),
     [
-        ({"== before.acknowledged": "== 0"}, "it was silent"),  # as the learner gets it
-        ({" and now.acknowledged == before.acknowledged": ""}, "a worker that is well"),
-        ({"now.unacknowledged > 0 and ": ""}, "nothing to do"),
+        ({"== before.acknowledged": "== 0"}, "stayed silent"),  # as the learner gets it
+        ({" and now.acknowledged == before.acknowledged": ""}, "a healthy worker"),
+        ({"now.unacknowledged > 0 and ": ""}, "the queue is idle"),
         ({"now.unacknowledged": "now.ready"}, "ready was 0"),
-        ({"== before": "< before"}, "it was silent"),
-        ({"return ": "return True or "}, "a worker that is well"),
-        ({"return ": ""}, "returns None"),
+        ({"== before": "< before"}, "stayed silent"),
+        ({"return ": "return True or "}, "a healthy worker"),
+        ({"return ": ""}, "returned None"),
         ({"now.acknowledged": "now.acks"}, "AttributeError"),
     ],
 )
@@ -60,7 +60,7 @@ def test_another_way_to_compare_with_the_snapshot_before_is_accepted(broker):
 def test_the_broker_shows_each_incident_and_only_its_cause_is_accepted(lab, cause):
     before = unroutable(lab)
     lesson_08.incident.start(lab, cause)
-    orders, graveyard = "orders", "graveyard"
+    orders = "orders"
     shown = {  # by the broker's own metrics, not the lab's
         "a": lambda: lab.depth(orders)[1] == 0 and lab.depth(orders)[0] > 2,
         "b": lambda: (
@@ -69,7 +69,7 @@ def test_the_broker_shows_each_incident_and_only_its_cause_is_accepted(lab, caus
         "c": lambda: (
             lab.management.queue(orders).redelivered > 20 and lab.management.queue(orders).acknowledged > 2
         ),
-        "d": lambda: lab.depth(graveyard)[0] > 2,
+        "d": lambda: lab.depth("failed")[0] > 2,
         "e": lambda: unroutable(lab) > before + 2 and lab.depth(orders) == (0, 2),
         "f": lambda: lab.depth(orders)[0] > 8 and lab.depth(orders)[1] == 1,
     }
@@ -77,7 +77,7 @@ def test_the_broker_shows_each_incident_and_only_its_cause_is_accepted(lab, caus
     for other in CAUSES.keys() - {cause}:
         assert lesson_08.incident.check(other).mark is Mark.WRONG
     result = lesson_08.incident.check(cause.upper())
-    assert result.mark is Mark.RIGHT and "The ledger: " in result.message
+    assert result.mark is Mark.RIGHT and "The lab's records show that " in result.message
 
 
 def unroutable(lab):
@@ -204,7 +204,7 @@ def test_the_three_numbers_belong_to_one_queue(lab, channel):
         for _ in range(count):
             channel.basic_ack(channel.basic_get(queue)[0].delivery_tag)
     until(lambda: lab.management.queue("other").acknowledged == 3, "RabbitMQ to count the other queue's acks")
-    assert names["three_numbers"](channel) == (1, 0, 2)
+    assert names["read_metrics"](channel) == (1, 0, 2)
 
 
 def test_each_metric_in_the_table_is_at_the_endpoint_that_it_names(lab):

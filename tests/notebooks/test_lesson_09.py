@@ -12,13 +12,13 @@ RIGHT = {2: 0, 3: 1, 4: 1, 5: 2}
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({**RIGHT, 2: 1}, "more than half are needed"),
-        ({**RIGHT, 4: 2}, "more than half are needed"),
-        ({**RIGHT, 3: 2}, "outvote"),
-        ({**RIGHT, 5: 1}, "one more may die"),
-        ({**RIGHT, 5: 6}, "cannot die"),
+        ({**RIGHT, 2: 1}, "a majority is more than half"),
+        ({**RIGHT, 4: 2}, "a majority is more than half"),
+        ({**RIGHT, 3: 2}, "still a majority?"),
+        ({**RIGHT, 5: 1}, "afford to lose more"),
+        ({**RIGHT, 5: 6}, "between 0 and 5"),
         ({**RIGHT, 3: "one"}, "3 should be a number"),
-        ({3: 1}, "a number for each: {2: …,"),
+        ({3: 1}, "a number for each key: {2: …,"),
     ],
 )
 def test_a_wrong_majority_is_refused_with_the_reason(wrong, said):
@@ -43,7 +43,7 @@ def never_complains(nodes):
         (lambda nodes: pika.Connection(nodes[0]), "raised"),
         (lambda nodes: pika.BlockingConnection(nodes[-1]), "raised"),
         (never_complains, "Its caller would think"),
-        (lambda nodes: nodes, "no open connection"),
+        (lambda nodes: nodes, "instead of an open connection"),
     ],
 )
 def test_a_function_that_does_not_reach_the_running_node_is_refused(wrong, said, broker):

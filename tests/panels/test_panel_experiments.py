@@ -91,7 +91,9 @@ def test_manual_acks_return_the_only_workers_tasks_to_the_queue(lab):
 
 def test_the_result_says_so_if_ada_never_reached_the_task_to_crash_in(lab):
     result = perform(lab, crashes.LOST_MESSAGES, workers=3, tasks=4, crash_in=3)
-    assert result.sentence == "Ada never got a 3rd task to crash in, so all 4 tasks were processed."
+    assert result.sentence == (
+        "Ada didn't crash, because she never received a 3rd task. In the end, all 4 tasks were processed."
+    )
 
 
 @pytest.mark.parametrize(
@@ -124,8 +126,8 @@ def test_without_acks_a_crash_repeats_all_of_adas_work(lab):
         ("ack", True, "deleted"),
         ("nack", False, "discarded"),
         ("reject", False, "discarded"),
-        ("nack", True, "requeue loop, cut off"),
-        ("reject", True, "requeue loop, cut off"),
+        ("nack", True, "endless requeue loop"),
+        ("reject", True, "endless requeue loop"),
     ],
 )
 def test_requeue_decides_whether_a_failed_task_comes_back(lab, monkeypatch, answer, requeue, summary):
@@ -162,7 +164,7 @@ def test_a_task_that_fails_twice_needs_a_limit_of_2(lab, limit, outcome):
 @pytest.mark.parametrize("failure", ["always", "crash"])
 def test_without_a_limit_the_panel_cuts_the_loop_off(lab, failure):
     result = perform(lab, failing_tasks.RETRIES, limit=None, dead_letter=False, failure=failure)
-    assert result.summary == "requeue loop, cut off"
+    assert result.summary == "endless requeue loop"
     assert attempts(result.run) == MAX_ATTEMPTS and result.run.counts.lost == 0
 
 
@@ -191,7 +193,7 @@ def test_what_survives_a_restart(lab, queue_type, durable, persistent, summary):
 
 def test_a_non_durable_quorum_queue_is_refused(lab):
     result = perform(lab, restart.DURABILITY, queue_type="quorum", durable=False)
-    assert "a quorum queue is always durable" in result.sentence and result.run is None
+    assert "quorum queues must be durable" in result.sentence and result.run is None
 
 
 def test_a_broker_that_cannot_be_restarted_gets_a_recorded_result(lab, monkeypatch):
