@@ -27,9 +27,7 @@ STUCK = "NothingAcknowledged"  # the rule that a long task also makes true for a
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit metrics``."""
     arguments.add_url(parser)
-    arguments.add_option(
-        parser, "--queue Q", "show only this queue (default: all queues)", arguments.name
-    )
+    arguments.add_option(parser, "--queue Q", "show only this queue (default: all queues)", arguments.name)
     duration = (
         "how long to watch; allow more time than your longest task takes"
         " (default: 3, or up to 15 if a queue seems stuck)"

@@ -7,7 +7,9 @@ import pika
 from labkit import lesson
 from labkit.clients.program import Program
 from labkit.clients.retries import Retries
-from labkit.exercises import lesson_06
+from labkit.exercises.dead_letters import dead_letter_reasons, describe_dead_letters
+from labkit.exercises.retry_runs import retry_order, start_times, tasks_behind_a_retry
+from labkit.exercises.supervisor import count_crashes
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
@@ -34,8 +36,8 @@ def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Delivery limits and dead-letter exchanges”."""
-    crashes = lesson_06.count_crashes(run)
-    reasons = lesson_06.dead_letter_reasons(lab, "failed")
+    crashes = count_crashes(run)
+    reasons = dead_letter_reasons(lab, "failed")
     prediction.reveal(
         crashes,
         "Ada's process died on the first delivery and on each of the three redeliveries,"
@@ -43,7 +45,7 @@ def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
         " and Ada could finally send email 4. Email 2 went there right away, because Ada"
         " rejected it with requeue=False.",
     )
-    print(lesson_06.describe_dead_letters(reasons, "failed"))
+    print(describe_dead_letters(reasons, "failed"))
     lesson.claims(
         lab,
         {
@@ -95,12 +97,12 @@ def check_later(lab: Lab, properties: pika.BasicProperties, body: bytes) -> None
 def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[str]) -> None:
     """Show the outcome for “Retries with exponential backoff”."""
     prediction.reveal(
-        lesson_06.tasks_behind_a_retry(run),
+        tasks_behind_a_retry(run),
         "Email 3 waits in a delay queue, so it isn't in anyone's way. It makes that trip"
         " twice, with a longer delay the second time. Click email 3 in the chart to see"
         " its history.",
     )
-    starts = lesson_06.start_times(run)["3"]
+    starts = start_times(run)["3"]
     lesson.claims(
         lab,
         {
@@ -115,14 +117,14 @@ def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[st
 
 def reveal_delay_order(lab: Lab, prediction: Prediction, runs: list[Run]) -> None:
     """Show the outcome for “Why use one queue per delay?”"""
-    orders = [lesson_06.retry_order(run) for run in runs]
+    orders = [retry_order(run) for run in runs]
     prediction.reveal(
         orders[0],
         "RabbitMQ expires a message only when it reaches the front of its queue, so tasks 2"
         " and 3 are stuck behind task 1. This is called head-of-line blocking. When all the"
         " messages in a queue have the same TTL, the oldest is always the first to expire.",
     )
-    shared, separate = (lesson_06.start_times(run)["2"] for run in runs)
+    shared, separate = (start_times(run)["2"] for run in runs)
     lesson.claims(
         lab,
         {
@@ -160,7 +162,7 @@ def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
         {
             "all ten are in the dead-letter queue": (dead_lettered, 10),
             "the table counts them as dead-lettered": (run.counts.dead_lettered, 10),
-            "at most three were ever started": len(lesson_06.start_times(run)) <= 3,
+            "at most three were ever started": len(start_times(run)) <= 3,
         },
     )
 

@@ -118,7 +118,7 @@ class Incident(Exercise):
             raise Wrong(f"Answer with one of the letters {listed(list(CAUSES), 'or')}.")
         if letter != self.cause:
             raise Wrong(
-                f"You answered that {CAUSES[letter]}. What would the metrics show in that case, and what do they actually"
-                " show?"
+                f"You answered that {CAUSES[letter]}. What would the metrics show in that case, and what do they"
+                " actually show?"
             )
         return f"{CAUSES[letter][:1].upper()}{CAUSES[letter][1:]}. {self._evidence()[1]}"

@@ -1,45 +1,48 @@
-"""Lesson 06, failures and retries: the questions, four exercises, and helpers for the experiments."""
+"""Lesson 06, failures and retries: the questions, the workloads and four exercises."""
 
 from __future__ import annotations
 
 import functools
-import itertools
-import json
-import tempfile
-import time
-from collections.abc import Callable, Mapping
-from pathlib import Path
+from collections.abc import Mapping
 from typing import Any
-from urllib.parse import quote
 
 from labkit import tasks
-from labkit.brokers.connection import connect
-from labkit.clients.program import Program
-from labkit.errors import AccessRefusedError, ProgramError, QueueMissingError
 from labkit.exercises import recorded_runs
+from labkit.exercises.dead_letters import first_death, put_policy
 from labkit.exercises.exercise import Function, NotAttempted, Wrong, expect
 from labkit.exercises.harness import Trial
-from labkit.exercises.lesson_03b import emails_to as emails_to
+from labkit.exercises.lesson_03b import emails_to
 from labkit.exercises.refused_copy import expect_confirmed_copies
+from labkit.exercises.released_06 import mails as mails
+from labkit.exercises.released_06 import now as now
+from labkit.exercises.released_06 import own_delay as own_delay
+from labkit.exercises.released_06 import report as report
+from labkit.exercises.released_06 import restart_whenever_it_ends as restart_whenever_it_ends
+from labkit.exercises.released_06 import three_jobs as three_jobs
+from labkit.exercises.released_06 import why_parked as why_parked
+from labkit.exercises.retry_runs import consume, start_times
+from labkit.exercises.supervisor import restart_after_crashes, start_over
 from labkit.exercises.texts import Texts
 from labkit.exercises.worker_trial import ALWAYS, try_worker
-from labkit.lab import Lab
-from labkit.ledger import Kind
-from labkit.log import ignoring
-from labkit.results.run import Run
 from labkit.results.task_history import TaskHistory, task_history
 from labkit.tap import amqp_events
-from labkit.tasks import Task
 from labkit.trial import WireLog
 from labkit.waiting import becomes_true
-from labkit.words import listed, plural
+from labkit.words import plural
+
+# The notebook finds these helpers here.
+__all__ = [
+    "consume",
+    "emails_to",
+    "first_death",
+    "put_policy",
+    "restart_after_crashes",
+    "start_over",
+    "start_times",
+]
 
 texts = Texts("lesson_06")
 before, pager = texts.questions("before", "pager")
-END_TIMEOUT = 1.0  # seconds in which the lab notices that a worker has exited
-RESTART_DELAY = 0.5  # seconds between a crash and the restart, long enough to see
-MAX_RESTARTS = 10  # without a delivery limit, the crashes would never end
-EXPERIMENT_TIMEOUT = 300.0  # seconds; a learner may add many emails
 WANTED_DELIVERIES = 5  # in the exercise ``declare``
 MAX_DELIVERIES = 25  # more than the default limit of RabbitMQ 4 allows
 DEAD_LETTER_TIMEOUT = 5.0  # seconds for a message to reach its dead-letter queue
@@ -53,224 +56,6 @@ jobs = [
 email_jobs = [
     tasks.job("email", {"to": f"{number}@example.org"}, cost=2, job_id=str(number)) for number in range(1, 9)
 ]
-
-# Copies of earlier notebooks use the next three names.
-mails = [tasks.job("mail", {"to": f"{number}@x.org"}, cost=2, job_id=str(number)) for number in range(1, 9)]
-
-# For a quorum queue of RabbitMQ 4.3 or later; the delays in milliseconds. https://www.rabbitmq.com/docs/quorum-queues
-own_delay = {
-    "x-delayed-retry-type": "all",
-    "x-delayed-retry-min": 300,
-    "x-delayed-retry-max": 800,
-}
-
-now = time.monotonic
-
-CONSUME_TIMEOUT = 20.0  # seconds after which a worker of ``consume`` is stopped
-
-
-def start_over(lab: Lab, *queues: str) -> None:
-    """Begin a new experiment, and delete these queues so that a program can declare them with its own arguments."""
-    lab.begin()
-    for queue in queues:
-        lab.delete(lab.name(queue))
-
-
-def restart_after_crashes(lab: Lab, program: str, queue: str) -> None:
-    """Restart the experiment's workers whenever they exit, as systemd would, until the queue has been drained.
-
-    Each worker keeps its name, so it has one row in the chart. Gives up after ``MAX_RESTARTS`` restarts.
-    """
-    names = list(lab.programs)
-
-    def crashed() -> list[str]:
-        running = [name for name, worker in lab.programs.items() if worker.exit_code is None]
-        return [name for name in names if name not in running]
-
-    def drained() -> bool:
-        return not crashed() and not lab.ledger.counts().in_flight and not lab.depth(queue)[0]
-
-    restarts = 0
-    while True:
-        lab.wait(lambda: crashed() or drained(), "the tasks to be processed", EXPERIMENT_TIMEOUT)
-        if not becomes_true(lambda: not drained(), END_TIMEOUT):
-            return
-        for name in crashed():
-            if restarts == MAX_RESTARTS:
-                print(f"{name} keeps crashing, so the lab gave up after {restarts} restarts.")
-                return
-            restarts += 1
-            time.sleep(RESTART_DELAY)
-            if name in lab.programs:
-                lab.programs.pop(name).close()
-            # It may crash again before the lab has seen it subscribe.
-            with ignoring(ProgramError):
-                lab.program(program, names=[name], consumers=queue)
-
-
-def count_crashes(run: Run) -> int:
-    """Return how many times a worker crashed."""
-    return sum(1 for _ in run.ledger.events({Kind.CRASHED}))
-
-
-def dead_letter_reasons(lab: Lab, queue: str) -> dict[str, str]:
-    """Return why each message in this queue was dead-lettered, by its body. The messages stay in the queue."""
-    reasons = {}
-    with ignoring(QueueMissingError), lab.channel() as channel:
-        while True:
-            _, properties, body = channel.basic_get(queue)  # requeued when the channel closes
-            if properties is None:
-                break
-            headers: Any = properties.headers or {}
-            reasons[(body or b"").decode().rstrip(" .")] = headers.get("x-first-death-reason", "unknown")
-    return reasons
-
-
-def describe_dead_letters(reasons: Mapping[str, str], queue: str) -> str:
-    """Return a sentence that lists what ``dead_letter_reasons`` found."""
-    if not reasons:
-        return f"The queue '{queue}' is empty."
-    messages = [f"“{body}” ({reason})" for body, reason in reasons.items()]
-    return f"The queue '{queue}' now holds {listed(messages)}."
-
-
-def start_times(run: Run) -> dict[str, list[float]]:
-    """Return when each attempt started, in seconds, by the task's label."""
-    starts: dict[str, list[float]] = {}
-    for span in run.ledger.spans():
-        starts.setdefault(run.ledger.label(span.task_id), []).append(span.started)
-    return starts
-
-
-def retry_order(run: Run) -> str:
-    """Return the tasks that were retried, in the order of their second attempts: "2, 3, 1"."""
-    retries = sorted((starts[1], label) for label, starts in start_times(run).items() if len(starts) > 1)
-    return ", ".join(label for _, label in retries) or "no task comes back"
-
-
-def tasks_behind_a_retry(run: Run) -> str:
-    """Return whether other tasks started while the first retried task was waiting, worded like an option."""
-    attempts = list(start_times(run).values())
-    retried = next((starts for starts in attempts if len(starts) > 1), None)
-    if retried is None:
-        return "no email is retried"
-    behind = [starts[0] for starts in attempts if starts[0] > retried[0]]
-    if not behind:
-        return "there are no emails behind it"
-    return "they're sent in the meantime" if min(behind) < retried[-1] else "they wait too"
-
-
-def consume(
-    lab: Lab,
-    queue: str,
-    on_message: Function,
-    *,
-    name: str,
-    deliveries: int | None = None,
-    confirms: bool = False,
-) -> Run:
-    """Run a pika callback as the worker Ada, with a prefetch of 1, and return the run.
-
-    It stops after this many ``deliveries``, when the callback stops it, or after ``CONSUME_TIMEOUT`` seconds.
-    With ``confirms``, the channel's ``basic_publish`` waits for RabbitMQ's confirm, and raises an error without one.
-    """
-    numbers = itertools.count(1)
-
-    def counting(channel: Any, *message: object) -> None:
-        on_message(channel, *message)
-        if next(numbers) == deliveries:
-            channel.stop_consuming()
-
-    with lab.tap() as parameters:
-        parameters.client_properties = {"connection_name": "Ada"}
-        connection = connect(parameters)
-        channel: Any = connection.channel()
-        channel.basic_qos(prefetch_count=1)
-        if confirms:
-            channel.confirm_delivery()
-        channel.basic_consume(queue, counting)
-        connection.call_later(CONSUME_TIMEOUT, channel.stop_consuming)
-        channel.start_consuming()
-        connection.close()
-        return lab.finish(name=name)
-
-
-def put_policy(lab: Lab, queue: str, policy: Mapping[str, Any]) -> str:
-    """Set the ``policy`` with the management API, print the request, and return the queue's name when it is in force.
-
-    A user without the right to set policies gets a new queue, with the policy's definition as arguments.
-    """
-    name = lab.name("keep")
-    path = f"policies/{quote(lab.broker.vhost, safe='')}/{name}"
-    try:
-        lab.management.put(path, policy)
-    except AccessRefusedError:
-        print(
-            "Setting a policy requires the policymaker tag, so the lab recreates the queue with arguments instead."
-        )
-        arguments = {f"x-{key}": value for key, value in policy["definition"].items()}
-        return lab.queue(queue, arguments=arguments)
-    print(f"PUT /api/{path}\n{json.dumps(policy)}")
-    lab.wait(lambda: lab.management.policy_of(queue) == name, "the policy to take effect")
-    return queue
-
-
-def first_death(lab: Lab, dead: str) -> dict[str, object]:
-    """Return why the message in the queue ``dead`` was last dead-lettered: the first entry of its header x-death."""
-    lab.wait(lambda: lab.depth(dead)[0] > 0, "the message to be dead-lettered")
-    with lab.channel() as channel:
-        properties: Any = channel.basic_get(dead, auto_ack=True)[1]
-    death = properties.headers["x-death"][0]
-    return {**death, "count": int(death["count"])}  # pika's type for long numbers prints as 1L
-
-
-def three_jobs(path: Path) -> list[Task]:
-    """Return a job that works, one that no worker can do, and one that works as soon as the file exists."""
-    operations: list[tuple[str, dict[str, Any]]] = [
-        ("sum", {"start": 1, "end": 9}),
-        ("dance", {}),
-        ("read", {"path": str(path)}),
-    ]
-    return [tasks.job(name, payload, job_id=str(n)) for n, (name, payload) in enumerate(operations, 1)]
-
-
-def report() -> Path:
-    """Return the path of a file that does not exist yet, in a new folder."""
-    return Path(tempfile.mkdtemp(prefix="labkit-")) / "report.txt"
-
-
-def restart_whenever_it_ends(lab: Lab, worker: Program, until: Callable[[], bool]) -> int:
-    """Start worker.py again whenever it ends, as systemd does, ``until`` this is true. Return how often it has ended.
-
-    Prints what each process printed.
-    """
-    ended = 0
-    running: Program | None = worker
-    while running is None or not _survives(lab, running, until):
-        ended += 1
-        try:
-            (running,) = lab.program("worker.py", consumers="mails")
-        except ProgramError as error:  # it has ended within a second
-            print(error.output)
-            running = None
-    return ended
-
-
-def _survives(lab: Lab, worker: Program, until: Callable[[], bool]) -> bool:
-    """Wait until the worker ends, or this is true; print what it said, and return True if it still runs."""
-    lab.wait(lambda: worker.state != "running" or until(), "the end of this worker, or of all tasks")
-    # RabbitMQ may know that a worker has ended before the lab does.
-    survives = not becomes_true(lambda: worker.state != "running", END_TIMEOUT)
-    print(worker.output)
-    return survives
-
-
-def why_parked(lab: Lab, parked: str) -> set[str]:
-    """Return the first word of the x-error of the first message in the queue; the message stays there."""
-    with lab.channel() as channel:
-        _, properties, _ = channel.basic_get(parked)  # back in the queue when the channel closes
-    word = str(((properties and properties.headers) or {}).get("x-error", "")).split()[:1]
-    return {form for one in word for form in (one, one.rstrip(":"))}
 
 
 def recorded_history() -> TaskHistory:
@@ -412,7 +197,8 @@ def give_up(answer: Function) -> str:
     )
     expect(
         tries == 3,
-        f"Email 2 was tried {plural(tries, 'time')} instead of 3. (The checker restarted your worker after one attempt.)",
+        f"Email 2 was tried {plural(tries, 'time')} instead of 3. (The checker restarted your worker after the"
+        " first attempt.)",
     )
     report.expect_nothing_left()
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)

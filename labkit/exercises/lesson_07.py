@@ -158,7 +158,7 @@ def next_step(answer: Mapping[str, object]) -> str:
         ),
         "no answer": (
             "b",
-            "The order is in doubt, so it may or may not be in the queue. Reusing its ID lets the worker spot a duplicate.",
+            "The order is in doubt, so it may already be stored. Reusing its ID lets the worker spot a duplicate.",
         ),
     }
     form = f"Keep the dictionary's four keys, and fill in a letter for each. You passed {brief(answer)}."
@@ -243,9 +243,11 @@ def alarmed(lab: Lab, publish: Callable[[], object], queue: str) -> tuple[str, i
 def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
     """Show a button that does the same and shows the result. Nothing happens unless it is clicked."""
     if can_alarm(lab.broker):
-        text = "The lab uses rabbitmqctl to raise the alarm while your program publishes, and clears it a few seconds later."
+        text = (
+            "The lab raises the alarm with rabbitmqctl while the shop publishes, and clears it seconds later."
+        )
     else:
-        text = "The button is disabled because this broker isn't the lab's own, and an alarm would block all its producers."
+        text = "The lab doesn't own this broker, so it won't raise an alarm that would block every producer."
 
     def widgets() -> list[Any]:
         import ipywidgets

@@ -9,7 +9,7 @@ from pathlib import Path
 from IPython.display import Markdown, display
 
 from labkit.errors import UsageError
-from labkit.exercises import lesson_06
+from labkit.exercises import supervisor
 from labkit.lab import Lab
 from labkit.setup.lesson_copies import NOTEBOOKS, Copies
 from labkit.setup.program_copies import PRODUCTION
@@ -26,7 +26,7 @@ def copy_programs() -> None:
 
 def start_over(lab: Lab) -> None:
     """Begin a new experiment without any of the worker's queues."""
-    lesson_06.start_over(lab, *QUEUES)
+    supervisor.start_over(lab, *QUEUES)
 
 
 def source(file: str, name: str) -> str:

@@ -34,7 +34,8 @@ def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[s
     if ada.state == "crashed":
         return _fates(run, "Ada crashed. In the end,")
     if crash.get("crash_in"):
-        return _fates(run, f"Ada didn't crash, because she never received a {ORDINALS[crash['crash_in']]} task. In the end,")
+        ordinal = ORDINALS[crash["crash_in"]]
+        return _fates(run, f"Ada didn't crash, because she never received a {ordinal} task. In the end,")
     return _fates(run, "Nobody crashed. In the end,")
 
 

@@ -21,7 +21,8 @@ def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) ->
             )
         if isinstance(error, FeatureRefusedError):
             return Result(
-                "RabbitMQ refused to declare the queue, because this broker only allows durable queues.", "refused"
+                "RabbitMQ refused to declare the queue, because this broker only allows durable queues.",
+                "refused",
             )
         raise
     if not lab.broker.can_restart:

@@ -16,9 +16,7 @@ from labkit.panels import markup
 from labkit.panels.experiment import Experiment
 from labkit.panels.runner import Runner
 
-NEEDS_LAB = (
-    "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
-)
+NEEDS_LAB = "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
 
 
 def show(lab: Lab, experiment: Experiment) -> None:

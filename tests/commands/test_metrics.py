@@ -136,7 +136,7 @@ def test_with_the_labs_broker_down_no_other_broker_is_used(broker, tmp_path, mon
     monkeypatch.setenv("LABKIT_BROKER", "node")
     monkeypatch.delenv("LABKIT_AMQP_URL", raising=False)
     assert cli.main(command) == 1
-    assert "The lab's broker is not running." in capsys.readouterr().err
+    assert "The lab's broker isn't running." in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
