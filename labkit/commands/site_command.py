@@ -1,8 +1,8 @@
-"""Run all lessons, and write a website of the course and the manual, for any web server.
+"""Run all lessons, and build the course, the manual and the API reference as a static website.
 
-Its pages have the lessons with their outputs, charts for a light and a dark theme, and runs that play. The
-Playground page races recordings of every scenario. The pages load nothing from other servers.
-docs/website.md says how to publish them.
+The lesson pages include their outputs, charts for light and dark themes, and playable recordings. The
+Playground page races recordings of every scenario. The site loads nothing from other servers.
+To publish it, see docs/website.md.
 """
 
 from __future__ import annotations
@@ -34,25 +34,25 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "lessons",
         nargs="*",
         metavar="LESSON",
-        help="run only these (03, playground); the others keep their outputs from the last build",
+        help="run only these lessons (such as 03 or playground); the rest keep their outputs from the last build",
     )
     parser.add_argument(
-        "--to", type=Path, default=Path("site"), metavar="DIR", help="folder for the pages (default: site)"
+        "--to", type=Path, default=Path("site"), metavar="DIR", help="output folder (default: site)"
     )
     parser.add_argument(
         "--repository",
         default="",
         metavar="URL",
-        help="its address, for links to Binder and Codespaces: https://github.com/OWNER/NAME",
+        help="the repository's URL (https://github.com/OWNER/NAME), for links to Binder and Codespaces",
     )
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
+    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
 
 
 def run(args: argparse.Namespace) -> int:
-    """Write the website. Return 0 if every lesson and scenario ran without a failure, else 1."""
+    """Write the website. Return 1 if a lesson or a scenario failed or Sphinx printed a warning, and 0 otherwise."""
     if INSTALLED:
         raise SetupError(
-            "The manual is not installed with the package.",
+            "The website needs the manual, which isn't part of the installed package.",
             do="Run this command in a clone of the repository.",
         )
     chosen = [name for lesson in args.lessons or ["all"] for name in Copies().file_names(lesson)]
@@ -72,7 +72,9 @@ def run(args: argparse.Namespace) -> int:
         if lessons != chosen:
             failures += _record_scenarios(EXECUTED / site.PLAYGROUND, homes[0])
     say("Writing the pages…")
-    site.write_website(EXECUTED, args.to, args.repository.removesuffix("/").removesuffix(".git"))
+    if not site.write_website(EXECUTED, args.to, args.repository.removesuffix("/").removesuffix(".git")):
+        say("  ✘ Sphinx printed warnings (see above), so some links or pages may be broken.")
+        failures += 1
     say(f"\n{args.to / 'index.html'}")
     return 1 if failures else 0
 
@@ -80,7 +82,7 @@ def run(args: argparse.Namespace) -> int:
 def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
     """Run the lessons with these file names, and return how many failed."""
     minutes = max(1, round(len(names) * SECONDS_EACH / len(homes) / 60))
-    say(f"Running {plural(len(names), 'lesson')} takes about {plural(minutes, 'minute')}.")
+    say(f"Running {plural(len(names), 'lesson')}. This takes about {plural(minutes, 'minute')}.")
     alone = [_runnable(name) for name in names if name.startswith(MEASURES)]
     together = [_runnable(name) for name in names if not name.startswith(MEASURES)]
     failed = _run_lessons(together, homes) + _run_lessons(alone, homes[:1])
@@ -98,7 +100,7 @@ def _record_scenarios(recordings: Path, home: Path | None) -> int:
     from labkit.site import playground
 
     minutes = max(1, round(len(SCENARIOS) * SECONDS_PER_SCENARIO / 60))
-    say(f"Recording {plural(len(SCENARIOS), 'scenario')} takes about {plural(minutes, 'minute')}.")
+    say(f"Recording {plural(len(SCENARIOS), 'scenario')}. This takes about {plural(minutes, 'minute')}.")
     failures = 0
     broker = None if home is None else PrivateBroker(root=home)
     with Lab("site", broker=broker, progress=False, say=say) as lab:

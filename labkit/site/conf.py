@@ -1,8 +1,13 @@
 """Sphinx's settings for the website: https://www.sphinx-doc.org/en/master/usage/configuration.html."""
 
 project = html_title = "The work-queue lab"
-extensions = ["myst_nb"]
-exclude_patterns = ["README.md"]  # the home page includes it
+extensions = [
+    "myst_nb",
+    "sphinx.ext.autodoc",
+    "sphinx.ext.autosummary",
+    "sphinx.ext.napoleon",
+    "labkit.site.api_reference",
+]
 html_theme = "furo"
 html_static_path = ["static"]
 html_css_files = ["picture.css", "site.css"]
@@ -16,4 +21,14 @@ nb_code_prompt_hide = "Hide the code"
 nb_ipywidgets_js: dict[str, dict[str, str]] = {}  # nothing comes from other servers
 myst_enable_extensions = ["attrs_block"]
 myst_heading_anchors = 4
-suppress_warnings = ["myst.header", "misc.highlighting_failure"]  # of cells that are not Python alone
+suppress_warnings = ["myst.header", "misc.highlighting_failure"]  # for cells that aren't pure Python
+
+# The API reference
+autodoc_member_order = "bysource"
+autosummary_generate = False  # api_reference.py writes the pages
+napoleon_numpy_docstring = False
+napoleon_use_ivar = True  # lists attributes as compactly as arguments
+python_maximum_signature_line_length = 80  # a longer signature gets one line per parameter
+python_use_unqualified_type_names = True
+add_module_names = False
+toc_object_entries_show_parents = "hide"

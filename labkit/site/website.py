@@ -1,4 +1,4 @@
-"""Give Sphinx the executed lessons and the manual, and have it write the website."""
+"""Collect the executed lessons, the manual and the API reference, and build the website with Sphinx."""
 
 from __future__ import annotations
 
@@ -13,33 +13,37 @@ from sphinx.application import Sphinx
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.run import Run
 from labkit.setup.paths import ROOT
+from labkit.site.api_reference import write_reference
 from labkit.site.examples import with_example
+from labkit.site.home_page import home_page
 from labkit.site.lesson_page import lesson_page
 from labkit.site.pictures import without_player, write_player
 from labkit.site.playground import copy_assets, playground_page
 
 HERE = Path(__file__).parent
 PLAYGROUND = "playground"  # the name of its notebook, its page, and the folder with its recordings
-# A link to a file that is in the repository alone.
-OUTSIDE = re.compile(r"\[([^\]]+)\]\(\.\./(?!docs/|notebooks/|index|SECURITY)([^)]+)\)")
+# A link from the manual to a file that is only in the repository.
+OUTSIDE = re.compile(r"\[([^\]]+)\]\(\.\./(?!api/|docs/|notebooks/|index|SECURITY)([^)]+)\)")
 
 
-def write_website(executed: Path, target: Path, repository: str = "") -> None:
-    """Write the website, with the lessons as they are in the folder ``executed``, or else without outputs.
+def write_website(executed: Path, target: Path, repository: str = "") -> bool:
+    """Write the website to ``target``, and return False if Sphinx printed a warning, such as for a broken link.
 
-    ``repository`` is its address, for links to its files, to Binder and to Codespaces.
+    A lesson has its outputs only if it's in the folder ``executed``. ``repository`` is the URL for links to the
+    repository's files, to Binder and to Codespaces.
     """
     with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
         source = Path(folder)
         for name in ("docs", "notebooks"):
             shutil.copytree(ROOT / name, source / name)
-        for file in (ROOT / "README.md", ROOT / "SECURITY.md"):
-            shutil.copy(file, source)
-        shutil.copy(HERE / "home.md", source / "index.md")
+        shutil.copy(ROOT / "SECURITY.md", source)
+        readme = (ROOT / "README.md").read_text(encoding="utf-8")
+        (source / "index.md").write_text(home_page(readme), encoding="utf-8")
+        write_reference(source)
         player = player_html(scenes_of(Run.load(HERE / "home.jsonl")))
         (source / "run.html").write_text(without_player(player), encoding="utf-8")
         for page in source.glob("docs/*.md"):
-            text = page.read_text(encoding="utf-8").replace("(../README.md)", "(../index.md)")
+            text = page.read_text(encoding="utf-8").replace("(../README.md", "(../index.md")
             link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
             page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")
         lessons = list(source.glob("notebooks/*.ipynb"))
@@ -52,13 +56,16 @@ def write_website(executed: Path, target: Path, repository: str = "") -> None:
                 nbformat.read(with_outputs, as_version=4) if with_outputs.exists() else with_example(lesson)
             )
             nbformat.write(lesson_page(notebook, names), lesson)
-        build_pages(source, executed / PLAYGROUND, target, repository)
+        return build_pages(source, executed / PLAYGROUND, target, repository)
 
 
-def build_pages(source: Path, recordings: Path, target: Path, repository: str = "") -> None:
-    """Add the Playground page for the ``recordings`` to the folder ``source``, and build all of its pages."""
+def build_pages(source: Path, recordings: Path, target: Path, repository: str = "") -> bool:
+    """Add the Playground page to the folder ``source`` and build all pages. Return False if Sphinx warned."""
     nbformat.write(playground_page(recordings), source / "notebooks" / f"{PLAYGROUND}.ipynb")
     settings = {"html_context": {"repository": repository}}
-    Sphinx(source, HERE, target, source / ".doctrees", "html", settings, status=None).build()
+    doctrees = source / ".doctrees"
+    sphinx = Sphinx(source, HERE, target, doctrees, "html", settings, status=None, warningiserror=True)
+    sphinx.build()
     write_player(target / "_static")
     copy_assets(recordings, target)
+    return sphinx.statuscode == 0

@@ -1,0 +1,17 @@
+"""Turn the README into the website's home page."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+HERE = Path(__file__).parent
+WEBSITE_LINK = "[website]"  # the README's link to the website, which is pointless on the website itself
+
+
+def home_page(readme: str) -> str:
+    """Return the whole README as MyST Markdown, with buttons and a recorded run after its first paragraph."""
+    title, introduction, *paragraphs = readme.split("\n\n")
+    rest = [paragraph for paragraph in paragraphs if WEBSITE_LINK not in paragraph]
+    opening = (HERE / "home.md").read_text(encoding="utf-8")
+    navigation = (HERE / "navigation.md").read_text(encoding="utf-8")
+    return "\n\n".join([title, introduction, opening, *rest, navigation])
