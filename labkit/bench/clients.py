@@ -89,7 +89,7 @@ def timing(lab: Lab, client: str, prefetch: int, count: int, url: str = "") -> T
         seconds, cpu = map(float, done.stdout.split()[-2:])
     except (subprocess.TimeoutExpired, ValueError) as error:
         why = done.stderr.strip().rpartition("\n")[2] if isinstance(error, ValueError) else str(error)
-        what = f"{client} did not finish its {count} messages: {why}"
+        what = f"{client} didn't finish processing its {count} messages: {why}"
         raise LabError(what, do="Measure again when the machine is idle.") from error
     finally:
         for name in queues:

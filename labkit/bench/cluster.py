@@ -11,6 +11,7 @@ from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab
 from labkit.results.failover import Failover
 from labkit.results.run import Run
+from labkit.words import plural
 
 NODES = 3
 QUEUES = {"classic": ("classic", 0), "quorum, one replica": ("quorum", 1), "quorum, three": ("quorum", 3)}
@@ -47,17 +48,20 @@ def failovers(lab: Lab, kills: int) -> list[Measure]:
     """Kill the leader's node in each of ``kills`` runs; return the gaps in confirms and the effect on tasks."""
     runs = [_failover(lab) for _ in range(kills)]
     gaps = [Failover.of(run).gap for run in runs]
+    median_label = f"gap in confirms, median of {plural(kills, 'kill')}"
+    lost = sum(run.counts.lost for run in runs)
+    duplicates = sum(run.counts.done_twice for run in runs)
     return [
-        Measure(f"without a confirm, median of {kills} kills", median(gaps), "s", MAX_GAP),
-        Measure("the longest of them", max(gaps), "s"),
-        Measure("confirmed and lost", sum(run.counts.lost for run in runs), "messages", 0),
-        Measure("done twice", sum(run.counts.done_twice for run in runs), "messages"),
+        Measure(f"without a confirm, median of {kills} kills", median(gaps), "s", MAX_GAP, median_label),
+        Measure("the longest of them", max(gaps), "s", label="longest gap in confirms"),
+        Measure("confirmed and lost", lost, "messages", 0, "confirmed but lost"),
+        Measure("done twice", duplicates, "messages", label="processed twice"),
     ]
 
 
 def _failover(lab: Lab) -> Run:
     # The previous run has left a node down.
-    lab.broker.start(say=lambda _: None)
+    lab.broker.start(on_progress=lambda _: None)
     queue = lab.queue("failover", type="quorum")
     lab.wait(lambda: len(lab.management.queue(queue).online) == NODES, "all replicas to be online", 60)
     leader = lab.management.queue(queue).leader

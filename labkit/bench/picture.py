@@ -48,9 +48,9 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     try:
         from playwright.sync_api import sync_playwright
     except ImportError:
-        return Section(note="Skipped: this needs Playwright (pip install playwright) and Chromium.")
+        return Section(note="Skipped: this section needs Playwright (pip install playwright) and Chromium.")
     if chromium is None:
-        return Section(note="Skipped: this needs Chromium.")
+        return Section(note="Skipped: this section needs Chromium.")
     queue = lab.queue("picture")
     lab.workers(WORKERS, queue, prefetch=3, loads=False, seconds_per_dot=SECONDS_PER_DOT)
     run = lab.run(tasks.random(max(WORKERS, int(TASKS * scale)), seed=1), queue)

@@ -34,7 +34,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
         alone = [results[0] for _, results in turns]
         for name, attribute in RESULTS.items():
             differences[name].append(_largest_difference(raced, alone, attribute))
-    section = Section(note=f"{SCENARIO.title}, with {len(SCENARIO.strategies)} strategies.")
+    section = Section(note=f"Scenario: {SCENARIO.title}, with {len(SCENARIO.strategies)} strategies.")
     section.found.append(
         Measure("duration of the race", median(time_ratios), "× the slowest alone", MAX_TIME_RATIO)
     )

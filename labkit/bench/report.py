@@ -39,7 +39,29 @@ Table = dict[str, dict[str, float]]  # row, column
 ROUNDS = 5
 TRACED_TASKS = 20_000  # to measure memory, which is slow
 QUICK_SCALE = 0.1  # the share of the work that a quick run does
-PRINTED_FACTS = ("date", "system", "rabbitmq", "python", "pika", "labkit")
+PRINTED_FACTS = {
+    "date": "Date",
+    "system": "System",
+    "rabbitmq": "RabbitMQ",
+    "python": "Python",
+    "pika": "pika",
+    "labkit": "labkit",
+}
+# How to print the rows and columns of the tables. Scripts read the saved results by these keys, so they can't change.
+LABELS = {
+    "the lab's, a second": "Tasks per second",
+    **{f"÷ {name}": f"vs. {name}" for name in consumers.PIKA},
+    "a second": "Messages per second",
+    "direct, a second": "Direct",
+    "through a tap": "Through a tap",
+    "questions": "synchronous requests",
+    "µs a task": "CPU time per task (µs)",
+    "bytes a task": "Bytes per task",
+    "seconds": "Seconds",
+    "the first start": "first start",
+    "a later one": "later start",
+    "while RabbitMQ runs": "with RabbitMQ already running",
+}
 
 
 def run(
@@ -59,7 +81,7 @@ def run(
     """
     if unknown := set(only) - SECTIONS.keys():
         raise UsageError(
-            f"The benchmark has no section {', '.join(sorted(unknown))}.",
+            f"Unknown benchmark section: {', '.join(sorted(unknown))}.",
             do=f"Choose from {', '.join(SECTIONS)}.",
         )
     names = list(only or TABLES)
@@ -68,9 +90,9 @@ def run(
         names.remove("startup")
     results: dict[str, Table | Section] = {}
     failed = []
-    with Lab("bench", broker=broker, progress=False, say=say) as lab:
+    with Lab("bench", broker=broker, progress=False, on_progress=say) as lab:
         about = _about(lab)
-        say("\n".join(f"{fact:<10}{about[fact]}" for fact in PRINTED_FACTS))
+        say("\n".join(f"{label:<10}{about[fact]}" for fact, label in PRINTED_FACTS.items()))
         for name in names:
             title, measure = SECTIONS[name]
             say(f"\n{title}")
@@ -87,7 +109,7 @@ def run(
             if save is not None:
                 _save(save, about, results, as_list=set(names) <= WITH_GOALS.keys())
     if quick:
-        say("\nThe results of a quick run vary a lot. Leave out --quick for numbers that you can rely on.")
+        say("\nResults vary a lot in a quick run. For reliable numbers, omit --quick.")
     if not only:
         say(
             f"\nUse --only to run the other sections: {', '.join(name for name in SECTIONS if name not in names)}."
@@ -95,7 +117,7 @@ def run(
     if failed:
         raise LabError(
             f"The benchmark is incomplete: {', '.join(failed)} could not be fully measured.",
-            do="Follow the advice under each of these sections, then run it again.",
+            do="Follow the advice above, then run the benchmark again.",
         )
     return results
 
@@ -137,10 +159,12 @@ def _save(
 
 def _text(table: Table) -> str:
     """Return the table as text, with three digits of each number below 1,000."""
-    rows = [
-        {"": name, **{head: f"{round(value, 0 if value >= 1000 else 2):,g}" for head, value in cells.items()}}
-        for name, cells in table.items()
-    ]
+    rows = []
+    for name, cells in table.items():
+        row = {"": LABELS.get(name, name)}
+        for column, value in cells.items():
+            row[LABELS.get(column, column)] = f"{round(value, 0 if value >= 1000 else 2):,g}"
+        rows.append(row)
     return tabulate(rows, "keys", "plain", disable_numparse=True, stralign="right")
 
 
@@ -170,7 +194,7 @@ def _producer(lab: Lab, scale: float, rounds: int) -> Table:
         "confirmed, 100 at a time": Setting(confirms=100),
     }
     rates = publishing(lab, ways, count=int(3000 * scale), rounds=rounds)
-    return {name: {"a second": rates.median(name)} for name in rates.by_way}
+    return {name: {"a second": rates.median(name)} for name in rates.by_setting}
 
 
 def _tap(lab: Lab, scale: float, rounds: int) -> Table:
@@ -208,25 +232,25 @@ def _startup(lab: Lab, scale: float, rounds: int) -> Table:
 
 # A section is a title and a function of the lab, the share of the full amount of work, and the number of rounds.
 TABLES: dict[str, tuple[str, Callable[[Lab, float, int], Table]]] = {
-    "workers": ("The lab's worker, with its full record, and pika alone: how many times as fast", _workers),
-    "producer": ("Publishing", _producer),
-    "tap": ("A tap between a client and the broker", _tap),
-    "scale": ("The record of a task", _record),
-    "startup": ("From `python3 -m labkit` to its address", _startup),
+    "workers": ("The speed of the lab's worker, which records every event, relative to plain pika", _workers),
+    "producer": ("Publishing throughput", _producer),
+    "tap": ("Messages or requests per second, with and without a tap between client and broker", _tap),
+    "scale": ("The cost of recording a task", _record),
+    "startup": ("Startup time, from `python3 -m labkit` until it prints its address", _startup),
 }
 WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
-    "clients": ("The speed of the lab's worker divided by that of other Python clients", clients.measure),
+    "clients": ("The speed of the lab's worker relative to other Python clients", clients.measure),
     "dispatch": ("Prefetch 1 compared with the greedy schedule", dispatch.measure),
-    "race": ("Racing strategies compared with running them in turn", race.measure),
-    "live": ("Throughput with the live view divided by throughput without it", live_view.measure),
+    "race": ("Racing strategies side by side, compared with running them one at a time", race.measure),
+    "live": ("Throughput with the live view, relative to throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
-    "cluster": ("A three-node cluster: throughput, and killing the leader's node", cluster.measure),
+    "cluster": ("Throughput and failover in a three-node cluster", cluster.measure),
     "overhead": (
         "Charts, task parsing and the command line, each compared with a baseline",
         overhead.measure,
     ),
     "judge": (
-        "The judge's full verdict on the production worker, with a restart of RabbitMQ",
+        "How long the judge takes on the production worker, including a RabbitMQ restart",
         verdict.measure,
     ),
 }

@@ -21,12 +21,16 @@ class Timing(NamedTuple):
 
 @dataclass(frozen=True)
 class Measure:
-    """A measured number, and the ``limit`` that it should not exceed, if there is one."""
+    """A measured number, and the ``limit`` that it should not exceed, if there is one.
+
+    Scripts find a saved result by its ``name``, which therefore can't change. A ``label`` is printed in its place.
+    """
 
     name: str
     value: float
     unit: str
     limit: float | None = None
+    label: str = ""
 
     @property
     def met(self) -> bool:
@@ -36,7 +40,7 @@ class Measure:
     def cells(self) -> list[str]:
         """Return the name, the result and the goal as text."""
         goal = "" if self.limit is None else _goal(self.met, f"at most {self.limit:g}")
-        return [self.name, f"{round(self.value, 2):,g} {self.unit}", goal]
+        return [self.label or self.name, f"{round(self.value, 2):,g} {self.unit}", goal]
 
 
 @dataclass(frozen=True)
@@ -111,6 +115,8 @@ class Section:
     def to_dict(self, name: str) -> dict[str, object]:
         """Return the section as plain data for a JSON file."""
         results = [{**asdict(result), "met": result.met} for result in self.found]
+        for result in results:
+            result.pop("label", None)
         return {"name": name, "note": self.note, "found": results}
 
     def __str__(self) -> str:

@@ -24,7 +24,8 @@ def starts() -> dict[str, float]:
     """Return the seconds of a first start, of a later one, and of one whose broker runs. LabError if one fails."""
     if INSTALLED:
         raise LabError(
-            "pip has done a part of the first start.", do="Measure it in a clone of the repository."
+            "The first start can't be measured, because pip has already installed the packages.",
+            do="Measure it in a clone of the repository.",
         )
     environment = {
         name: value for name, value in os.environ.items() if not name.startswith(("LABKIT_", "VIRTUAL_ENV"))
@@ -62,8 +63,8 @@ def _start(labkit: Callable[..., subprocess.Popen[str]]) -> float:
             if line.startswith(READY):
                 return time.monotonic() - began
             printed.append(line)
-        what = f"The lab had not started after {time.monotonic() - began:.0f} s:\n{''.join(printed).rstrip()}"
-        raise LabError(what, do="Fix what it names, and measure again.")
+        what = f"The lab still hadn't started after {time.monotonic() - began:.0f} s:\n{''.join(printed).rstrip()}"
+        raise LabError(what, do="Fix the problem shown above, and measure again.")
     finally:
         limit.cancel()
         child.terminate()

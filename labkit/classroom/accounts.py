@@ -21,7 +21,7 @@ def create_accounts(roster: Roster, broker: Broker, management: Management) -> N
     Raises AccessRefusedError unless the user of ``management`` is an administrator.
     """
     votes = roster.account(CLASS, broker)
-    management.put(f"vhosts/{votes}", {"description": "answers of the class"})
+    management.put(f"vhosts/{votes}", {"description": "The class's answers"})
     management.put(f"exchanges/{votes}/{EXCHANGE}", {"type": "topic", "durable": True})
     for member in roster:
         account = roster.account(member.name, broker)
@@ -29,7 +29,7 @@ def create_accounts(roster: Roster, broker: Broker, management: Management) -> N
         management.put(f"users/{account}", {"password": member.code, "tags": "policymaker"})
         for vhost in (account, *roster.lab_vhosts(member, broker)):
             settings = {} if vhost == account else FOR_LESSONS
-            management.put(f"vhosts/{vhost}", {"description": "a learner's own", **settings})
+            management.put(f"vhosts/{vhost}", {"description": "Belongs to one learner", **settings})
             management.put(f"permissions/{vhost}/{account}", EVERYTHING)
         if member.name == TEACHER:
             management.put(f"permissions/{votes}/{account}", EVERYTHING)

@@ -15,13 +15,11 @@ COLUMNS = {"right": "Solved", "wrong": "Not solved yet", "not attempted": "Not a
 
 def invitation(address: str, fingerprint: str) -> str:
     """Return how to join the class. Login codes are passwords, so there are none on it."""
-    html = (
-        f'<h1>Join the class</h1><p class="address">{escape(address)}</p><p>Type the code from your slip.</p>'
-    )
+    html = f'<h1>Join the class</h1><p class="address">{escape(address)}</p><p>Enter the code from your login slip.</p>'
     if fingerprint:
         html += (
-            '<p class="note">Your browser will warn you about the certificate. Its SHA-256 fingerprint must be<br>'
-            f"<code>{escape(fingerprint)}</code></p>"
+            '<p class="note">Your browser will warn you about the certificate.'
+            f" Check that its SHA-256 fingerprint is<br><code>{escape(fingerprint)}</code></p>"
         )
     return html
 

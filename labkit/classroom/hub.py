@@ -140,7 +140,7 @@ class Hub:
             deadline = time.monotonic() + READY_TIMEOUT
             while not self._api.is_running():
                 if time.monotonic() > deadline or self._process.poll() is not None:
-                    raise SetupError("The class's JupyterHub did not start.", do=f"Its log is in {self.log}.")
+                    raise SetupError("The class's JupyterHub didn't start.", do=f"See the log in {self.log}.")
                 time.sleep(0.1)
         except BaseException:
             self.close()
@@ -188,7 +188,7 @@ class Hub:
         for cluster in (False, True):
             node = PrivateBroker(root=self.roster.folder(member), cluster=cluster)
             if node.in_use():
-                node.stop(say=lambda _: None)
+                node.stop(on_progress=lambda _: None)
 
 
 class HubApi:
@@ -239,7 +239,7 @@ def lock(home: Path) -> contextlib.AbstractContextManager[object]:
         return FileLock(home / "class.lock").acquire(timeout=0)
     except Timeout as error:
         raise SetupError(
-            "This class is already open.", do="End it with Ctrl-C in its terminal first."
+            "This class is already running.", do="Stop it first by pressing Ctrl-C in its terminal."
         ) from error
 
 

@@ -28,8 +28,8 @@ def _host_and_port(address: str) -> tuple[str, int]:
     parts = urlsplit(address)
     if parts.scheme != "https" or not parts.hostname:
         raise UsageError(
-            f"{address!r} is not the address of a class.",
-            do="It begins with https://, as the teacher's screen shows it.",
+            f"{address!r} isn't a class address.",
+            do="Enter the address shown on the teacher's screen, starting with https://.",
         )
     return parts.hostname, parts.port or 443
 
@@ -41,7 +41,8 @@ def fingerprint(address: str) -> str:
         return hashlib.sha256(ssl.PEM_cert_to_DER_cert(text)).digest().hex(":").upper()
     except (OSError, ValueError) as error:
         raise SetupError(
-            f"No class answers at {address} ({error}).", do="Check the address and the network."
+            f"Couldn't reach a class at {address} ({error}).",
+            do="Check the address and your network connection.",
         ) from error
 
 
@@ -58,11 +59,13 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
         try:
             answer = pool.request("GET", PATH, headers={CODE: code}, redirect=False)
         except urllib3.exceptions.HTTPError as error:
-            raise SetupError(f"The class at {address} does not answer ({error}).", do="Try again.") from error
+            raise SetupError(
+                f"The class at {address} isn't responding ({error}).", do="Try again."
+            ) from error
     if answer.status == REFUSED:
         raise AccessRefusedError(
-            "Nobody in the class has this code.",
-            do="It has eight letters and no digits.",
+            "That code isn't valid for this class.",
+            do="Check your login slip. A code has eight letters and no digits.",
             reply_code=answer.status,
         )
     try:
@@ -73,8 +76,8 @@ def join(address: str, code: str, trusted: str, home: Path) -> dict[str, str]:
         amqp, management = int(directions["amqp"]), int(directions["management"])
     except (ValueError, TypeError, KeyError) as error:
         raise SetupError(
-            f"{address} is not the address of a class: another server answers there.",
-            do="Compare the address with the teacher's screen. Perhaps the Wi-Fi wants you to log in first.",
+            f"The server at {address} isn't running a class.",
+            do="Compare the address with the one on the teacher's screen. You may need to log in to the Wi-Fi first.",
         ) from error
     write_private(authority := home / "class-authority.pem", certificate)
     user = quote(name, safe="")

@@ -22,7 +22,8 @@ PAGE = """<!doctype html>
   small {{ font-size: .6em }}
   @media print {{ header {{ display: none }} }}
 </style>
-<header><p><b>Don't project this page: codes are passwords.</b> Print it, and give each learner one slip.</p></header>
+<header><p><b>These codes are passwords, so don't project this page.</b>
+Print it, cut it up, and give each learner one slip.</p></header>
 <main>{slips}</main>
 </html>
 """
@@ -30,10 +31,15 @@ PAGE = """<!doctype html>
 
 def write_slips(roster: Roster, address: str, fingerprint: str = "") -> Path:
     """Write a slip for each learner into the teacher's folder, and return the file."""
-    certificate = f"<p><small>Certificate (SHA-256): {escape(fingerprint)}</small></p>" if fingerprint else ""
+    certificate = (
+        f"<p><small>Certificate fingerprint (SHA-256): {escape(fingerprint)}</small></p>"
+        if fingerprint
+        else ""
+    )
     slips = "".join(
-        f"<section><p>Open <b>{escape(address)}</b> and type this code:</p><p><code>{member.code}</code></p>"
-        f"<p>You are {member.name}. Keep this slip: the code opens your work.</p>{certificate}</section>"
+        f"<section><p>Open <b>{escape(address)}</b> and enter this code:</p><p><code>{member.code}</code></p>"
+        f"<p>You are {member.name}. Keep this slip, because you'll need the code to get back to your work.</p>"
+        f"{certificate}</section>"
         for member in roster.learners
     )
     file = roster.folder(roster[TEACHER]) / FILE

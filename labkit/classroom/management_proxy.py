@@ -165,7 +165,7 @@ async def _forward(handler: web.RequestHandler, target: str, *, with_credentials
             raise_error=False,
         )
     except (OSError, HTTPError) as error:
-        raise web.HTTPError(502, f"RabbitMQ does not answer at {address}: {error}") from error
+        raise web.HTTPError(502, f"RabbitMQ isn't responding at {address}: {error}") from error
 
 
 def _find_page(address: str) -> tuple[str, tuple[str, str]]:
@@ -181,5 +181,5 @@ def _find_page(address: str) -> tuple[str, tuple[str, str]]:
             if urlsplit(url).netloc == address:
                 return url.rstrip("/"), broker.management_credentials
     raise web.HTTPError(
-        502, f"No RabbitMQ of this lab runs at {address}. Start it, and run the notebook's cell again."
+        502, f"The lab has no broker running at {address}. Start it, and rerun the notebook cell."
     )

@@ -54,7 +54,7 @@ class Results:
                 csv.writer(text).writerows(safe)
         except OSError as error:
             raise UsageError(
-                f"{file} cannot be written: {error.strerror}.", do="Name another file."
+                f"{file} can't be written: {error.strerror}.", do="Choose another file."
             ) from error
 
 

@@ -50,7 +50,9 @@ class TlsProxy:
         try:
             opened.result()
         except OSError as error:
-            raise PortTakenError(f"Port {port} is taken.", do="Choose another one with --port.") from error
+            raise PortTakenError(
+                f"Port {port} is already in use.", do="Choose another port with --port."
+            ) from error
 
     async def _serve(self, opened: Future[None]) -> None:
         self._loop, self._ended = asyncio.get_running_loop(), asyncio.Event()
@@ -94,4 +96,4 @@ def own_address() -> str:
         for each in addresses:
             if stats[name].isup and each.family == socket.AF_INET and not each.address.startswith("127."):
                 return str(each.address)
-    raise SetupError("This machine has no network.", do="Connect it, or leave --lan out.")
+    raise SetupError("This machine isn't connected to a network.", do="Connect it, or omit --lan.")

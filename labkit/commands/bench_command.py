@@ -1,7 +1,7 @@
-"""Compare the speed of the lab with that of pika and other clients on this machine.
+"""Benchmark the lab against pika and other clients on this machine.
 
 The candidates take turns for several rounds, and each result is the median of the rounds. A full run takes a few
-minutes, and --quick takes less than one.
+minutes, or less than a minute with --quick.
 """
 
 from __future__ import annotations
@@ -20,10 +20,12 @@ ROUNDS = 5
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit bench``."""
     parser.add_argument("--quick", action="store_true", help="run one round with a tenth of the work")
-    arguments.add_option(parser, "--save FILE.json", "write everything to this file", Path)
-    arguments.add_option(parser, "--rounds N", "rounds for each comparison", arguments.positive, ROUNDS)
+    arguments.add_option(parser, "--save FILE.json", "save the results to this file", Path)
+    arguments.add_option(
+        parser, "--rounds N", "number of rounds for each comparison", arguments.positive, ROUNDS
+    )
     only = (
-        "run only this section; repeat the option for more. workers, producer, tap, scale and startup run by default;"
+        "run only this section (can be repeated). By default, workers, producer, tap, scale and startup run;"
         " clients, dispatch, race, live, picture, cluster, overhead and judge run only when named"
     )
     parser.add_argument("--only", action="append", default=[], metavar="SECTION", help=only)
@@ -38,9 +40,9 @@ def run(args: argparse.Namespace) -> int:
     from labkit.bench import report
 
     if args.save is not None and not args.save.absolute().parent.is_dir():
-        raise UsageError(f"There is no directory {args.save.absolute().parent}.", do="Create it first.")
+        raise UsageError(f"The folder {args.save.absolute().parent} doesn't exist.", do="Create it first.")
     with arguments.broker_meanwhile(install=False) as broker:
         report.run(broker, quick=args.quick, only=args.only, rounds=args.rounds, save=args.save, say=say)
     if args.save is not None:
-        say(f"  {args.save}")
+        say(f"Saved the results to {args.save}")
     return 0

@@ -1,7 +1,7 @@
-"""Start one broker for a class, and a JupyterLab for each learner, who opens it with a code.
+"""Run a class: start a shared broker, and a JupyterLab for each learner, who logs in with a personal code.
 
-The teacher's code opens the teacher's page, with the answers of the class. Ctrl-C ends everything; all files are kept
-for the next time.
+The teacher's code opens the teacher's page, which shows the class's answers. Press Ctrl-C to stop everything. All
+files are kept for the next session.
 """
 
 from __future__ import annotations
@@ -29,34 +29,41 @@ ALWAYS_ALONE = "09 10"  # lessons that need a cluster, or create users: impossib
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit class``."""
     parser.add_argument(
-        "--learners", type=arguments.positive, default=30, metavar="N", help="how many learners (default: 30)"
+        "--learners",
+        type=arguments.positive,
+        default=30,
+        metavar="N",
+        help="number of learners (default: 30)",
     )
     parser.add_argument(
         "--port",
         type=arguments.port,
         metavar="N",
-        help=f"port of the class's page (default: the first free one from {FIRST_PORT})",
+        help=f"port for the login page (default: the first free port, starting at {FIRST_PORT})",
     )
     parser.add_argument(
         "--restarts",
         choices=["own", "wait"],
         default="own",
-        help="lessons that restart the broker use one of the learner's own, or wait until you restart the class's",
+        help="how to run lessons that restart the broker: 'own' (the default) gives each learner a private broker,"
+        " and 'wait' waits for you to restart the shared one",
     )
     parser.add_argument(
         "--lan",
         action="store_true",
-        help="open the page, encrypted, to everybody in this network (default: only to this machine)",
+        help="serve the class to the local network over HTTPS (default: this machine only)",
     )
     parser.add_argument(
         "--export",
         type=Path,
         metavar="FILE",
-        help="only write who has solved which exercise, as a table (CSV) with a column for names",
+        help="write each learner's exercise results to a CSV file with an empty column for names, and exit",
     )
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
+    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
     parser.add_argument(
-        "--allow-root", action="store_true", help="run as root, in a container without other users"
+        "--allow-root",
+        action="store_true",
+        help="allow running as root (only for a container with no other users)",
     )
 
 
@@ -67,7 +74,7 @@ def _until_ctrl_c() -> Iterator[None]:
         yield
     except KeyboardInterrupt:
         start_command.ignore_signals()
-        say_if_possible("\nEnding the class…")
+        say_if_possible("\nStopping the class…")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -76,16 +83,16 @@ def run(args: argparse.Namespace) -> int:
         return _export(args)
     if sys.platform == "win32":
         raise SetupError(
-            "JupyterHub does not run on Windows.",
+            "JupyterHub doesn't run on Windows.",
             do="Start the class in WSL, or on a Linux or macOS machine.",
         )
     if os.geteuid() == 0 and not args.allow_root:
         raise SetupError(
-            "If root starts a class, everybody in it is root.",
-            do="Start it as an ordinary user, or in a container of its own with --allow-root.",
+            "Starting a class as root would give every learner root access.",
+            do="Start it as a regular user, or use --allow-root in a dedicated container.",
         )
     if args.port and not port_free(args.port):  # before the installation, which can take minutes
-        raise PortTakenError(f"Port {args.port} is taken.", do="Choose another one with --port.")
+        raise PortTakenError(f"Port {args.port} is already in use.", do="Choose another port with --port.")
     bootstrap.ensure_environment(args.argv, also=[bootstrap.CLASS_REQUIREMENTS])
     if not os.environ.get("LABKIT_AMQP_URL"):
         # A broker of the class's own, on which the user guest has a secret password.
@@ -122,7 +129,7 @@ def _hold(args: argparse.Namespace) -> int:
                 contextlib.closing(Hub(roster, broker, port=port, alone=alone, lan=args.lan)) as hub,
                 _until_ctrl_c(),
             ):
-                say(f"\nThe class is at {hub.url}")
+                say(f"\nThe class is running at {hub.url}")
                 if hub.fingerprint:
                     say("Anyone on this network can open it. Browsers will warn about its certificate,")
                     say(f"whose SHA-256 fingerprint is:\n  {hub.fingerprint}")
@@ -131,22 +138,24 @@ def _hold(args: argparse.Namespace) -> int:
                     say(f"  {member.name:<12} {member.code}")
                 slips = write_slips(roster, hub.url, hub.fingerprint)
                 say(f"To hand them out, print this page and cut it into slips:\n  {slips}")
-                say("\nStarting a JupyterLab for each member. Learners can already log in.")
+                say("\nStarting a JupyterLab server for everyone. Learners can log in now.")
                 failed = []
-                with waiting("JupyterLabs are starting") as show:
+                with waiting("Starting the servers") as show:
                     for count, (member, ready) in enumerate(hub.start_servers(roster), 1):
                         show(count, len(list(roster)))
                         failed += [] if ready else [member.name]
                 if failed:
-                    say(f"These did not start: {some(failed)}. The log is in {hub.log}.")
-                    say("Each is started again when its learner logs in; all others are ready.")
+                    say(f"JupyterLab didn't start for {some(failed)}. See the log in {hub.log}.")
+                    say("A failed server is restarted when its learner logs in. Any other servers are ready.")
                 else:
-                    say("All are ready.")
-                say("Ctrl-C ends the class; all files are kept.")
+                    say("All servers are ready.")
+                say("Press Ctrl-C to stop the class. All files will be kept.")
                 hub.wait()
-                raise SetupError("The class's JupyterHub ended by itself.", do=f"Its log is in {hub.log}.")
+                raise SetupError(
+                    "The class's JupyterHub exited unexpectedly.", do=f"See the log in {hub.log}."
+                )
         except KeyboardInterrupt:
-            say("\nEnding the class…")
+            say("\nStopping the class…")
         finally:
             if broker.kind == "remote":  # it may serve others: leave nothing on it
                 with management.of(broker) as api:
@@ -161,7 +170,5 @@ def _export(args: argparse.Namespace) -> int:
     from labkit.classroom.roster import Roster
 
     Results(Roster(HOME)).export(args.export)
-    say(
-        f"{args.export} has the results. Codes are passwords, so delete that column before you share the file."
-    )
+    say(f"Saved the results to {args.export}. The codes are passwords, so delete that column before sharing.")
     return 0

@@ -1,6 +1,6 @@
-"""Join a class with your own laptop: JupyterLab opens here, and uses the class's broker.
+"""Join a class from your own laptop. JupyterLab runs locally and connects to the class's broker.
 
-The teacher's screen shows the address, your code and the fingerprint.
+Your login slip shows the class's address, your code and the certificate's fingerprint.
 """
 
 from __future__ import annotations
@@ -20,11 +20,13 @@ from labkit.setup.streams import ask
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit join``: the address, the code, and those of ``labkit start``."""
     parser.add_argument(
-        "address", metavar="ADDRESS", help="address of the class, such as https://192.0.2.7:8000"
+        "address", metavar="ADDRESS", help="the class's address, such as https://192.0.2.7:8000"
     )
-    parser.add_argument("code", metavar="CODE", help="your code")
+    parser.add_argument("code", metavar="CODE", help="your login code")
     parser.add_argument(
-        "--fingerprint", metavar="F", help="fingerprint of the class's certificate (default: you are asked)"
+        "--fingerprint",
+        metavar="F",
+        help="expected fingerprint of the class's certificate (default: ask for confirmation)",
     )
     start.add_arguments(parser)
 
@@ -38,12 +40,14 @@ def run(args: argparse.Namespace) -> int:
     wanted = args.fingerprint
     if wanted is None:
         say(f"The class's certificate has this fingerprint:\n  {found}")
-        if sys.stdin.isatty() and ask("Does the teacher's screen show the same? [y/N] ").startswith("y"):
+        if sys.stdin.isatty() and ask("Does it match the one on the teacher's screen? [y/N] ").startswith(
+            "y"
+        ):
             wanted = found
     if _digits(wanted or "") != _digits(found):
         raise SetupError(
-            "The fingerprint does not match, so your code was not sent.",
-            do=f"Compare the fingerprint with the teacher's screen: {found}.",
+            "The fingerprint doesn't match, so your code wasn't sent.",
+            do=f"Compare this fingerprint with the one on the teacher's screen: {found}.",
         )
     os.environ |= join_class.join(args.address, args.code, found, bootstrap.STATE)
     return start.run(args)

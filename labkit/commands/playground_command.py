@@ -1,4 +1,4 @@
-"""Open the playground on a page of its own, to compare strategies without code."""
+"""Open the playground in your browser, and compare dispatch strategies without writing code."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ TEMPLATE = "labkit"
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit playground``: those of ``labkit start``, and the page's theme."""
     start.add_arguments(parser)
-    parser.add_argument("--dark", action="store_true", help="dark theme")
+    parser.add_argument("--dark", action="store_true", help="use the dark theme")
 
 
 def run(args: argparse.Namespace) -> int:

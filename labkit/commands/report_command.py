@@ -1,7 +1,7 @@
-"""Run lessons from top to bottom, and save a page of each to read, to print and to hand in, with an index.
+"""Run lessons from top to bottom, and save each one as an HTML page that you can read, print or hand in.
 
-If you name the file of your own copy, its page shows your answers and outputs as you saved them; if none of its cells
-was run, the copy is run. The pages need no kernel, no broker and no network.
+If you pass the path of your own copy, the page shows the answers and outputs that you saved. A copy without any
+outputs is run first. The pages come with an index, and work without a kernel, a broker or a network connection.
 """
 
 from __future__ import annotations
@@ -33,17 +33,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "lessons",
         nargs="*",
         metavar="LESSON",
-        help="its number (03), or a file (mine/03_manual_acknowledgement.ipynb); default: all lessons",
+        help="a lesson number such as 03, or a file such as mine/03_manual_acknowledgement.ipynb (default: all)",
     )
     parser.add_argument(
         "--name",
-        help="whose pages they are, for the top of each (default for your own copy: your login name)",
+        help="the name to show at the top of each page (default for your own copy: your login name)",
     )
-    parser.add_argument("--pdf", action="store_true", help="also as PDF, which needs Chromium")
+    parser.add_argument("--pdf", action="store_true", help="also save each page as a PDF (requires Chromium)")
     parser.add_argument(
-        "--to", type=Path, default=MINE / "report", metavar="DIR", help="folder for the pages (default: mine/report)"
+        "--to", type=Path, default=MINE / "report", metavar="DIR", help="output folder (default: mine/report)"
     )  # fmt: skip
-    parser.add_argument("--yes", action="store_true", help="install what is missing without asking")
+    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -59,7 +59,7 @@ def run(args: argparse.Namespace) -> int:
     with contextlib.ExitStack() as undo:
         if unrun := [path for path in paths if saved[path] is None]:
             minutes = max(1, round(len(unrun) * SECONDS_EACH / 60))
-            say(f"Running {plural(len(unrun), 'lesson')} takes about {plural(minutes, 'minute')}.")
+            say(f"Running {plural(len(unrun), 'lesson')}. This takes about {plural(minutes, 'minute')}.")
             undo.enter_context(arguments.broker_meanwhile(yes=args.yes))
         for path in paths:
             if path in unrun:
@@ -83,7 +83,9 @@ def _saved(path: Path) -> ExecutedNotebook | None:
     try:
         return handout.saved_notebook(path)
     except (ValueError, AttributeError) as error:  # it is empty, or has the marks of a merge conflict
-        raise UsageError(f"{path} is not a notebook.", do="Restore it, or name another file.") from error
+        raise UsageError(
+            f"{path} is not a valid notebook.", do="Restore it, or choose another file."
+        ) from error
 
 
 def _author(given: str | None, path: Path) -> str:
@@ -110,5 +112,6 @@ def _print(page: Path) -> None:
     code, output = run_command.run([browser, *options, page.as_uri()], f"Printing {target.name}")
     if code or not target.exists():
         raise SetupError(
-            f"{target.name} could not be printed: {output.strip()[-200:]}", do="Print the page itself."
+            f"Chromium couldn't create {target.name}: {output.strip()[-200:]}",
+            do="Open the HTML page in a browser and print it from there.",
         )

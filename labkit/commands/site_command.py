@@ -103,7 +103,7 @@ def _record_scenarios(recordings: Path, home: Path | None) -> int:
     say(f"Recording {plural(len(SCENARIOS), 'scenario')}. This takes about {plural(minutes, 'minute')}.")
     failures = 0
     broker = None if home is None else PrivateBroker(root=home)
-    with Lab("site", broker=broker, progress=False, say=say) as lab:
+    with Lab("site", broker=broker, progress=False, on_progress=say) as lab:
         for scenario in SCENARIOS.values():
             try:
                 recording = playground.record(lab, scenario)
@@ -166,5 +166,5 @@ def _brokers(count: int, yes: bool) -> Iterator[Sequence[Path | None]]:
             for cluster in (True, False):  # lesson 09 leaves one
                 broker = PrivateBroker(root=home, cluster=cluster)
                 undo.callback(broker.delete)
-            broker.start(say=lambda _: None)  # for which port it takes
+            broker.start(on_progress=lambda _: None)  # for which port it takes
         yield homes

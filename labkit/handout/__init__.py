@@ -1,4 +1,7 @@
-"""Make an HTML file of a lesson that was run, to keep or to hand in; it needs no kernel, no broker and no network."""
+"""Turn a finished lesson into an HTML page to keep or hand in.
+
+The page works without a kernel, a broker or a network connection. ``python3 -m labkit report`` uses these functions.
+"""
 
 from labkit.handout.executed_notebook import (
     CLAIMS,

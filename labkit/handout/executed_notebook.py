@@ -22,12 +22,20 @@ from labkit.words import plural
 
 CELL_TIMEOUT = 300  # seconds; the longest cell takes twenty on an idle machine
 # Notebooks saved by earlier releases say "claims hold".
+#: Matches the line that a lesson's self-checks print. Its groups are the number of checks and the RabbitMQ version.
 CLAIMS = re.compile(r"✔ (\d+) (?:checks? passed|claims? holds?) on RabbitMQ ([\d.]+)")
 
 
 @dataclass
 class ExecutedNotebook:
-    """A ``notebook`` with its outputs."""
+    """A notebook together with its outputs.
+
+    Attributes:
+        notebook: The notebook's cells and outputs.
+        path: The notebook's file.
+        seconds: How long the run took, or None if the outputs were read from the file.
+        problem: Why the run stopped early, or an empty string.
+    """
 
     notebook: NotebookNode
     path: Path
@@ -36,18 +44,18 @@ class ExecutedNotebook:
 
     @property
     def name(self) -> str:
-        """Return the name of its file, without the suffix."""
+        """The file name without its extension."""
         return self.path.stem
 
     @property
     def title(self) -> str:
-        """Return its first heading, or else its name."""
+        """The notebook's first heading, or its name if it has no heading."""
         found = re.search(r"^# +(.+)$", "\n".join(cell.source for cell in self.notebook.cells), re.MULTILINE)
         return found[1] if found else self.name
 
     @property
     def claims(self) -> dict[str, int]:
-        """Return how many claims were true, by the version of RabbitMQ."""
+        """The number of self-checks that passed, by RabbitMQ version."""
         found: dict[str, int] = {}
         for output in self._outputs():
             for count, version in CLAIMS.findall(output.get("data", {}).get("text/plain", "")):
@@ -56,24 +64,24 @@ class ExecutedNotebook:
 
     @property
     def summary(self) -> str:
-        """Return the result in a line: title, claims, seconds, and what failed."""
+        """A one-line summary with the title, any failure, the number of checks passed and the duration."""
         parts = [
             f"{plural(count, 'check')} passed on RabbitMQ {version}" for version, count in self.claims.items()
         ]
         if self.seconds is not None:
-            parts.append(f"{self.seconds:.0f} seconds")
+            parts.append(plural(round(self.seconds), "second"))
         return " · ".join(filter(None, [self.title, self.failure, *parts]))
 
     @property
     def failure(self) -> str:
-        """Return what went wrong; an empty string if nothing did."""
+        """A description of what went wrong, or an empty string."""
         if self.problem:
-            return f"it did not run to its end: {self.problem}"
+            return f"stopped early: {self.problem}"
         return "" if self.good else "a cell failed"
 
     @property
     def good(self) -> bool:
-        """Return True if no cell failed."""
+        """True if every cell ran without an error."""
         return not self.problem and all(output.output_type != "error" for output in self._outputs())
 
     def _outputs(self) -> list[NotebookNode]:
@@ -81,23 +89,34 @@ class ExecutedNotebook:
 
 
 def saved_notebook(path: Path) -> ExecutedNotebook | None:
-    """Return the notebook with its saved outputs, or None if it has none."""
+    """Read a notebook with its saved outputs. Return None if it has no outputs."""
     found = ExecutedNotebook(nbformat.read(path, as_version=4), path)
     return found if found._outputs() else None
 
 
 def run_notebook(path: Path) -> ExecutedNotebook:
-    """Run one notebook in a temporary folder and return it with its outputs. This works inside a notebook, too."""
+    """Run a notebook in a temporary folder, and return it with its outputs.
+
+    A failing cell doesn't raise an exception; check ``problem`` on the result. You can also call this function from
+    another notebook.
+    """
     return run_sync(_run)(path, {})
 
 
 def run_notebooks(
     paths: Sequence[Path], homes: Sequence[Path | None] = (None,)
 ) -> Iterator[ExecutedNotebook]:
-    """Run each notebook in a temporary folder, and yield them in this order.
+    """Run several notebooks, each in a temporary folder.
 
-    As many run at the same time as there are ``homes``: folders for ``LABKIT_HOME``, each with its own broker. None
-    is the usual one. If the caller stops, or after Ctrl-C, the kernels end.
+    The kernels are shut down if you stop iterating or press Ctrl-C.
+
+    Args:
+        paths: The notebooks to run.
+        homes: One ``LABKIT_HOME`` folder, with its own broker, for each notebook that may run concurrently. None
+            stands for the default folder.
+
+    Yields:
+        Each notebook with its outputs, in the order of ``paths``.
     """
 
     def not_by_nbclient(*_: object) -> None:  # which would report after Ctrl-C that the kernel died

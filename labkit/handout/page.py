@@ -22,7 +22,7 @@ INDEX = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">
 <meta name="viewport" content="width=device-width"><title>The work-queue lab</title>
 <style>body {{ font: 18px/1.6 system-ui, sans-serif; max-width: 44em; margin: 2em auto; padding: 0 1em }}</style>
 </head><body><h1>The work-queue lab</h1><ul>{items}</ul></body></html>"""
-NOTES = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Speaker's notes</title>
+NOTES = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Speaker notes</title>
 <style>body {{ font: 18px/1.5 system-ui, sans-serif; max-width: 44em; margin: 2em auto }}
 .anchor-link {{ display: none }}</style></head><body>{notes}</body></html>"""
 # What is claimed, for testers, and a frame with a page that the kernel has served.
@@ -31,7 +31,14 @@ LINK = re.compile(r'<a\b[^>]*?\bhref="([^"]*)"[^>]*>(.*?)</a>', re.DOTALL)
 
 
 def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = "") -> str:
-    """Return the notebook as one HTML file. ``pages`` are the names of the notebooks whose pages are beside it."""
+    """Return the notebook as a self-contained HTML page.
+
+    Args:
+        executed: The notebook with its outputs.
+        pages: The names of the notebooks that have pages in the same folder. Links to other notebooks become plain
+            text.
+        author: The name to show at the top of the page.
+    """
     byline = _byline(executed, author)
     exporter = HTMLExporter(
         template_file=str(HERE / "page.html.j2"),
@@ -49,7 +56,7 @@ def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = 
 
 
 def for_readers(notebook: NotebookNode) -> NotebookNode:
-    """Remove what is for testers and for kernels, and return the notebook."""
+    """Remove self-check results and anything that needs a kernel from the notebook, in place, and return it."""
     for cell in notebook.cells:
         if "outputs" in cell:
             cell.outputs = [output for output in cell.outputs if not NOT_TO_READ.match(plain_text(output))]
@@ -60,12 +67,12 @@ def for_readers(notebook: NotebookNode) -> NotebookNode:
 
 
 def plain_text(output: NotebookNode) -> str:
-    """Return what an output shows in a terminal; an empty string for an error or a stream."""
+    """Return the plain-text form of a cell output, or an empty string for an error or a stream."""
     return output.get("data", {}).get("text/plain", "")
 
 
 def with_working_links(markup: str, pages: Collection[str]) -> str:
-    """Return the HTML with links to these ``pages``, and without links that would lead nowhere."""
+    """Return the HTML with notebook links pointing to their ``pages``, and dead links turned into plain text."""
     return LINK.sub(lambda link: _working_link(link, pages), markup)
 
 
@@ -74,7 +81,7 @@ def _byline(executed: ExecutedNotebook, author: str) -> str:
     saved = executed.seconds is None
     day = datetime.fromtimestamp(executed.path.stat().st_mtime) if saved else datetime.now()
     versions = [f"RabbitMQ {version}" for version in executed.claims]
-    return " · ".join(filter(None, [author, f"{day.day} {day:%B %Y}", *versions, executed.failure]))
+    return " · ".join(filter(None, [author, f"{day:%B} {day.day}, {day.year}", *versions, executed.failure]))
 
 
 def _working_link(link: re.Match[str], pages: Collection[str]) -> str:
@@ -89,7 +96,7 @@ def _working_link(link: re.Match[str], pages: Collection[str]) -> str:
 
 
 def index(notebooks: Sequence[ExecutedNotebook]) -> str:
-    """Return a list of the notebooks, with links to their pages in the same folder."""
+    """Return an HTML page that lists the notebooks and links to their pages in the same folder."""
     items = "".join(
         f'<li><a href="{html.escape(each.name)}.html">{html.escape(each.title)}</a> {html.escape(each.failure)}</li>'
         for each in notebooks
@@ -98,7 +105,7 @@ def index(notebooks: Sequence[ExecutedNotebook]) -> str:
 
 
 def speaker_notes(paths: Sequence[Path]) -> str:
-    """Return the lessons' notes for teachers as one HTML file, for a screen that the class does not see."""
+    """Return the speaker notes of the notebooks at ``paths`` as one HTML page."""
     parts = []
     for path in paths:
         notebook = nbformat.read(path, as_version=4)

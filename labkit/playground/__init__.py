@@ -1,7 +1,7 @@
-"""The playground: pick a scenario and some strategies, race them on a real broker, and inject faults along the way.
+"""Race dispatch strategies on a real broker with point-and-click controls, and inject faults along the way.
 
-``show()`` displays it in a notebook, and ``python3 -m labkit playground`` opens it on a page of its own.
-``Playground`` does the same from code, and ``happen`` schedules a fault in any experiment.
+Call ``show()`` to display the playground in a notebook, or run ``python3 -m labkit playground`` to open it on its own
+page. ``Playground`` runs the same comparisons from code, and ``happen`` schedules a fault in any experiment.
 """
 
 from __future__ import annotations
@@ -25,13 +25,18 @@ _shown: Playground | None = None  # the latest one in this kernel
 def show(
     playground: Playground | None = None, *, scenario: str | None = None, strategies: Iterable[Strategy] = ()
 ) -> Playground:
-    """Display the playground in a notebook and return it; one that was displayed earlier is stopped.
+    """Display the playground in a notebook, and stop any playground that was displayed earlier.
 
-    It opens on the ``scenario`` with this name. Your own ``strategies`` are offered after the ready-made ones::
+    Args:
+        playground: The playground to display. By default, a new one is created.
+        scenario: The name of the scenario to start with, such as ``"flood"``.
+        strategies: Instances of your own strategies, which are listed after the built-in ones.
 
-        show(scenario="flood", strategies=[VipLane(prefetch=1)])
+    Returns:
+        The playground, which holds the latest comparison in ``results``.
 
-    Raises UsageError for an unknown scenario, or for something that isn't a strategy.
+    Raises:
+        UsageError: If the scenario is unknown, or if one of the ``strategies`` isn't a ``Strategy``.
     """
     global _shown
     from labkit.playground.page import Page

@@ -36,7 +36,7 @@ def for_results(playground: Playground) -> Banner:
     """Return the question while the comparison runs, and then its verdict."""
     race = playground.race
     results = playground.results
-    question = _question(playground.ran.source) if playground.ran else OWN_QUESTION
+    question = _question(playground.last_settings.source) if playground.last_settings else OWN_QUESTION
     if playground.running and race is None:
         return Banner(question, playground.message)
     if playground.running and race is not None:

@@ -25,18 +25,18 @@ def label(what: str) -> str:
     return LABELS.get(what, what.capitalize())
 
 
-def offered(crew: str) -> list[str]:
+def offered(worker_kind: str) -> list[str]:
     """Return the faults that work with this kind of worker."""
-    return list(PHRASES) if crew == "threads" else [*PROCESS_FAULTS, *NETWORK_FAULTS, *BROKER_FAULTS]
+    return list(PHRASES) if worker_kind == "threads" else [*PROCESS_FAULTS, *NETWORK_FAULTS, *BROKER_FAULTS]
 
 
-def choices(crew: str, chosen: str) -> list[tuple[str, str]]:
+def choices(worker_kind: str, chosen: str) -> list[tuple[str, str]]:
     """Return each fault that can be scheduled with its text; the ``chosen`` one stays even if it is refused."""
-    return [(what, label(what)) for what in dict.fromkeys([*offered(crew), chosen])]
+    return [(what, label(what)) for what in dict.fromkeys([*offered(worker_kind), chosen])]
 
 
-def buttons(crew: str, *, is_paused: bool) -> tuple[list[str], list[str]]:
+def buttons(worker_kind: str, *, is_paused: bool) -> tuple[list[str], list[str]]:
     """Return the faults for the buttons and for the menu; Resume replaces Pause while the worker is paused."""
-    faults = [what for what in offered(crew) if what != "resume"]
+    faults = [what for what in offered(worker_kind) if what != "resume"]
     prominent = ["resume" if what == "pause" and is_paused else what for what in faults if what in PROMINENT]
     return prominent, [what for what in faults if what not in PROMINENT]

@@ -63,7 +63,7 @@ class Form:
         self.workload = settings.workload
         self.options = {name: _text(value) for name, value in {**self._example(), **settings.options}.items()}
         self.file = settings.file
-        self.crew = settings.crew
+        self.worker_kind = settings.worker_kind
         self.in_turn = settings.in_turn
         self.texts = {
             "costs": settings.costs or EXAMPLE_COSTS,
@@ -94,8 +94,8 @@ class Form:
         elif name in ("scenario", "workload"):
             self.workload = COSTS if name == "scenario" else value
             self.options = {option: _text(example) for option, example in self._example().items()}
-        elif name == "crew":
-            self.crew = value
+        elif name == "worker_kind":
+            self.worker_kind = value
         elif name == "in_turn":
             self.in_turn = value
         elif name == "edited":
@@ -153,9 +153,9 @@ class Form:
             speeds=self._speeds(),
             strategies=tuple(pick.strategy() for pick in self.picks.picked),
             seconds_per_dot=_number(self.texts["seconds_per_dot"]),
-            happenings=tuple(row.fault() for row in self.faults),
-            crew=self.crew,
-            command=self.texts["command"].strip() if self.crew == "command" else "",
+            scheduled_faults=tuple(row.fault() for row in self.faults),
+            worker_kind=self.worker_kind,
+            command=self.texts["command"].strip() if self.worker_kind == "command" else "",
             file=self.file if self.workload == FILE else "",
             costs=self.texts["costs"] if self.workload == COSTS else "",
             latency=latency,
@@ -174,8 +174,8 @@ class Form:
     def workloads(self) -> list[tuple[str, str]]:
         """Return the name and the text of each workload."""
         scenario = [(self.scenario, SCENARIOS[self.scenario].title)] if self.scenario else []
-        ready_made = [(name, f"Ready-made: {name}") for name in WORKLOADS]
-        return [*scenario, (COSTS, "Typed costs"), (FILE, "Uploaded file"), *ready_made]
+        ready_made = [(name, f"Built-in: {name}") for name in WORKLOADS]
+        return [*scenario, (COSTS, "Custom costs"), (FILE, "Uploaded file"), *ready_made]
 
     def worker_names(self, row: FaultRow) -> list[str]:
         """Return the workers that a scheduled fault can hit, and the one that it is set to."""

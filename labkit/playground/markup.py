@@ -39,7 +39,7 @@ OPTIONS = {
     "size": ("Burst size", "tasks"),
     "pause": ("Pause", "s between bursts"),
     "every": ("One task every", "s"),
-    workload.SPEED_UP: ("Speed-up", "times as fast"),
+    workload.SPEED_UP: ("Speedup", "times as fast"),
 }
 
 

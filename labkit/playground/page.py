@@ -25,7 +25,7 @@ from labkit.playground.widget import Message, PageWidget
 from labkit.playground.workload import FILE
 
 NEEDS_LAB = (
-    "The playground needs a running lab. Start it with python3 -m labkit playground, or run this cell."
+    "The playground needs a running kernel. Run this cell, or start it with python3 -m labkit playground."
 )
 INVITATION = "Press Run to race the strategies, or open a saved comparison."
 REFRESH_INTERVAL = 0.2  # seconds; during a run, the fault buttons follow the workers
@@ -80,7 +80,7 @@ class Page:
             self._notify(str(error), is_problem=True)
         except Exception as error:  # nobody would see a traceback
             logger.debug("An action in the playground failed", exc_info=True)
-            self._notify(f"That failed unexpectedly: {error!r}", is_problem=True)
+            self._notify(f"Something went wrong: {error!r}", is_problem=True)
         self.update()
 
     def _notify(self, text: str, *, is_problem: bool = False) -> None:
@@ -150,7 +150,7 @@ class Page:
     def _inject(self, what: str) -> None:
         fault = FaultRow(what, self.target).fault()
         self.playground.act(what, fault.worker, repeat=True)
-        self._notify(f"Injected: {self.playground.happened[-1]}.")
+        self._notify(f"Fault injected: {self.playground.injected_faults[-1]}.")
 
     def _open(self, name: str) -> None:
         for folder in self._saved:
@@ -174,7 +174,7 @@ class Page:
     def _save(self) -> None:
         folder = self.playground.save()
         self._saved = saved_folders()
-        self._notify(f"Saved in {folder.resolve()}")
+        self._notify(f"Saved to {folder.resolve()}")
 
     # --- following the playground, which code can drive too ----------------------------------
 
@@ -186,14 +186,14 @@ class Page:
                 self._followed = playground.settings
                 self.form.put(playground.settings)
                 self.form.review(playground.broker_features)
-            if playground.running and playground.ran is not self._run_in_progress:
+            if playground.running and playground.last_settings is not self._run_in_progress:
                 self._run_begins()
             elif not playground.running:
                 self._run_ends()
             self._display()
 
     def _run_begins(self) -> None:
-        self._run_in_progress = self.playground.ran
+        self._run_in_progress = self.playground.last_settings
         self._ran = self.form.settings
         self._stopping = False
         self.gallery = None
@@ -217,7 +217,9 @@ class Page:
         if results is None or (self.gallery is not None and self.gallery.results is results):
             return
         if not was_running:  # they were loaded, or were there before this page
-            self._ran = self.form.settings if self.playground.ran == self.playground.settings else None
+            self._ran = (
+                self.form.settings if self.playground.last_settings == self.playground.settings else None
+            )
             self.tab = "results"
             self.result_tab = RACE
             self._in_background(partial(self._load_replay, results))
@@ -242,7 +244,7 @@ class Page:
     @property
     def is_outdated(self) -> bool:
         """True if the Results tab shows a comparison that the current settings wouldn't reproduce."""
-        has_content = self.playground.results is not None or self.playground.ran is not None
+        has_content = self.playground.results is not None or self.playground.last_settings is not None
         return has_content and (self._ran is None or self._ran != self.form.settings)
 
     def _display(self) -> None:
@@ -255,8 +257,8 @@ class Page:
         if self.target not in workers and workers:
             self.target = workers[0]
         drawing = gallery.drawn.get(self.result_tab) if gallery else None
-        crew = playground.ran.crew if playground.ran else "threads"
-        buttons, more_faults = fault_menu.buttons(crew, is_paused=playground.paused(self.target))
+        worker_kind = playground.last_settings.worker_kind if playground.last_settings else "threads"
+        buttons, more_faults = fault_menu.buttons(worker_kind, is_paused=playground.paused(self.target))
         page = markup.render(
             page=self,
             form=self.form,
@@ -280,7 +282,7 @@ class Page:
     def _can_inject(self) -> bool:
         """Return True while a fault can still hit every strategy."""
         race = self.playground.race
-        if race is None or not self.playground.at_work:
+        if race is None or not self.playground.is_processing:
             return False
         return not race.in_turn or race.lanes[0].running
 
@@ -297,4 +299,4 @@ class Page:
     def _code(self) -> str:
         if self.form.settings is None:
             return ""
-        return self.form.settings.code(() if self.is_outdated else self.playground.happened)
+        return self.form.settings.code(() if self.is_outdated else self.playground.injected_faults)

@@ -17,10 +17,10 @@ PREFETCH_SUMMARY = (
 )
 # Where the command line's explanation of a setting would be wrong on a form
 HINTS = {
-    "prefetch": "how many unacknowledged tasks a worker may hold; leave it empty for no limit",
-    "ack": "automatic is auto_ack=True, which ignores the prefetch count; forgotten never acks",
+    "prefetch": "The number of unacknowledged tasks a worker may hold. Leave it empty for no limit.",
+    "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” never acks.",
     "queue_type": "",
-    "priorities": "one for each worker, such as 10/0; leave it empty to prefer the fastest workers",
+    "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }
 PLACEHOLDERS = {"prefetch": "no limit"}
 
@@ -63,7 +63,7 @@ class Pick:
         except (ValueError, KeyError):
             if setting.metadata.get("check"):
                 return text  # the check says what is wrong with it
-            what = f"{title_of(self.original)}: {text!r} isn't a valid {setting.name}."
+            what = f"{title_of(self.original)}: {text!r} isn't a valid value for {setting.name}."
             raise UsageError(
                 what, do=f"Use a value like {_as_text(setting.default)}.", field="strategies"
             ) from None
@@ -82,7 +82,7 @@ class Pick:
             name = setting.name
             text = self.typed.get(name, _as_text(getattr(self.original, name)))
             choices = ("no", "yes") if _parser(setting) is yes_or_no else setting.metadata.get("choices", ())
-            hint = HINTS.get(name, setting.metadata.get("explanation", ""))
+            hint = HINTS.get(name, _as_sentence(setting.metadata.get("explanation", "")))
             placeholder = PLACEHOLDERS.get(name, _as_text(setting.default))
             options.append(
                 Option(name, name.replace("_", " ").capitalize(), text, choices, hint, placeholder)
@@ -204,6 +204,13 @@ def _parser(setting: Field[Any]) -> Any:
         return setting.metadata["parse"]
     parsers: dict[type, Any] = {bool: yes_or_no, int: int, float: float}
     return parsers.get(type(setting.default), str)
+
+
+def _as_sentence(explanation: str) -> str:
+    """Return a setting's explanation, which is written for ``--help``, with a capital letter and a period."""
+    if not explanation:
+        return ""
+    return f"{explanation[0].upper()}{explanation[1:].rstrip('.')}."
 
 
 def _as_text(value: object) -> str:

@@ -30,11 +30,27 @@ STOPPED = "Stopped."
 
 
 class Playground:
-    """Compares strategies, and injects faults along the way.
+    """A comparison of strategies that you can run in the background, inject faults into, save and replay.
 
-    ``run()`` returns the comparison for the ``settings``. ``start()`` runs it in the background, so that you can call
-    ``act()`` and ``stop()``. The race is drawn in this notebook or terminal, unless ``observers`` are set. A custom
-    ``screen`` follows one strategy at a time. ``broker`` defaults to the lab's.
+    ``run()`` waits for the comparison to finish. ``start()`` returns immediately, so that you can call ``act()`` and
+    ``stop()`` during the race. Unless you set ``observers``, the race is drawn in the current notebook or terminal.
+
+    Args:
+        settings: What to compare. Defaults to ``Settings()``.
+        screen: A custom screen to draw on. It shows one strategy at a time.
+        broker: The broker to use. Defaults to the lab's broker.
+
+    Attributes:
+        settings: The settings for the next run.
+        observers: The ``RaceObserver`` objects to notify as the race progresses.
+        on_change: A function that is called, from any thread, whenever the state changes.
+        running: True while a comparison is running.
+        message: A sentence that describes the current state.
+        results: The latest comparison, or None. It's incomplete if the run was stopped.
+        last_settings: The settings of the latest comparison, or None if it was loaded without them.
+        race: The latest ``Race``, or None if the comparison was loaded from a file.
+        injected_faults: The faults that were injected manually during the latest comparison.
+        problem: The error that ended the latest comparison early, or None.
     """
 
     def __init__(
@@ -43,16 +59,15 @@ class Playground:
         self.settings = settings or Settings()
         self.screen = screen
         self.observers: list[RaceObserver] = []
-        self.on_change: Callable[[], object] = lambda: None  # called from any thread
+        self.on_change: Callable[[], object] = lambda: None
         self.running = False
-        self.message = ""  # a sentence about the current state
+        self.message = ""
         self.broker_features: BrokerFeatures | None = None  # known from the first run on
-        # About the latest comparison:
-        self.results: Comparison | None = None  # partial if it was stopped
-        self.ran: Settings | None = None  # its settings; None if it was loaded without them
-        self.race: Race | None = None  # None if it was loaded
-        self.happened: tuple[ScheduledFault, ...] = ()  # faults that were injected by hand
-        self.problem: LabError | None = None  # why it ended early
+        self.results: Comparison | None = None
+        self.last_settings: Settings | None = None
+        self.race: Race | None = None
+        self.injected_faults: tuple[ScheduledFault, ...] = ()
+        self.problem: LabError | None = None
         self._broker = broker
         self._session: Session | None = None
         self._view: Watch | None = None
@@ -62,9 +77,17 @@ class Playground:
     # --- running -----------------------------------------------------------------------------
 
     def run(self, settings: Settings | None = None) -> Comparison:
-        """Run the comparison and return it. Raises UsageError for invalid settings, and the lab's other errors.
+        """Run the comparison and wait for it to finish. Ctrl-C stops all of its strategies.
 
-        An interrupt ends the whole comparison.
+        Args:
+            settings: New settings, which replace the current ones.
+
+        Returns:
+            The results of all strategies.
+
+        Raises:
+            UsageError: If the settings are invalid, or if a comparison is already running.
+            LabError: If the comparison fails.
         """
         self.start(settings)
         try:
@@ -79,23 +102,32 @@ class Playground:
         return self.results or Comparison(())
 
     def start(self, settings: Settings | None = None) -> None:
-        """Start the comparison and return immediately. Raises UsageError for invalid settings, or during a run."""
+        """Start the comparison in the background, optionally with new ``settings``, and return immediately.
+
+        Raises:
+            UsageError: If the settings are invalid, or if a comparison is already running.
+        """
         self._require_idle()
         self.settings = settings or self.settings
         self.settings.validate()
         self.results = None
         self.race = None
-        self.happened = ()
+        self.injected_faults = ()
         self.problem = None
-        self.ran = self.settings
+        self.last_settings = self.settings
         self.running = True
         self._stopping.clear()
-        self._say("Getting RabbitMQ ready…")
-        self._thread = threading.Thread(target=self._run, args=[self.ran], name="playground", daemon=True)
+        self._say("Preparing RabbitMQ…")
+        self._thread = threading.Thread(
+            target=self._run, args=[self.last_settings], name="playground", daemon=True
+        )
         self._thread.start()
 
     def stop(self, timeout: float = END_TIMEOUT) -> None:
-        """End the comparison, and return when it has ended. Strategies that have finished stay in ``results``."""
+        """Stop the comparison, and wait up to ``timeout`` seconds for it to shut down.
+
+        Strategies that have already finished stay in ``results``.
+        """
         self._stopping.set()
         if (session := self._session) is not None:
             session.lab.cancel()
@@ -104,13 +136,13 @@ class Playground:
 
     def _require_idle(self) -> None:
         if self.running:
-            raise UsageError("A comparison is running.", do="Stop it first.")
+            raise UsageError("A comparison is already running.", do="Stop it first.")
 
     def _run(self, settings: Settings) -> None:
         try:
             pace = settings.seconds_per_dot
             with Lab(
-                "playground", broker=self._broker, seconds_per_dot=pace, progress=False, say=self._say
+                "playground", broker=self._broker, seconds_per_dot=pace, progress=False, on_progress=self._say
             ) as lab:
                 self._compare(lab, settings)
             self.message = self.results.text if self.results else ""
@@ -139,7 +171,7 @@ class Playground:
         settings.plan(self.broker_features)  # refuses what this RabbitMQ lacks
         with contextlib.ExitStack() as cleanup:
             if self.screen is not None or not self.observers:
-                faults: list[str] | None = [] if settings.crew == "threads" else None
+                faults: list[str] | None = [] if settings.worker_kind == "threads" else None
                 view = cleanup.enter_context(Watch(lab, screen=self.screen, follow=True, faults=faults))
                 view.buttons.injected = self._note_button
                 self._view = view
@@ -172,13 +204,13 @@ class Playground:
 
     @property
     def workers(self) -> list[str]:
-        """The names of the workers, including any that have joined; also before they run."""
-        settings = self.ran if self.running and self.ran else self.settings
+        """The names of the workers, including any that joined later. Available even before the run starts."""
+        settings = self.last_settings if self.running and self.last_settings else self.settings
         joined = [worker.name for lab in self._labs() for worker in lab.active]
         return sorted({*settings.workers, *joined}, key=natural)
 
     def paused(self, worker: str) -> bool:
-        """Return True if this worker has been paused."""
+        """Return True if the worker with this name is paused."""
         for lab in self._labs():
             if worker in lab.programs and lab.programs[worker].state == "frozen":
                 return True
@@ -187,20 +219,27 @@ class Playground:
         return False
 
     @property
-    def at_work(self) -> bool:
-        """True while tasks are being processed, so that a fault can be injected."""
+    def is_processing(self) -> bool:
+        """True while tasks are being processed, which is when faults can be injected."""
         session = self._session
         return session is not None and session.seconds_since_start() is not None
 
     def act(self, what: str, worker: str | None = None, *, repeat: bool = False) -> None:
-        """Inject a fault into all running strategies now; see ``ScheduledFault``.
+        """Inject a fault into all running strategies immediately.
 
-        If they run in turn, that is only one of them. With ``repeat``, it must be the first, and the others get the
-        fault at the same point of their runs. Raises UsageError if nothing, or no such worker, is running.
+        Args:
+            what: The kind of fault, such as ``"crash"``. See ``ScheduledFault`` for the choices.
+            worker: The name of the affected worker, if the fault needs one.
+            repeat: When the strategies run one at a time, the fault normally affects only the current one. If True,
+                the remaining strategies get the same fault at the same point in their runs. This works only while the
+                first strategy is running.
+
+        Raises:
+            UsageError: If no comparison is running, or if the worker isn't running.
         """
         if (session := self._session) is None:
             raise UsageError("Nothing is running.", do="Press Run first.")
-        self.happened += (session.inject(what, worker, repeat=repeat),)
+        self.injected_faults += (session.inject(what, worker, repeat=repeat),)
         self.on_change()
 
     def _note_button(self, what: str, worker: str) -> None:
@@ -208,27 +247,42 @@ class Playground:
         session = self._session
         if session is not None and session.turn is not None:
             after = round(session.seconds_since_start() or 0.0, 1)
-            self.happened += (ScheduledFault(what, worker, after, session.turn.number),)
+            self.injected_faults += (ScheduledFault(what, worker, after, session.turn.number),)
             self.on_change()
 
     # --- save and load -----------------------------------------------------------------------
 
     def code(self) -> str:
-        """Return a program for the settings, with the faults that were injected by hand in their latest run."""
-        return self.settings.code(self.happened if self.ran in (None, self.settings) else ())
+        """Return a Python program that repeats the comparison, including any faults injected manually."""
+        return self.settings.code(self.injected_faults if self.last_settings in (None, self.settings) else ())
 
     def save(self, directory: str | Path | None = None) -> Path:
-        """Write the runs, table, charts, settings and program to a folder (default: a new one), and return it."""
+        """Save the runs, the table, the charts, the settings and the program.
+
+        Args:
+            directory: The folder to write to. By default, a new folder is created in ``runs``.
+
+        Returns:
+            The path of the folder.
+
+        Raises:
+            UsageError: If there are no results yet.
+        """
         if self.results is None:
             raise UsageError("There are no results to save yet.", do="Run a comparison first.")
-        return SavedComparison(self.results, self.ran, self.happened).write(directory)
+        return SavedComparison(self.results, self.last_settings, self.injected_faults).write(directory)
 
     def load(self, path: str | Path) -> Comparison:
-        """Load a folder that ``save`` wrote, or a single saved run. Raises SavedRunError for anything else."""
+        """Load a folder written by ``save``, or a single saved run, and return its comparison.
+
+        Raises:
+            SavedRunError: If ``path`` contains neither.
+            UsageError: If a comparison is running.
+        """
         self._require_idle()
-        results, self.ran, self.happened = saved_comparison.read(Path(path))
+        results, self.last_settings, self.injected_faults = saved_comparison.read(Path(path))
         strategies = tuple(Strategy.from_settings(result.settings) for result in results)
-        self.settings = self.ran or replace(self.settings, strategies=strategies)
+        self.settings = self.last_settings or replace(self.settings, strategies=strategies)
         self.results = results
         self.race = None
         self.problem = None
@@ -236,7 +290,15 @@ class Playground:
         return results
 
     def playback(self, number: int = 1, *, speed: float = 1.0) -> Playback:
-        """Replay the run of the strategy with this number, from 1."""
+        """Return a replay of one strategy's run.
+
+        Args:
+            number: The strategy's position in the comparison, starting at 1.
+            speed: The playback speed, where 1 is real time.
+
+        Raises:
+            UsageError: If there is no such run.
+        """
         if self.results is None or not 1 <= number <= len(self.results):
             raise UsageError("There is no such run to replay.", do="Run or load a comparison first.")
         return Playback(self.results[number - 1].run, speed=speed, screen=self.screen)

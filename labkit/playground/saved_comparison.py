@@ -45,7 +45,9 @@ def read(path: Path) -> SavedComparison:
     """Load a saved folder, or a single saved run. Raises SavedRunError for anything else."""
     files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
     if not files:
-        raise SavedRunError(f"{path} has no saved runs.", do="Choose a folder that the playground saved.")
+        raise SavedRunError(
+            f"{path} doesn't contain any saved runs.", do="Choose a folder that the playground saved."
+        )
     runs = [Run.load(file) for file in files]
     settings = None
     happened: tuple[ScheduledFault, ...] = ()
@@ -97,5 +99,5 @@ def _measured(run: Run, settings: Settings | None) -> Result:
     else:
         joined = [1.0 for fault in run.about.get("faults", ()) if fault["what"] == JOIN]
         speeds = strategy.team(settings.speeds) + joined
-        pace = 0.0 if settings.crew == "command" else settings.seconds_per_dot
+        pace = 0.0 if settings.worker_kind == "command" else settings.seconds_per_dot
     return measure(run, strategy, workload, speeds, pace)

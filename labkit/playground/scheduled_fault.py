@@ -23,36 +23,45 @@ PROCESS_FAULTS = {"crash": Program.kill, "pause": Program.freeze, "resume": Prog
 
 @dataclass(frozen=True)
 class ScheduledFault(Fault):
-    """A ``Fault`` that can also hit a process or its connection (see ``labkit.live.faults``), or only one strategy.
+    """A ``Fault`` that can also target a worker process, its network connection, or just one strategy.
 
-    ``which`` is the number of that strategy, from 1; None means all of them.
+    Attributes:
+        what: Any kind of fault that ``Fault`` accepts, or a network fault such as ``"cut"``, ``"silence"`` or
+            ``"delay"``. Network faults work only on worker processes.
+        worker: The name of the affected worker, if the fault needs one.
+        after: When to inject the fault, in seconds after the first task.
+        which: The position of the affected strategy, starting at 1, or None for all strategies.
+
+    Example:
+        >>> print(ScheduledFault("crash", "worker-1", after=1.5).code())
+        happen(lab, "crash", "worker-1", after=1.5)
     """
 
     which: int | None = None
 
     def problem(self) -> str:
-        """Return what is wrong with it, as advice; "" if nothing is."""
+        """Return advice on how to fix an invalid fault, or an empty string if the fault is valid."""
         known = [*PHRASES, *TAP_FAULTS]
         if self.what not in known:
             return f"Use one of {', '.join(known)}."
         if self.what not in TAP_FAULTS:
             return super().problem()
         if not self.worker:
-            return f"Name the worker that the fault {self.what!r} should hit."
+            return f"Specify a worker for the fault {self.what!r}."
         return Fault(JOIN, after=self.after).problem()
 
     def plain(self) -> Fault:
-        """Return it as a ``Fault``, without ``which``."""
+        """Return the equivalent ``Fault``, without ``which``."""
         return Fault(self.what, self.worker, self.after)
 
     def arguments(self) -> str:
-        """Return the Python arguments that describe it to ``Fault`` or ``happen``."""
+        """Return the arguments for ``Fault`` or ``happen`` as Python source code."""
         worker = f", {literal(self.worker)}" if self.worker else ""
         which = f", which={self.which}" if self.which else ""
         return f"{literal(self.what)}{worker}, after={self.after:g}{which}"
 
     def code(self) -> str:
-        """Return the call of ``happen`` that injects it."""
+        """Return the ``happen`` call that injects this fault, as Python source code."""
         return f"happen(lab, {self.arguments()})"
 
 
@@ -69,13 +78,13 @@ def act(lab: Lab, what: str, worker: str | None = None) -> None:
     elif what == "kill broker":
         lab.kill_broker()
     elif what == JOIN:
-        raise UsageError("A worker can only join a comparison whose workers are threads.")
+        raise UsageError("You can add a worker only when the workers run as threads.")
     elif what in TAP_FAULTS:
         inject(lab, what, worker or "")
     elif program is not None and program.exit_code is None:
         if what not in PROCESS_FAULTS:
             raise UsageError(
-                f"{worker} is a process, so its speed can't be changed.", do="Limit its network instead."
+                f"{worker} is a process, so its speed can't be changed.", do="Limit its bandwidth instead."
             )
         PROCESS_FAULTS[what](program)
     elif worker in threads:
@@ -90,25 +99,41 @@ def running_lane(race: Race | None) -> Lane | None:
 
 
 class happen(threading.Thread, RaceObserver):
-    """A context in which a fault is injected into each run, ``after`` this many seconds from its first task::
+    """Inject a fault into each run inside a ``with`` block.
 
-        with happen(lab, "cut", "worker-1", after=1.5):
+    For example, this cuts a worker's connection 1.5 seconds into each strategy's run::
+
+        with lab.tap(), happen(lab, "cut", "worker-1", after=1.5):
             compare(WorkerPool(lab, "processes"), strategies, workload)
 
-    ``what`` is any ``ScheduledFault``. With ``which``, only the run with that number (from 1) gets it. Strategies run
-    in turn while the context is open; to hit all strategies of a race, use ``lab.compare(faults=...)`` instead.
-    Raises UsageError for an unknown fault, and NotOurBrokerError for a broker that can't be restarted.
+    Inside the block, strategies run one at a time. To inject a fault into strategies that race side by side, use
+    ``lab.compare(faults=...)`` instead.
+
+    Args:
+        lab: The lab that runs the experiments.
+        what: The kind of fault. See ``ScheduledFault`` for the choices.
+        worker: The name of the affected worker, if the fault needs one.
+        after: When to inject the fault, in seconds after the run's first task.
+        which: The position of the affected run, starting at 1, or None for all runs.
+
+    Attributes:
+        fault: The ``ScheduledFault`` that the arguments describe.
+        problem: The error that prevented the fault from being injected, or None.
+
+    Raises:
+        UsageError: If the fault is unknown.
+        NotOurBrokerError: If the fault restarts a broker that the lab doesn't control.
     """
 
     def __init__(
         self, lab: Lab, what: str, worker: str | None = None, *, after: float = 1.0, which: int | None = None
     ) -> None:
         super().__init__(name=f"scheduled fault: {what}", daemon=True)
-        self.happening = ScheduledFault(what, worker, after, which)
-        if problem := self.happening.problem():
+        self.fault = ScheduledFault(what, worker, after, which)
+        if problem := self.fault.problem():
             raise UsageError(problem)
         check_broker_fault(lab, what)
-        self.problem: LabError | None = None  # why the fault couldn't be injected
+        self.problem: LabError | None = None
         self._lab = lab
         self._race: Race | None = None
         self._over = threading.Event()
@@ -131,8 +156,8 @@ class happen(threading.Thread, RaceObserver):
         self._race = race
 
     def run(self) -> None:
-        """Inject the fault whenever it is due, until the context ends or the only run that gets it has had it."""
-        fault = self.happening
+        """Inject the fault whenever it's due. The ``with`` block runs this method in a background thread."""
+        fault = self.fault
         number = 0
         due = math.inf
         ledger: Ledger | None = None  # of the latest run that has tasks

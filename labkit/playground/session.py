@@ -40,9 +40,9 @@ class Session(RaceObserver):
         tasks = None if settings.source.scenario else settings.tasks()
         workers: HasWorkers = self.lab
         with contextlib.ExitStack() as cleanup:
-            if settings.crew != "threads":
+            if settings.worker_kind != "threads":
                 cleanup.enter_context(self.lab.tap())
-                pool = WorkerPool(self.lab, settings.crew, settings.command)
+                pool = WorkerPool(self.lab, settings.worker_kind, settings.command)
                 arguments["seconds_per_dot"] = pool.seconds_per_dot
                 workers = pool
             cleanup.callback(self._end_faults)
@@ -55,7 +55,7 @@ class Session(RaceObserver):
                 **arguments,
                 timeout=RUN_TIMEOUT,
                 observers=[self, *observers],
-                say=lambda _: None,
+                on_progress=lambda _: None,
             )
 
     @property
@@ -106,17 +106,17 @@ class Session(RaceObserver):
             raise UsageError("Nothing is running.", do="Inject the fault while tasks are being processed.")
         if repeat and race.in_turn and lane.number > 1:
             raise UsageError(
-                "The first strategy has already finished, so this fault can't hit all of them.",
-                do="Schedule it instead, and run again.",
+                "The first strategy has already finished, so this fault can't be applied to all strategies.",
+                do="Schedule the fault instead, and run the comparison again.",
             )
         after = round(seconds, 1)
-        if self._settings.crew == "threads":
+        if self._settings.worker_kind == "threads":
             race.inject(what, worker)
         elif what not in BROKER_FAULTS:
             act(self.lab, what, worker)
             lane.faults.append(Fault(what, worker, after))
         elif self._broker_fault is not None and self._broker_fault.is_alive():
-            raise UsageError("RabbitMQ is already restarting.", do="Wait until it is back.")
+            raise UsageError("RabbitMQ is already restarting.", do="Wait until it's back up.")
         else:
             self._broker_fault = self._schedule(ScheduledFault(what, after=0, which=1), follows_race=False)
             lane.faults.append(Fault(what, None, after))

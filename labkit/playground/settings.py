@@ -30,22 +30,37 @@ MAX_RUN_SECONDS = 600.0  # estimated, for one strategy
 SUGGESTED_RUN_SECONDS = 60.0  # what a run that is too long takes with the suggested settings
 MIN_DOT = 0.001  # seconds; shorter tasks mostly measure the speed of this machine
 MAX_DOT = 60.0  # seconds
+# The fields whose keys in settings.json differ from their names
+SAVED_KEYS = {"scheduled_faults": "happenings", "worker_kind": "crew"}
 
 
 @dataclass(frozen=True)
 class Settings:
-    """The settings of a comparison. ``Settings.for_scenario("flood")`` returns those of a scenario.
+    """The settings for a comparison in the playground.
 
-    ``workload``    the name of a scenario, for its tasks; one of ``tasks.WORKLOADS``, with its ``options``; "costs",
-                    with ``costs`` such as "5, 1, 12x0.5"; or "your file", with the path in ``file`` and the option
-                    ``speed_up``
-    ``speeds``      a number for each worker; 1 is normal
-    ``happenings``  scheduled faults
-    ``crew``        how workers run (see ``WorkerPool``), with the ``command`` that starts one
-    ``latency``     seconds each way between the workers and the broker
-    ``in_turn``     True runs one strategy after another even if they could race
+    The constructor accepts invalid settings. To check them, call ``problems()`` or ``validate()``.
 
-    Invalid settings are accepted here: ``problems()`` names them, and ``validate()`` raises UsageError.
+    Attributes:
+        workload: The source of the tasks. Use the name of a scenario, a name in ``tasks.WORKLOADS``, ``"costs"`` or
+            ``"your file"``.
+        options: The options of a built-in workload. For a file, the only option is ``speed_up``.
+        speeds: One speed per worker, where 1 is normal.
+        strategies: The strategies to compare, at most four.
+        seconds_per_dot: How long one unit of work takes, in seconds.
+        scheduled_faults: The faults to inject.
+        worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. See ``WorkerPool``.
+        command: The command that starts one worker, if ``worker_kind`` is ``"command"``.
+        file: The path of the workload's file, if ``workload`` is ``"your file"``.
+        costs: The tasks' costs in dots, such as ``"5, 1, 12x0.5"``, if ``workload`` is ``"costs"``.
+        latency: The one-way latency between the workers and the broker, in seconds.
+        in_turn: If True, run the strategies one at a time even if they could race side by side.
+
+    Example:
+        >>> settings = Settings.for_scenario("uneven", speeds=(1, 0.5))
+        >>> settings.workers
+        ['worker-1', 'worker-2']
+        >>> settings.problems()
+        {}
     """
 
     workload: str = "alternating"
@@ -53,8 +68,8 @@ class Settings:
     speeds: tuple[float, ...] = (1.0, 1.0, 1.0, 1.0)
     strategies: tuple[Strategy, ...] = (Strategy(), Strategy(prefetch=1))
     seconds_per_dot: float = 0.1
-    happenings: tuple[Fault, ...] = ()
-    crew: str = "threads"
+    scheduled_faults: tuple[Fault, ...] = ()
+    worker_kind: str = "threads"
     command: str = ""
     file: str = ""
     costs: str = ""
@@ -63,7 +78,11 @@ class Settings:
 
     @classmethod
     def for_scenario(cls, name: str, **changes: Any) -> Settings:
-        """Return a scenario's settings with these ``changes``. Raises UsageError for an unknown name."""
+        """Return the settings for a scenario. Keyword arguments override individual settings.
+
+        Raises:
+            UsageError: If no scenario has this name.
+        """
         scenario = scenario_of(name)
         settings = cls(
             workload=scenario.name,
@@ -71,58 +90,64 @@ class Settings:
             speeds=scenario.speeds,
             strategies=scenario.strategies,
             seconds_per_dot=scenario.seconds_per_dot,
-            happenings=tuple(ScheduledFault(**vars(fault)) for fault in scenario.faults),
+            scheduled_faults=tuple(ScheduledFault(**vars(fault)) for fault in scenario.faults),
             latency=scenario.latency,
         )
         return replace(settings, **changes)
 
     @property
     def source(self) -> Workload:
-        """Where the tasks come from."""
+        """The source of the tasks."""
         return Workload(self.workload, self.options, self.costs, self.file)
 
     @property
     def faults(self) -> list[ScheduledFault]:
-        """All scheduled faults."""
-        return [ScheduledFault(**vars(fault)) for fault in self.happenings]
+        """The scheduled faults, each converted to a ``ScheduledFault``."""
+        return [ScheduledFault(**vars(fault)) for fault in self.scheduled_faults]
 
     @property
     def workers(self) -> list[str]:
-        """The names of the workers, for the strategy that has the most."""
+        """The names of the workers in the strategy that uses the most."""
         teams = [strategy.team(self.speeds) for strategy in self.strategies]
         return [f"worker-{number}" for number in range(1, max(map(len, teams), default=len(self.speeds)) + 1)]
 
     def tasks(self) -> list[Task]:
-        """Return the tasks of the workload, with new ids. Raises UsageError for invalid options."""
+        """Return the workload's tasks, with new IDs.
+
+        Raises:
+            UsageError: If the workload or its options are invalid.
+        """
         return self.source.tasks(self.seconds_per_dot)
 
     def estimate(self) -> list[float]:
-        """Return the estimated seconds for each strategy."""
+        """Return each strategy's estimated duration, in seconds."""
         return [entry.seconds for entry in self._plan(None).entries]
 
     # --- what runs ---------------------------------------------------------------------------
 
     def runnable_strategies(self) -> list[Strategy]:
-        """Return the strategies as the workers will really follow them."""
-        if self.crew == "command":
+        """Return the strategies as they will actually run, without any settings that a command controls itself."""
+        if self.worker_kind == "command":
             return [as_command_runs_it(strategy) for strategy in self.strategies]
         return list(self.strategies)
 
     def faults_for_happen(self) -> list[ScheduledFault]:
-        """Return the faults that ``compare`` can't inject itself.
+        """Return the faults that need ``happen`` because ``compare`` can't inject them.
 
-        Those are faults for processes or for only one strategy, and pauses that the user has to end by hand.
+        These are faults that target a process or a single strategy, and pauses that you have to end manually.
         """
         return [
             fault
             for fault in self.faults
-            if fault.which is not None or self.crew != "threads" or is_endless_pause(fault, self.faults)
+            if fault.which is not None
+            or self.worker_kind != "threads"
+            or is_endless_pause(fault, self.faults)
         ]
 
     def arguments(self) -> dict[str, Any]:
-        """Return the keyword arguments for ``compare``, except for the strategies and the tasks.
+        """Return the keyword arguments for ``compare``, other than the strategies and the tasks.
 
-        Whatever the scenario supplies is left out.
+        Values that the scenario already supplies are omitted.
         """
         scenario = self.source.scenario
         for_happen = self.faults_for_happen()
@@ -149,44 +174,55 @@ class Settings:
             arguments["in_turn"] = True
         return arguments
 
-    def code(self, happened: tuple[ScheduledFault, ...] = ()) -> str:
-        """Return a program that does the same; ``happened`` are faults that were injected by hand."""
-        settings = replace(self, happenings=(*self.happenings, *happened))
+    def code(self, injected_faults: tuple[ScheduledFault, ...] = ()) -> str:
+        """Return a Python program that runs this comparison, with the ``injected_faults`` added to its faults."""
+        settings = replace(self, scheduled_faults=(*self.scheduled_faults, *injected_faults))
         arguments = settings.arguments()
-        pool = [] if self.crew == "threads" else [self.crew]
-        if self.crew == "command":
+        pool = [] if self.worker_kind == "threads" else [self.worker_kind]
+        if self.worker_kind == "command":
             pool.append(self.command)
             arguments |= {"seconds_per_dot": 0, "timeout": MAX_RUN_SECONDS}
-        happenings = settings.faults_for_happen()
+        scheduled_faults = settings.faults_for_happen()
         return program(
-            self.runnable_strategies(), self.source.code(), arguments, pool=pool, happenings=happenings
+            self.runnable_strategies(),
+            self.source.code(),
+            arguments,
+            pool=pool,
+            scheduled_faults=scheduled_faults,
         )
 
     # --- checking ----------------------------------------------------------------------------
 
     def plan(self, broker: BrokerFeatures | None = None) -> ComparisonPlan:
-        """Return what will run. Raises UsageError, whose ``field`` is the setting or workload option to fix."""
+        """Check the settings, and return the plan for the comparison.
+
+        Args:
+            broker: The broker's version and features, if known. Strategies that it doesn't support are rejected.
+
+        Raises:
+            UsageError: If a setting is invalid. The error's ``field`` names the setting or workload option to fix.
+        """
         self._check_workers()
         self._check_strategies()
         for fault in self.faults:
             if problem := fault.problem():
-                raise UsageError("A scheduled fault is invalid.", do=problem, field="happenings")
+                raise UsageError("A scheduled fault is invalid.", do=problem, field="scheduled_faults")
             self._check_fault(fault)
         try:
             plan = self._plan(broker)
         except UsageError as error:
-            name = {"faults": "happenings"}.get(error.field, error.field)
+            name = {"faults": "scheduled_faults"}.get(error.field, error.field)
             if name not in (*vars(self), *self.options):
                 name = "workload"
             raise UsageError(error.what, do=error.do, field=name) from error
-        if self.crew != "threads":
+        if self.worker_kind != "threads":
             _check_without_threads(plan)
         if (seconds := max(entry.seconds for entry in plan.entries)) > MAX_RUN_SECONDS:
             raise self._too_long(seconds)
         return plan
 
     def problems(self) -> dict[str, str]:
-        """Return the first problem, by the name of the setting or workload option; {} if there is none."""
+        """Return the first problem as ``{name: message}``, or an empty dict if the settings are valid."""
         try:
             self.plan()
         except UsageError as error:
@@ -194,61 +230,65 @@ class Settings:
         return {}
 
     def validate(self) -> None:
-        """Raise UsageError for the first invalid setting."""
+        """Raise ``UsageError`` if any setting is invalid."""
         for name, problem in self.problems().items():
             raise UsageError(f"{name}: {problem}", field=name)
 
     def _plan(self, broker: BrokerFeatures | None) -> ComparisonPlan:
         obstacle = ""
-        if self.crew != "threads":
-            obstacle = "only the lab's own worker threads can race"
+        if self.worker_kind != "threads":
+            obstacle = "only the lab's own worker threads can run side by side"
             broker = BrokerFeatures(broker.version if broker else None, has_hash_exchange=False)
         elif self.faults_for_happen():
-            obstacle = "a fault is scheduled for only one of them"
+            obstacle = "a fault is scheduled for only one strategy"
         tasks = None if self.source.scenario else self.tasks()
         return plan_comparison(
             self.runnable_strategies(), tasks, **self.arguments(), broker=broker, obstacle=obstacle
         )
 
     def _check_workers(self) -> None:
-        check_kind(self.crew, self.command)
-        limit = MAX_WORKERS if self.crew == "threads" else MAX_PROGRAMS
-        noun = "workers" if self.crew == "threads" else "worker processes"
+        check_kind(self.worker_kind, self.command)
+        limit = MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
+        noun = "workers" if self.worker_kind == "threads" else "worker processes"
         if not 1 <= len(self.speeds) <= limit:
             raise UsageError(f"Use 1 to {limit} {noun}.", field="speeds")
         if not all(checks.is_number(speed) and 0 < speed <= MAX_SPEED for speed in self.speeds):
-            do = f"Each speed is a number above 0 and up to {MAX_SPEED:g}, where 1 is normal."
-            raise UsageError("Enter a number of workers, or a speed for each.", do=do, field="speeds")
+            do = f"Each speed must be greater than 0 and at most {MAX_SPEED:g}; normal speed is 1."
+            raise UsageError("Enter the number of workers, or one speed per worker.", do=do, field="speeds")
         if not (checks.is_number(self.seconds_per_dot) and 0 <= self.seconds_per_dot <= MAX_DOT):
             raise UsageError(f"Use 0 to {MAX_DOT:g} seconds per dot.", field="seconds_per_dot")
         if not (checks.is_number(self.latency) and 0 <= self.latency <= MAX_LATENCY):
             raise UsageError(
                 f"Use a latency of 0 to {2000 * MAX_LATENCY:,.0f} ms per round trip.", field="latency"
             )
-        if self.latency and self.crew != "threads":
+        if self.latency and self.worker_kind != "threads":
             do = "Set it to 0, or run the workers as threads."
             raise UsageError("Latency can only be simulated for worker threads.", do=do, field="latency")
-        if self.crew == "command" and set(self.speeds) != {1}:
+        if self.worker_kind == "command" and set(self.speeds) != {1}:
             do = "Enter the number of workers instead of their speeds."
-            raise UsageError("Your command works at its own speed.", do=do, field="speeds")
+            raise UsageError("The lab can't change the speed of your command.", do=do, field="speeds")
 
     def _check_strategies(self) -> None:
         if not 1 <= len(self.strategies) <= MAX_STRATEGIES:
             raise UsageError(f"Pick 1 to {MAX_STRATEGIES} strategies.", field="strategies")
-        limit = MAX_WORKERS if self.crew == "threads" else MAX_PROGRAMS
+        limit = MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
         by_label: dict[str, Strategy] = {}
         for strategy, runnable in zip(self.strategies, self.runnable_strategies(), strict=True):
             team = strategy.team(self.speeds)
             if len(team) > limit:
                 raise strategy.impossible(f"has {len(team):,} workers", do=f"Use at most {limit}.")
-            if self.crew == "command" and set(team) != {1}:
-                raise strategy.impossible("sets speeds, which your command can't follow", do=USE_THREADS)
+            if self.worker_kind == "command" and set(team) != {1}:
+                raise strategy.impossible(
+                    "sets the workers' speeds, which isn't possible with your own command", do=USE_THREADS
+                )
             twin = by_label.get(runnable.label)
             if twin is not None and twin.label == strategy.label:
-                raise strategy.impossible("is picked twice", do="Change a setting of one, or remove it.")
+                raise strategy.impossible(
+                    "is selected twice", do="Change the settings of one copy, or remove it."
+                )
             if twin is not None:
                 raise strategy.impossible(
-                    f"would run just like {twin.label!r}, because your command sets its own prefetch and acks",
+                    f"would behave like {twin.label!r}, because your command controls prefetch and acks",
                     do="Remove one of them.",
                 )
             by_label[runnable.label] = strategy
@@ -256,15 +296,19 @@ class Settings:
     def _check_fault(self, fault: ScheduledFault) -> None:
         if fault.which is not None and not 1 <= fault.which <= len(self.strategies):
             what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
-            raise UsageError(what, field="happenings")
-        if self.crew == "threads" and fault.what not in PHRASES:
-            raise UsageError(f"The fault {fault.what!r} only works on worker processes.", field="happenings")
-        if self.crew != "threads" and fault.what not in (*PROCESS_FAULTS, *TAP_FAULTS, *BROKER_FAULTS):
-            raise UsageError(f"The fault {fault.what!r} only works with worker threads.", field="happenings")
+            raise UsageError(what, field="scheduled_faults")
+        if self.worker_kind == "threads" and fault.what not in PHRASES:
+            raise UsageError(
+                f"The fault {fault.what!r} only works on worker processes.", field="scheduled_faults"
+            )
+        if self.worker_kind != "threads" and fault.what not in (*PROCESS_FAULTS, *TAP_FAULTS, *BROKER_FAULTS):
+            raise UsageError(
+                f"The fault {fault.what!r} only works with worker threads.", field="scheduled_faults"
+            )
         needs_worker = fault.what not in (JOIN, *BROKER_FAULTS)
         if fault in self.faults_for_happen() and needs_worker and fault.worker not in self.workers:
-            what = f"A fault should hit {fault.worker}, but the last worker is {self.workers[-1]}."
-            raise UsageError(what, field="happenings")
+            what = f"A fault is scheduled for {fault.worker}, but the last worker is {self.workers[-1]}."
+            raise UsageError(what, field="scheduled_faults")
 
     def _too_long(self, seconds: float) -> UsageError:
         """Return the error for a run that would take too long, with settings that would make it short."""
@@ -273,7 +317,7 @@ class Settings:
         takes = f"it would take about {duration(SUGGESTED_RUN_SECONDS)}."
         if self.workload == FILE:
             speed_up = float(f"{factor * self.options.get(SPEED_UP, 1.0):.2g}")
-            return UsageError(what, do=f"With a speed-up of {speed_up:g}, {takes}", field=SPEED_UP)
+            return UsageError(what, do=f"With a speedup of {speed_up:g}, {takes}", field=SPEED_UP)
         shorter = {name: value / factor for name, value in self.options.items() if name in SECONDS and value}
         if self.seconds_per_dot:
             shorter = {"1 dot": self.seconds_per_dot / factor, **shorter}
@@ -281,30 +325,37 @@ class Settings:
             "count" if self.workload in WORKLOADS else COSTS if self.workload == COSTS else "seconds_per_dot"
         )
         if self.latency > self.seconds_per_dot:
-            return UsageError(what, do="Use less latency, or fewer tasks.", field="latency")
+            return UsageError(what, do="Reduce the latency or the number of tasks.", field="latency")
         if min(shorter.values(), default=0.0) < MIN_DOT:
-            return UsageError(what, do="Use fewer tasks, or faster workers.", field=name)
+            return UsageError(what, do="Use fewer tasks or faster workers.", field=name)
         scale = listed([f"{name} = {value:.2g} s" for name, value in shorter.items()])
         return UsageError(what, do=f"With {scale}, {takes}", field=name)
 
     # --- as a file ---------------------------------------------------------------------------
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the settings as plain data for a JSON file."""
-        return {**asdict(self), "strategies": [strategy.settings() for strategy in self.strategies]}
+        """Return the settings as a dict that can be saved as JSON."""
+        saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
+        return {**saved, "strategies": [strategy.settings() for strategy in self.strategies]}
 
     @classmethod
     def from_dict(cls, saved: Mapping[str, Any]) -> Settings:
-        """Return the settings that ``to_dict`` turned into ``saved``. Raises SavedRunError for other data."""
+        """Restore the settings from a dict that ``to_dict`` returned.
+
+        Raises:
+            SavedRunError: If the dict doesn't contain valid settings.
+        """
+        names = {key: name for name, key in SAVED_KEYS.items()}
         try:
+            fields = {names.get(key, key): value for key, value in dict(saved).items()}
             restored = {
                 "strategies": tuple(map(Strategy.from_settings, saved["strategies"])),
-                "happenings": tuple(ScheduledFault(**fault) for fault in saved["happenings"]),
+                "scheduled_faults": tuple(ScheduledFault(**fault) for fault in fields["scheduled_faults"]),
                 "speeds": tuple(map(float, saved["speeds"])),
             }
-            return cls(**{**saved, **restored})
+            return cls(**{**fields, **restored})
         except (KeyError, TypeError, ValueError) as error:
-            what = f"The saved settings are damaged: {error}."
+            what = f"The saved settings are corrupted: {error}."
             raise SavedRunError(what, do="Choose another folder, or save again.") from error
 
 

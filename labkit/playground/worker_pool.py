@@ -20,16 +20,25 @@ USE_THREADS = "Run the workers as threads instead."
 
 
 class WorkerPool:
-    """Stands in for the ``lab`` in ``compare``, with workers of this ``kind``: "threads", "processes" or "command".
+    """A stand-in for the lab in ``compare`` that runs the workers as threads, as processes, or with your own command.
 
-    Processes and commands need an open tap to be recorded and to receive faults. A ``command`` is started once for each
-    worker, with the broker's address in its environment, and the queue's name in place of ``{queue}`` or as its last
-    argument. It chooses its own prefetch count, acknowledgements and speed. ``ready`` is called when workers have
-    started. The strategies run in turn.
+    The strategies run one at a time. Processes and commands need an open ``lab.tap()``; without it, their work isn't
+    recorded and faults can't be injected.
+
+    Args:
+        lab: The lab that runs the comparison.
+        kind: ``"threads"``, ``"processes"`` or ``"command"``.
+        command: The command that starts one worker. It gets the broker's URL in ``AMQP_URL``, and the queue's name in
+            place of ``{queue}`` or as its last argument. The command controls its own prefetch count,
+            acknowledgements and speed.
+        on_ready: A function that is called each time workers have started.
+
+    Raises:
+        UsageError: If ``kind`` is unknown, or if the command is missing or malformed.
     """
 
     def __init__(
-        self, lab: Lab, kind: str, command: str = "", ready: Callable[[], object] = lambda: None
+        self, lab: Lab, kind: str, command: str = "", on_ready: Callable[[], object] = lambda: None
     ) -> None:
         check_kind(kind, command)
         self.lab = lab
@@ -40,7 +49,7 @@ class WorkerPool:
         self.finish = lab.finish
         self._kind = kind
         self._command = command
-        self._ready = ready
+        self._on_ready = on_ready
 
     def __getattr__(self, name: str) -> Any:
         """Let a picture follow the pool as if it were the lab. It has no lanes, so its strategies can't race."""
@@ -58,9 +67,10 @@ class WorkerPool:
         names: Sequence[str] | None = None,
         **settings: Any,
     ) -> None:
-        """Start ``count`` workers, by default named worker-1, worker-2 and so on.
+        """Start ``count`` workers, with the same arguments as ``Lab.workers``.
 
-        Raises UsageError for a setting that only threads can honor.
+        Raises:
+            UsageError: If a setting works only with threads and the workers are processes.
         """
         names = list(names or (f"worker-{number}" for number in range(1, count + 1)))
         speeds = list(speed) or [1.0] * count
@@ -77,7 +87,7 @@ class WorkerPool:
                 self.lab.processes(1, queues[0], names=[name], speed=own_speed, **options)
         else:
             self.lab.program(command_words(self._command, queues[0]), count, names=names, consumers=queues[0])
-        self._ready()
+        self._on_ready()
 
 
 def needs_threads(queues: Sequence[str], settings: Mapping[str, Any]) -> str:
@@ -120,5 +130,5 @@ def check_kind(kind: str, command: str) -> None:
     except ValueError as error:
         raise UsageError("The command has an unclosed quotation mark.", field="command") from error
     if not words:
-        do = "Type the command that starts one worker, such as: python worker.py"
-        raise UsageError("There is no command yet.", do=do, field="command")
+        do = "Enter the command that starts one worker, for example: python worker.py"
+        raise UsageError("You haven't entered a command yet.", do=do, field="command")

@@ -47,7 +47,7 @@ class Workload:
             return self.scenario.title
         if self.name == FILE:
             return Path(self.file).name
-        return "Typed costs" if self.name == COSTS else f"The {self.name} workload"
+        return "Custom costs" if self.name == COSTS else f"The {self.name} workload"
 
     def tasks(self, seconds_per_dot: float) -> list[Task]:
         """Return the tasks, with new ids. Raises UsageError, whose ``field`` is the setting or option to fix."""
@@ -58,8 +58,8 @@ class Workload:
         if self.name == FILE:
             if not seconds_per_dot:
                 raise UsageError(
-                    "The tasks in a file take time, so a dot must too.",
-                    do="Use more than 0 seconds per dot.",
+                    "Task durations from a file can't be converted to dots that take no time.",
+                    do="Set the seconds per dot to more than 0.",
                     field="seconds_per_dot",
                 )
             return list(self.recorded().tasks(seconds_per_dot))
@@ -73,8 +73,8 @@ class Workload:
         """Return what the file contains. Raises UsageError if it is missing or isn't a table of tasks."""
         if not self.file:
             raise UsageError(
-                "There is no file yet.",
-                do="Upload one with a row per task; a column of durations is enough.",
+                "You haven't uploaded a file yet.",
+                do="Upload a file with one row per task. A single column of durations is enough.",
                 field="workload",
             )
         try:
@@ -105,7 +105,7 @@ class Workload:
 def _too_many(field: str) -> UsageError:
     return UsageError(
         f"The playground runs at most {MAX_TASKS:,} tasks.",
-        do="Use fewer, or try `labkit plan`, which handles millions.",
+        do="Use fewer tasks, or try `labkit plan`, which handles millions.",
         field=field,
     )
 

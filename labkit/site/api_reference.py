@@ -91,7 +91,13 @@ def _constant_entry(name: str, value: object) -> str:
 
 
 def _tidy_signature(
-    app: Sphinx, kind: str, name: str, value: object, options: object, signature: str | None, returns: str | None
+    app: Sphinx,
+    kind: str,
+    name: str,
+    value: object,
+    options: object,
+    signature: str | None,
+    returns: str | None,
 ) -> tuple[str | None, str | None]:
     """Make a signature valid Python, because Sphinx can't wrap it or link its types otherwise."""
     if signature:

@@ -23,14 +23,15 @@ def public_modules() -> list[str]:
 
 
 def exports(module_name: str) -> dict[str, object]:
-    """Return the objects in a module's ``__all__``, by name."""
+    """Return the objects in a module's ``__all__``, by name. Submodules are omitted: they have their own pages."""
     module = importlib.import_module(module_name)
-    return {name: getattr(module, name) for name in module.__all__}
+    values = {name: getattr(module, name) for name in module.__all__}
+    return {name: value for name, value in values.items() if not inspect.ismodule(value)}
 
 
 def is_constant(value: object) -> bool:
     """Return True for a value that can't have a docstring of its own, such as a number or a type alias."""
-    has_source = inspect.isclass(value) or inspect.isfunction(value) or inspect.ismodule(value)
+    has_source = inspect.isclass(value) or inspect.isfunction(value)
     return not (has_source and is_current(value))
 
 
@@ -56,7 +57,11 @@ def methods(cls: type) -> dict[str, object]:
         for name, member in vars(base).items():
             function = _function_of(member)
             # An alias has another name than its function.
-            if not name.startswith("_") and getattr(function, "__name__", "") == name and is_current(function):
+            if (
+                not name.startswith("_")
+                and getattr(function, "__name__", "") == name
+                and is_current(function)
+            ):
                 functions.setdefault(name, function)
     return functions
 
@@ -76,9 +81,9 @@ def attributes(cls: type) -> list[str]:
 def constant_comment(name: str, value: object) -> list[str]:
     """Return the lines of the ``#:`` comment at a constant's definition, which may be in any loaded module."""
     for module_name, module in list(sys.modules.items()):
-        if is_current(module) and vars(module).get(name) is value:
-            if lines := _comments(module_name).get(("", name)):
-                return lines
+        has_constant = is_current(module) and vars(module).get(name) is value
+        if has_constant and (lines := _comments(module_name).get(("", name))):
+            return lines
     return []
 
 

@@ -86,7 +86,7 @@ def test_a_client_that_fails_is_an_error_but_the_others_are_measured(bench, monk
     monkeypatch.setattr(clients, "PREFETCHES", (100,))
     section = bench("clients", status=1)
     assert [result["name"] for result in section["found"]] == ["pika, prefetch 100"]
-    assert "pytest did not finish" in section["note"]
+    assert "pytest didn't finish" in section["note"]
 
 
 def test_the_cluster_section_fails_with_advice_on_a_remote_broker(bench, broker, monkeypatch, capsys):
@@ -131,7 +131,7 @@ def test_three_starts_of_a_copy_are_measured():
 @pytest.mark.night
 def test_a_start_that_fails_has_a_reason_and_no_time(monkeypatch):
     monkeypatch.setenv("PIP_NO_INDEX", "1")
-    with pytest.raises(LabError, match="(?s)had not started.*The packages could not be installed"):
+    with pytest.raises(LabError, match="(?s)hadn't started.*The packages could not be installed"):
         startup.starts()
 
 
@@ -149,14 +149,14 @@ def test_every_client_processes_all_of_its_messages(name, lab):
 
 
 def test_the_error_for_a_failed_client_contains_its_name_and_exception(lab):
-    with pytest.raises(LabError, match="nobody did not finish its 10 messages: KeyError"):
+    with pytest.raises(LabError, match="nobody didn't finish processing its 10 messages: KeyError"):
         report.rate(lab, "nobody", 1, 10)
 
 
 def test_functions_are_called_in_alternating_order():
     order = []
     ways = {name: lambda name=name: order.append(name) or 1.0 for name in "ab"}
-    assert costs.in_turns("called", ways, 3).by_way == {"a": [1.0] * 3, "b": [1.0] * 3}
+    assert costs.in_turns("called", ways, 3).by_setting == {"a": [1.0] * 3, "b": [1.0] * 3}
     assert "".join(order) == "abbaab"
 
 
@@ -164,12 +164,12 @@ def test_rates_are_measured_in_turns_and_compared_by_their_medians(lab):
     ways = {"large": Setting(size=20_000), "quorum": Setting(queue_type="quorum", prefetch=1)}
     rates = costs.working(lab, ways, count=30, rounds=2)
     published = costs.publishing(lab, {"one": Setting(confirms=True)}, count=30, rounds=1)
-    assert [len(rounds) for rounds in rates.by_way.values()] == [2, 2]
+    assert [len(rounds) for rounds in rates.by_setting.values()] == [2, 2]
     assert rates.median("large") > 0
     assert published.median("one") > 0
-    rates.by_way = {"a": [25.0, 60.0, 30.0], "b": [10.0, 10.0, 20.0]}
+    rates.by_setting = {"a": [25.0, 60.0, 30.0], "b": [10.0, 10.0, 20.0]}
     assert rates.times("a", "b") == 3 and not rates.overlap("a", "b") and rates.overlap("a", "a")
-    assert charts.amounts(rates.by_way, "a second").title == "“a” was 3.0 times as fast as “b”"
+    assert charts.amounts(rates.by_setting, "a second").title == "“a” was 3.0 times as fast as “b”"
 
 
 @pytest.mark.night

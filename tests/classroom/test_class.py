@@ -58,10 +58,10 @@ def school(tmp_path_factory):
     options = ["--allow-root"] if os.geteuid() == 0 else []
     command = [sys.executable, "-c", CLASS, "--lan", "--learners", 2, *options]
     with Program(*command, LABKIT_HOME=home, LABKIT_BROKER="node") as program:
-        port = program.wait_for(r"The class is at https://[^:]+:(\d+)", STARTED)[1]
+        port = program.wait_for(r"The class is running at https://[^:]+:(\d+)", STARTED)[1]
         fingerprint = program.wait_for("^  ([0-9A-F]{2}(:[0-9A-F]{2}){31})$")[1]
         codes = dict(program.wait_for(r"^ +(\S+) +([a-z]{8})$").groups() for _ in range(3))
-        failed = program.wait_for("These did not start: (.*?)\\. ", STARTED)[1]
+        failed = program.wait_for("JupyterLab didn't start for (.*?)\\. ", STARTED)[1]
         program.wait_for("all others are ready")
         family = psutil.Process(program.process.pid).children(recursive=True)
         yield SimpleNamespace(
@@ -72,7 +72,7 @@ def school(tmp_path_factory):
             management=PrivateBroker(root=home / ".labkit" / "class").management_url.partition("//")[2],
         )
         program.interrupt()
-        program.wait_for("Ending the class…")  # before the servers end, which can take a minute
+        program.wait_for("Stopping the class…")  # before the servers end, which can take a minute
         program.interrupt()  # once more does not disturb that
         assert program.end(120) == 0
         until(lambda: not any(map(psutil.Process.is_running, family)), "the class's processes to be gone")
@@ -117,7 +117,7 @@ def test_a_taken_port_is_reported_before_the_installation(monkeypatch, capsys):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         assert labkit_here("class", "--port", str(port), "--allow-root") == 1
-    assert f"Port {port} is taken." in capsys.readouterr().err
+    assert f"Port {port} is already in use." in capsys.readouterr().err
 
 
 def log_in(browser, school, name):
@@ -185,7 +185,7 @@ def test_a_browser_stays_logged_in_when_the_class_begins_again(tmp_path):
         for begins in range(2):
             with Program(*command, *options, LABKIT_HOME=tmp_path, LABKIT_BROKER="node") as program:
                 code = program.wait_for(r"^ +learner-01 +([a-z]{8})$", STARTED)[1]
-                program.wait_for("All are ready", STARTED)
+                program.wait_for("All servers are ready", STARTED)
                 if not begins:
                     browser.get(f"{address}/hub/login", timeout=60)
                     form = {"username": "code", "password": code, "_xsrf": browser.cookies.get("_xsrf")}

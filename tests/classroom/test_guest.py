@@ -56,7 +56,7 @@ def portal(handler, _):
 )
 def test_another_server_is_not_mistaken_for_a_class(encrypted, answer, tmp_path):
     address = encrypted(answer)
-    with pytest.raises(SetupError, match="is not the address of a class") as caught:
+    with pytest.raises(SetupError, match="isn't running a class") as caught:
         join_class.join(address, "abcdefgh", join_class.fingerprint(address), tmp_path)
     assert "Wi-Fi" in caught.value.do
     assert not (tmp_path / "class-authority.pem").exists()
@@ -76,7 +76,7 @@ def test_a_laptop_reaches_a_broker_that_is_encrypted_itself(encrypted, tmp_path,
 
 def test_a_code_that_the_class_does_not_know_is_refused(encrypted, tmp_path):
     address = encrypted(saying(403, b"{}"))
-    with pytest.raises(AccessRefusedError, match="Nobody in the class has this code"):
+    with pytest.raises(AccessRefusedError, match="isn't valid for this class"):
         join_class.join(address, "abcdefgh", join_class.fingerprint(address), tmp_path)
 
 

@@ -80,7 +80,7 @@ def test_a_class_is_open_once_and_its_hub_ends_even_if_its_terminal_was_killed(t
     away = {"LABKIT_BROKER": "remote", "LABKIT_AMQP_URL": "amqp://127.0.0.1:1"}
     with Program(sys.executable, "-c", CLASS, cwd=tmp_path, **away) as program:
         program.wait_for("open", hub.READY_TIMEOUT)
-        with pytest.raises(SetupError, match="already open"):
+        with pytest.raises(SetupError, match="already running"):
             hub.lock(tmp_path)
         family = psutil.Process(program.process.pid).children(recursive=True)
         assert len(family) > 1, "the hub and its proxy"

@@ -155,7 +155,7 @@ def test_it_leads_to_the_labs_own_broker_alone(at, server):
     other = server.partition("//")[2]
     answer = requests.get(at("", other), headers={"Authorization": f"token {TOKEN}"}, timeout=PATIENCE)
     assert answer.status_code == 502
-    assert f"No RabbitMQ of this lab runs at {other}" in answer.text
+    assert f"The lab has no broker running at {other}" in answer.text
 
 
 def test_a_stranger_is_refused_whatever_the_method_and_the_spelling(server, broker):

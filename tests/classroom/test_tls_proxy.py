@@ -29,5 +29,5 @@ def test_a_network_without_a_router_is_enough(names, address, monkeypatch):
     if address:
         assert tls_proxy.own_address() == address
     else:
-        with pytest.raises(SetupError, match="no network"):
+        with pytest.raises(SetupError, match="isn't connected to a network"):
             tls_proxy.own_address()

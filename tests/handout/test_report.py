@@ -44,14 +44,14 @@ def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broke
     good = notebook(RUN.format(answer="guess.answer = 'Ben'"))
     bad = notebook("1 / 0", name="bad", title="Another one")
     answer = labkit("report", good, bad, "--to", tmp_path, "--name", "Ada <3", timeout=240)
-    assert "Running 2 lessons takes about 2 minutes." in answer.stdout
+    assert "Running 2 lessons. This takes about 2 minutes." in answer.stdout
     assert answer.returncode == 1, answer.stdout + answer.stderr
-    assert "✘ Another one · it did not run to its end: ZeroDivisionError" in answer.stdout
+    assert "✘ Another one · stopped early: ZeroDivisionError" in answer.stdout
     assert "ZeroDivisionError" in (tmp_path / "bad.html").read_text(encoding="utf-8")
     asked = []
     page.on("request", lambda request: asked.append(request.url))
     page.goto((tmp_path / "index.html").as_uri())
-    assert page.get_by_text("it did not run to its end").count() == 1
+    assert page.get_by_text("stopped early").count() == 1
     page.get_by_role("link", name="A short lesson").click()
     assert page.get_by_text("Ada <3 · ").count() == 1 and not page.get_by_text("1 check").count()
     assert page.get_by_text("You predicted").count() and page.get_by_text("Ben", exact=True).count()
@@ -117,7 +117,7 @@ def test_a_damaged_notebook_is_named(notebook, tmp_path, capsys, text):
     path = notebook()
     path.write_text(text)
     assert labkit_here("report", str(path), "--to", str(tmp_path)) == 1
-    assert f"{path} is not a notebook" in capsys.readouterr().err
+    assert f"{path} is not a valid notebook" in capsys.readouterr().err
 
 
 def test_a_folder_without_write_permission_is_refused_before_a_lesson_runs(

@@ -58,7 +58,7 @@ def wait_until_tasks_are_done(playground):
     """Wait until every running strategy has finished some tasks."""
 
     def are_done():
-        return playground.at_work and all(lab.ledger.counts().done >= 2 for lab in playground._labs())
+        return playground.is_processing and all(lab.ledger.counts().done >= 2 for lab in playground._labs())
 
     until(are_done, "tasks are done")
 
@@ -110,7 +110,7 @@ def test_a_scheduled_fault_is_injected_in_every_run(playground, monkeypatch):
     monkeypatch.setattr(Lane, "inject", inject_when_working)
     crash = ScheduledFault("crash", "worker-1", after=0.2)
     strategies = (Strategy(), Strategy(ack="automatic"))
-    playground.run(replace(SHORT, speeds=(CRAWLING, 1.0), happenings=(crash,), strategies=strategies))
+    playground.run(replace(SHORT, speeds=(CRAWLING, 1.0), scheduled_faults=(crash,), strategies=strategies))
     for result in playground.results:
         assert crashed(result.run.ledger) == ["worker-1"]
     assert [result.lost > 0 for result in playground.results] == [False, True]
@@ -160,18 +160,18 @@ def test_in_turn_a_fault_by_hand_is_repeated_for_the_later_strategies(playground
     playground.act("crash", "worker-2")  # this ends the first turn
     first, second = playground.race.lanes
     until(lambda: second.running and crashed(second.lab.ledger), "the crash to be repeated")
-    until(lambda: second.faults and playground.at_work, "the crash to be recorded")
+    until(lambda: second.faults and playground.is_processing, "the crash to be recorded")
     assert [fault.worker for fault in second.faults] == ["worker-1"]
-    assert second.faults[0].after == pytest.approx(playground.happened[0].after)
-    with pytest.raises(UsageError, match="can't hit all of them"):
+    assert second.faults[0].after == pytest.approx(playground.injected_faults[0].after)
+    with pytest.raises(UsageError, match="can't be applied to all strategies"):
         playground.act("pause", "worker-2", repeat=True)
     playground.stop()
     assert list(playground.results) == [first.result]
-    assert [fault.which for fault in playground.happened] == [None, 1]
+    assert [fault.which for fault in playground.injected_faults] == [None, 1]
 
 
 def test_the_printed_code_does_the_same(tmp_path, broker):
-    settings = replace(SHORT, happenings=(ScheduledFault("crash", "worker-1", after=0.1),))
+    settings = replace(SHORT, scheduled_faults=(ScheduledFault("crash", "worker-1", after=0.1),))
     program = tmp_path / "program.py"
     program.write_text(settings.code((ScheduledFault("speed up", "worker-2", 0.1, which=2),)))
     done = subprocess.run([sys.executable, program], capture_output=True, text=True, timeout=TIMEOUT)
@@ -343,7 +343,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.get_by_label("Uneven tasks").press("ArrowDown")
     wait_for_banner(page, SCENARIOS["slow-worker"].question)
     page.get_by_label("Consumer priorities").press("Space")
-    page.get_by_text("2 picked").wait_for(timeout=RUN)
+    page.get_by_text("2 selected").wait_for(timeout=RUN)
     page.get_by_role("tab", name="Setup").focus()
     page.keyboard.press("ArrowRight")
     page.keyboard.press("ArrowRight")
@@ -358,7 +358,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.keyboard.press("Enter")
     wait_for_banner(page, "6 tasks")
     press(page, "Crash")
-    wait_for_banner(page, "Injected: worker-1 crashes")
+    wait_for_banner(page, "Fault injected: worker-1 crashes")
     for lane in range(2):
         page.locator(".lk-worker.trouble").nth(lane).wait_for(timeout=RUN)
     wait_until_everything_fits(page)

@@ -105,7 +105,7 @@ def test_a_strategy_can_race_itself_with_other_settings(page):
     press(page, "tab", "strategies")
     enter(page, "edited", "2")
     press(page, "duplicate")
-    assert "'prefetch 1' is picked twice" in text(page, "[role=alert]") and not can_run(page)
+    assert "'prefetch 1' is selected twice" in text(page, "[role=alert]") and not can_run(page)
     enter(page, "setting.prefetch", "-3")
     assert "prefetch is -3" in text(page, "[role=alert]") and not can_run(page)
     enter(page, "setting.prefetch", "20")
@@ -140,7 +140,7 @@ def test_your_own_strategy_is_offered_with_its_settings(page):
     enter(page, "strategy.own-1", True)
     press(page, "tab", "strategies")
     enter(page, "setting.vips", "two")
-    assert "'two' isn't a valid vips" in text(page, "[role=alert]")
+    assert "'two' isn't a valid value for vips" in text(page, "[role=alert]")
     enter(page, "setting.vips", "0")
     assert "division by zero" in text(page, "[role=alert]")
     enter(page, "setting.vips", "2")
@@ -163,7 +163,7 @@ def test_an_impossible_combination_is_refused_by_name_and_nothing_runs(page):
     press(page, "tab", "results")
     press(page, "run")
     assert "'queue per customer' routes tasks by customer" in text(page, "[role=alert]")
-    assert page.playground.ran is None
+    assert page.playground.last_settings is None
 
 
 @pytest.mark.parametrize(
@@ -215,16 +215,16 @@ def test_the_workload_tab_reaches_the_program(page):
 
 
 def test_a_fault_for_one_strategy_survives_the_form():
-    settings = Settings(happenings=(ScheduledFault("crash", "worker-2", 2.0, which=2),))
+    settings = Settings(scheduled_faults=(ScheduledFault("crash", "worker-2", 2.0, which=2),))
     assert Page(Playground(settings)).form.settings == settings
 
 
 def test_an_uploaded_file_is_a_workload(page):
     press(page, "tab", "workload")
     enter(page, "workload", "your file")
-    assert "no file yet" in text(page, "[role=alert]")
+    assert "uploaded a file yet" in text(page, "[role=alert]")
     page.receive({"action": "upload", "value": "C:\\jobs.csv"}, [b"seconds\n900\n60\n900\n60\n"])
-    enter(page, "option.speed_up", re.search(r"speed-up of ([\d.]+),", text(page, "[role=alert]"))[1])
+    enter(page, "option.speed_up", re.search(r"speedup of ([\d.]+),", text(page, "[role=alert]"))[1])
     assert text(page, ".lkp-banner .lkp-detail").startswith("jobs.csv: 4 tasks")
     assert max(page.form.settings.estimate()) == pytest.approx(60, rel=0.1)
     first = page.form.file
@@ -238,7 +238,7 @@ def test_an_uploaded_file_is_a_workload(page):
 def test_results_of_previous_settings_are_marked(page):
     playground = page.playground
     playground.results = simulated_runs.uneven()
-    playground.ran = playground.settings
+    playground.last_settings = playground.settings
     page.update()
     assert text(page, ".lkp-headline") == playground.results.headline
     for checked, mark in ((True, "Previous settings:"), (False, "")):

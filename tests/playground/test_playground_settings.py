@@ -17,9 +17,9 @@ ALL_WORKLOADS = [
     *map(Settings.for_scenario, SCENARIOS),
     *(Settings(workload=name, options=recipe.example) for name, recipe in WORKLOADS.items()),
     Settings(workload="costs", options={}, costs="5, 1, 3x0.5", speeds=(1, 0.5), latency=0.01, in_turn=True),
-    Settings.for_scenario("crash", happenings=(), speeds=(1, 1)),
+    Settings.for_scenario("crash", scheduled_faults=(), speeds=(1, 1)),
     Settings.for_scenario(
-        "flood", happenings=(ScheduledFault("join"), ScheduledFault("crash", "worker-5", 2))
+        "flood", scheduled_faults=(ScheduledFault("join"), ScheduledFault("crash", "worker-5", 2))
     ),
 ]
 
@@ -43,20 +43,20 @@ def test_the_program_and_the_saved_settings_describe_the_same_comparison(setting
 
 def test_a_pause_without_a_resume_is_left_for_the_user_to_end():
     pause = ScheduledFault("pause", "worker-1", 1)
-    settings = Settings.for_scenario("uneven", happenings=(pause,))
+    settings = Settings.for_scenario("uneven", scheduled_faults=(pause,))
     assert settings.problems() == {} and settings.faults_for_happen() == [pause]
 
 
 def test_a_changed_scenario_says_so_in_its_title():
     assert Settings.for_scenario("crash").plan().title == "A worker crashes"
-    without_crash = Settings.for_scenario("crash", happenings=()).plan()
+    without_crash = Settings.for_scenario("crash", scheduled_faults=()).plan()
     assert without_crash.title == "A worker crashes, modified"
     assert "crash" not in without_crash.description
 
 
 def test_plain_faults_can_be_scheduled():
     fault = Fault("crash", "worker-2", after=0.5)
-    assert Settings(happenings=(fault,)).plan().faults == (fault,)
+    assert Settings(scheduled_faults=(fault,)).plan().faults == (fault,)
 
 
 @pytest.mark.parametrize(
@@ -82,24 +82,33 @@ def test_plain_faults_can_be_scheduled():
         ({"seconds_per_dot": float("nan")}, "seconds_per_dot"),
         ({"latency": -1}, "latency"),
         ({"latency": "far"}, "latency"),
-        ({"happenings": (ScheduledFault("dance"),)}, "happenings"),
-        ({"happenings": (ScheduledFault("crash"),)}, "happenings"),
-        ({"happenings": (ScheduledFault("crash", "worker-1", after=-1),)}, "happenings"),
-        ({"happenings": (ScheduledFault("crash", "worker-1", after="soon"),)}, "happenings"),
-        ({"crew": "elves"}, "command"),
-        ({"crew": "command"}, "command"),
-        ({"crew": "command", "command": "python 'worker.py"}, "command"),
+        ({"scheduled_faults": (ScheduledFault("dance"),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("crash"),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("crash", "worker-1", after=-1),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("crash", "worker-1", after="soon"),)}, "scheduled_faults"),
+        ({"worker_kind": "elves"}, "command"),
+        ({"worker_kind": "command"}, "command"),
+        ({"worker_kind": "command", "command": "python 'worker.py"}, "command"),
         # Each of these would be fine on its own.
-        ({"crew": "processes", "speeds": (1,) * 60}, "speeds"),
-        ({"crew": "processes", "latency": 0.01}, "latency"),
-        ({"crew": "command", "command": "w", "speeds": (1, 0.5), "strategies": (Strategy(),)}, "speeds"),
-        ({"crew": "command", "command": "w"}, "strategies"),
-        ({"happenings": (ScheduledFault("cut", "worker-1"),)}, "happenings"),
-        ({"happenings": (ScheduledFault("crash", "worker-5"),)}, "happenings"),
-        ({"happenings": (ScheduledFault("crash", "worker-1", which=3),)}, "happenings"),
-        ({"crew": "processes", "happenings": (ScheduledFault("slow down", "worker-1"),)}, "happenings"),
-        ({"crew": "processes", "happenings": (ScheduledFault("join"),)}, "happenings"),
-        ({"crew": "processes", "happenings": (ScheduledFault("crash", "worker-5"),)}, "happenings"),
+        ({"worker_kind": "processes", "speeds": (1,) * 60}, "speeds"),
+        ({"worker_kind": "processes", "latency": 0.01}, "latency"),
+        (
+            {"worker_kind": "command", "command": "w", "speeds": (1, 0.5), "strategies": (Strategy(),)},
+            "speeds",
+        ),
+        ({"worker_kind": "command", "command": "w"}, "strategies"),
+        ({"scheduled_faults": (ScheduledFault("cut", "worker-1"),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("crash", "worker-5"),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("crash", "worker-1", which=3),)}, "scheduled_faults"),
+        (
+            {"worker_kind": "processes", "scheduled_faults": (ScheduledFault("slow down", "worker-1"),)},
+            "scheduled_faults",
+        ),
+        ({"worker_kind": "processes", "scheduled_faults": (ScheduledFault("join"),)}, "scheduled_faults"),
+        (
+            {"worker_kind": "processes", "scheduled_faults": (ScheduledFault("crash", "worker-5"),)},
+            "scheduled_faults",
+        ),
     ],
 )
 def test_an_invalid_setting_is_named_and_refused(changes, wrong):
@@ -109,11 +118,13 @@ def test_an_invalid_setting_is_named_and_refused(changes, wrong):
         Playground(settings).start()
 
 
-@pytest.mark.parametrize("crew", ["processes", "command"])
-def test_strategies_that_need_threads_are_refused_by_name(crew):
+@pytest.mark.parametrize("worker_kind", ["processes", "command"])
+def test_strategies_that_need_threads_are_refused_by_name(worker_kind):
     refused = []
     for name, strategy in STRATEGIES.items():
-        settings = Settings.for_scenario("short-behind-long", strategies=(strategy,), crew=crew, command="w")
+        settings = Settings.for_scenario(
+            "short-behind-long", strategies=(strategy,), worker_kind=worker_kind, command="w"
+        )
         if problems := settings.problems():
             assert strategy.label in problems["strategies"]
             refused.append(name)
@@ -122,7 +133,7 @@ def test_strategies_that_need_threads_are_refused_by_name(crew):
 
 def test_labels_do_not_claim_settings_that_a_command_ignores():
     texts = ("prefetch=5", "round-robin,queue_type=quorum", "priority-queue,ack=automatic")
-    settings = Settings(strategies=tuple(map(Strategy.parse, texts)), crew="command", command="w")
+    settings = Settings(strategies=tuple(map(Strategy.parse, texts)), worker_kind="command", command="w")
     labels = [strategy.label for strategy in settings.plan().strategies]
     assert labels == ["one queue", "one queue, quorum", "priority queue"]
 
@@ -145,7 +156,7 @@ def test_a_run_that_is_too_long_is_refused_with_settings_that_make_it_short():
 
 def test_names_stay_text_in_the_program():
     name = 'x", after=print("this runs"), which="'
-    settings = Settings(workload="your file", file=name, crew="command", command=f"{name} 2")
+    settings = Settings(workload="your file", file=name, worker_kind="command", command=f"{name} 2")
     program = ast.parse(settings.code((ScheduledFault("cut", f"{name} 3"),)))
     constants = {node.value for node in ast.walk(program) if isinstance(node, ast.Constant)}
     assert {name, f"{name} 2", f"{name} 3"} <= constants

@@ -56,7 +56,7 @@ def website(recording, tmp_path_factory):
     write_scenario(replace(recording, scenario=SECOND), root / "recordings")
     (root / "source" / "notebooks").mkdir(parents=True)
     (root / "source" / "index.md").write_text("# Home\n```{toctree}\nnotebooks/playground\n```", "utf-8")
-    build_pages(root / "source", root / "recordings", root / "site")
+    assert build_pages(root / "source", root / "recordings", root / "site")
     return root / "site"
 
 

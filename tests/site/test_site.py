@@ -11,6 +11,7 @@ import pytest
 from support.terminal import labkit
 
 from labkit.compare import SCENARIOS, STRATEGIES
+from labkit.site import public_names
 
 pytestmark = pytest.mark.timeout(2400)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do
@@ -48,8 +49,7 @@ def site(broker, request, tmp_path_factory):
         timeout=2300,
         **ports,
     )
-    assert answer.returncode == 0, answer.stdout + answer.stderr
-    assert "WARNING" not in answer.stderr, answer.stderr  # Sphinx names links that lead nowhere
+    assert answer.returncode == 0, answer.stdout + answer.stderr  # a Sphinx warning also fails the build
     handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=root)
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
@@ -74,6 +74,33 @@ def test_every_link_leads_somewhere_and_nothing_comes_from_other_servers(site):
             if target.scheme or not (folder / path).is_file() or (anchor and anchor not in known):
                 broken.append(f"{name}: {address}")
     assert broken == []
+
+
+def test_the_reference_documents_every_public_name_and_method_once(site):
+    modules = public_names.public_modules()
+    pages = {module: Page(site[0] / "api" / f"{module}.html") for module in modules}
+    missing = []
+    for module in modules:
+        for name, value in public_names.exports(module).items():
+            home = public_names.home_module(name, value, modules)
+            anchors = [f"{home}.{name}"]
+            if isinstance(value, type) and not issubclass(value, Exception):
+                anchors += [f"{home}.{name}.{method}" for method in public_names.methods(value)]
+            missing += [anchor for anchor in anchors if anchor not in pages[home].anchors]
+            if home != module:
+                assert f"{module}.{name}" not in pages[module].anchors
+    assert missing == []
+    assert "labkit.lab.html#labkit.lab.Lab" in pages["labkit"].links
+    assert "api/labkit.html" in Page(site[0] / "index.html").links
+
+
+def test_the_search_finds_a_method_whose_signature_fits_the_screen(site, page):
+    page.goto(f"{site[1]}search.html?q=Lab.workers")
+    page.get_by_role("link", name="labkit.lab.Lab.workers", exact=True).click()
+    signature = page.locator('[id="labkit.lab.Lab.workers"]')
+    assert "count: int," in signature.inner_text().splitlines()
+    assert signature.evaluate("element => element.scrollWidth <= element.clientWidth")
+    assert page.evaluate("document.documentElement.scrollWidth") <= 1280
 
 
 @pytest.fixture

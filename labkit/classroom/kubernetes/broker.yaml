@@ -1,4 +1,4 @@
-# The class's RabbitMQ: three nodes on three machines. Not run by the lab's own tests.
+# The class's RabbitMQ: three nodes on three machines. The lab's tests don't run this file.
 # https://www.rabbitmq.com/kubernetes/operator/using-operator
 apiVersion: rabbitmq.com/v1beta1
 kind: RabbitmqCluster
@@ -11,7 +11,7 @@ spec:
     requests: { cpu: 500m, memory: 1Gi }
     limits: { cpu: "2", memory: 2Gi }
   rabbitmq:
-    # The same as labkit/brokers/node_config.py says for the lab's own nodes.
+    # The same settings as the lab's own nodes use (see labkit/brokers/node_config.py).
     additionalConfig: |
       collect_statistics_interval = 1000
       management.sample_retention_policies.global.minute = 5

@@ -1,11 +1,11 @@
-# Values for the Helm chart of Zero to JupyterHub (https://z2jh.jupyter.org). Not run by the lab's own tests, but for the
-# hook below, which these try on a real broker.
+# Values for the Helm chart of Zero to JupyterHub (https://z2jh.jupyter.org). The lab's tests run only the hook below,
+# against a real broker.
 singleuser:
   image:
     name: registry.example/work-queue-lab # your build of the lab's Dockerfile
     tag: latest
   defaultUrl: /lab/tree/mine/00_start_here.ipynb
-  storage: { homeMountPath: /home/jovyan/lab/mine } # the learner's own copies of the lessons are kept
+  storage: { homeMountPath: /home/jovyan/lab/mine } # preserves the learner's copies of the lessons
   lifecycleHooks:
     postStart:
       exec: { command: [python3, -c, "from labkit.setup.lesson_copies import Copies; Copies().refresh()"] }
@@ -20,7 +20,7 @@ hub:
   extraEnv:
     BROKER_USER: { valueFrom: { secretKeyRef: { name: broker-default-user, key: username } } }
     BROKER_PASSWORD: { valueFrom: { secretKeyRef: { name: broker-default-user, key: password } } }
-    BROKER_HOST: broker # the service of broker.yaml
+    BROKER_HOST: broker # the service that broker.yaml creates
   extraConfig:
     broker: |
       import os
@@ -31,7 +31,7 @@ hub:
 
 
       def own_virtual_host(spawner):
-          """Each learner has virtual hosts, and a user with a new password at every start."""
+          """Create the learner's virtual hosts and user, with a new password at every start."""
           host, name, password = os.environ["BROKER_HOST"], quote(spawner.user.name, safe=""), secrets.token_hex(16)
           everything = {"configure": ".*", "write": ".*", "read": ".*"}
           labs = [f"-lab-{number}" for number in range(1, 9)]  # for lessons that are open at the same time
@@ -46,7 +46,7 @@ hub:
               "LABKIT_BROKER": "remote",
               "LABKIT_AMQP_URL": f"amqp://{name}:{password}@{host}/{name}",
               "LABKIT_VHOST": ",".join(f"{spawner.user.name}{end}" for end in labs),
-              "LABKIT_ALONE": "04 08 09 10 11 12",  # these get one in the learner's pod
+              "LABKIT_ALONE": "04 08 09 10 11 12",  # these lessons start a broker in the learner's pod
           }
 
 

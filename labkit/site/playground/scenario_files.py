@@ -86,7 +86,7 @@ def _outcome(recording: Recording, strategies: list[Strategy]) -> dict[str, str]
     headline = f"{comparison.headline}."
     details = comparison.text.removeprefix(headline)
     if comparison.in_turn and len(comparison) > 1:
-        details += " The pictures replay those runs side by side."
+        details += " This page replays the runs side by side."
     winners = [result.name for result in comparison.winners]
     rows = [(row, _cells(row)) for row in comparison.rows]
     return {

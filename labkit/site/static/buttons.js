@@ -20,7 +20,7 @@ for (const program of document.querySelectorAll(".lk-program")) {
       copyButton.textContent = "Copied";
     } catch {
       getSelection().selectAllChildren(code);
-      copyButton.textContent = "Press Ctrl+C";
+      copyButton.textContent = "Press Ctrl+C to copy";
     }
     setTimeout(() => (copyButton.textContent = "Copy"), CONFIRMATION_TIME);
   };

@@ -26,7 +26,7 @@ SETTINGS = Settings(
     speeds=(1.0, 1.0),
     strategies=(Strategy(prefetch=1),),
     seconds_per_dot=0.05,
-    crew="processes",
+    worker_kind="processes",
 )
 
 
@@ -38,7 +38,7 @@ def playground(broker):
 
 
 def done(playground):
-    return playground.at_work and playground._session.lab.ledger.counts().done >= 2
+    return playground.is_processing and playground._session.lab.ledger.counts().done >= 2
 
 
 def events(result, kind):
@@ -77,7 +77,7 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
 
 
 def test_a_learners_own_command_runs_and_is_shown(playground):
-    settings = replace(SETTINGS, crew="command", command=WORKER)
+    settings = replace(SETTINGS, worker_kind="command", command=WORKER)
     (result,) = playground.run(settings)
     assert result.done == 30
     assert set(events(result, Kind.ACKNOWLEDGED)) == {"worker-1", "worker-2"}
@@ -86,7 +86,7 @@ def test_a_learners_own_command_runs_and_is_shown(playground):
 
 def test_a_fault_is_injected_on_schedule(broker):
     with (
-        Lab("crew", broker=broker, seconds_per_dot=0.05, progress=False, say=lambda _: None) as lab,
+        Lab("pool", broker=broker, seconds_per_dot=0.05, progress=False, on_progress=lambda _: None) as lab,
         lab.tap(),
         happen(lab, "swallow_ack", "worker-1", after=0.3) as happened,
     ):
@@ -105,7 +105,7 @@ def test_the_page_shows_processes_in_turn_and_says_why(broker):
     assert [result.done for result in results] == [3, 3]
     assert results[0].tasks_per_worker == {"worker-1": 2, "worker-2": 1}
     assert page.race.problem is None
-    assert "only the lab&#39;s own worker threads can race" in page.widget.state
+    assert "only the lab&#39;s own worker threads can run side by side" in page.widget.state
     # Drawing changes the warning filters, which would disturb the next test.
     page._background.shutdown(cancel_futures=True)
 
