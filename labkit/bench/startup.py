@@ -15,7 +15,7 @@ from labkit.errors import LabError
 from labkit.setup import bootstrap
 from labkit.setup.paths import INSTALLED, ROOT
 
-READY = "  Management page"  # the last address that a start prints
+READY = "  Management UI"  # the last address that a start prints
 START_TIMEOUT = 900.0  # seconds, with the downloads of a first start
 NOT_COPIED = shutil.ignore_patterns(".*", "mine", "*.egg-info", "__pycache__")
 

@@ -26,7 +26,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     seconds = []
     for _ in range(min(rounds, MAX_ROUNDS)):
         began = time.perf_counter()
-        judgement = judge(WORKER, trials, broker=lab.broker, say=lambda _: None)
+        judgement = judge(WORKER, trials, broker=lab.broker, on_progress=lambda _: None)
         seconds.append(time.perf_counter() - began)
         if not judgement.passed:
             raise LabError(judgement.sentence, do=f"Run `python3 -m labkit judge {WORKER}` to see why.")

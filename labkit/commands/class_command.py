@@ -59,7 +59,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="write each learner's exercise results to a CSV file with an empty column for names, and exit",
     )
-    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
     parser.add_argument(
         "--allow-root",
         action="store_true",

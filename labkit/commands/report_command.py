@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--to", type=Path, default=MINE / "report", metavar="DIR", help="output folder (default: mine/report)"
     )  # fmt: skip
-    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
 def run(args: argparse.Namespace) -> int:

@@ -45,7 +45,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="URL",
         help="the repository's URL (https://github.com/OWNER/NAME), for links to Binder and Codespaces",
     )
-    parser.add_argument("--yes", action="store_true", help="install missing dependencies without asking")
+    parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
 def run(args: argparse.Namespace) -> int:

@@ -43,7 +43,7 @@ class ScheduledFault(Fault):
         """Return advice on how to fix an invalid fault, or an empty string if the fault is valid."""
         known = [*PHRASES, *TAP_FAULTS]
         if self.what not in known:
-            return f"Use one of {', '.join(known)}."
+            return f"Use one of these: {', '.join(known)}."
         if self.what not in TAP_FAULTS:
             return super().problem()
         if not self.worker:

@@ -23,9 +23,10 @@ def public_modules() -> list[str]:
 
 
 def exports(module_name: str) -> dict[str, object]:
-    """Return the objects in a module's ``__all__``, by name. Submodules are omitted: they have their own pages."""
+    """Return the objects in a module's ``__all__`` by name, except for old names and submodules."""
     module = importlib.import_module(module_name)
-    values = {name: getattr(module, name) for name in module.__all__}
+    old_names = getattr(module, "__old_names__", ())
+    values = {name: getattr(module, name) for name in module.__all__ if name not in old_names}
     return {name: value for name, value in values.items() if not inspect.ismodule(value)}
 
 

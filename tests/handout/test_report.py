@@ -125,7 +125,7 @@ def test_a_folder_without_write_permission_is_refused_before_a_lesson_runs(
 ):
     monkeypatch.setattr(os, "access", lambda path, mode: path != tmp_path)
     assert labkit_here("report", str(notebook("1 / 0")), "--to", str(tmp_path)) == 1
-    assert f"You may not write in {tmp_path}" in capsys.readouterr().err
+    assert f"You don't have permission to write to {tmp_path}" in capsys.readouterr().err
 
 
 def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):
