@@ -1,16 +1,61 @@
-"""The errors of the lab. Each says in one sentence what happened, and in another what to do.
+"""The errors that the lab raises. Each one says what happened and what to do about it.
 
-An error of pika, requests or the operating system is kept as the ``__cause__``.
+If the underlying error came from pika, requests or the operating system, it is available as ``__cause__``.
 """
 
 from labkit.typed_commands import as_typed
 
+__all__ = [
+    "AccessRefusedError",
+    "BrokenProgramError",
+    "BrokerDownError",
+    "BrokerError",
+    "BrokerNotInstalledError",
+    "BrokerStartError",
+    "BrokerTooOldError",
+    "CancelledError",
+    "EngineError",
+    "ExchangeMissingError",
+    "FeatureRefusedError",
+    "ForeignQueueError",
+    "ImageMissingError",
+    "LabError",
+    "ManagementError",
+    "NotOurBrokerError",
+    "PortTakenError",
+    "ProgramError",
+    "QueueMismatchError",
+    "QueueMissingError",
+    "ResourceAlarmError",
+    "SavedRunError",
+    "SetupError",
+    "TaskError",
+    "UnknownSettingError",
+    "UsageError",
+    "VirtualHostError",
+    "WaitTimeoutError",
+]
+
 
 class LabError(Exception):
-    """The base class: what happened, and what to do. Subclasses have more fields."""
+    """The base class of all errors that the lab raises.
+
+    Attributes:
+        what: A sentence that says what happened.
+
+    Example:
+        >>> from labkit import Strategy
+        >>> try:
+        ...     Strategy(prefech=1)
+        ... except LabError as error:
+        ...     print(error.what)
+        ...     print(error.do)
+        Strategy has no setting 'prefech'.
+        Did you mean 'prefetch'?
+    """
 
     def __init__(self, what: str, *, do: str = "", **fields: object) -> None:
-        """``what`` happened, and what to ``do`` about it: each is a sentence; the second may be empty."""
+        """Take a sentence about ``what`` happened, optional advice on what to ``do``, and any subclass fields."""
         super().__init__(what, do)
         self.what = what
         self.do = do
@@ -48,51 +93,63 @@ def _restore(error_class: type[LabError], what: str, do: str) -> LabError:
 
 
 class UsageError(LabError, ValueError):
-    """An argument or a setting has an invalid value; ``field`` is its name."""
+    """An argument or a setting has an invalid value.
+
+    Attributes:
+        field: The name of the argument or setting.
+    """
 
     field = ""
 
 
 class UnknownSettingError(UsageError, TypeError):
-    """No setting has the name ``field``. It is a TypeError too, like any unexpected keyword argument."""
+    """There is no setting with the name in ``field``. Like any unexpected keyword argument, this is a ``TypeError``."""
 
 
 class SetupError(LabError):
-    """The lab's environment could not be created, or a program could not be installed."""
+    """The lab couldn't create its environment or install a program."""
 
 
 class BrokerError(LabError):
-    """An error about the broker. Its fields are None if they are not known."""
+    """Something went wrong with the broker. Attributes that aren't known are None.
+
+    Attributes:
+        queue: The queue involved.
+        reply_code: The AMQP reply code or the HTTP status.
+        reply_text: The AMQP reply text or the HTTP reason.
+        address: The broker's host and port.
+        setting: The environment variable to change.
+    """
 
     queue: str | None = None
-    reply_code: int | None = None  # or HTTP's status
-    reply_text: str | None = None  # or HTTP's reason
-    address: str | None = None  # the broker's host and port
-    setting: str | None = None  # the environment variable to change
+    reply_code: int | None = None
+    reply_text: str | None = None
+    address: str | None = None
+    setting: str | None = None
 
 
 class BrokerNotInstalledError(BrokerError):
-    """There is no RabbitMQ on this machine and none could be installed."""
+    """RabbitMQ isn't installed on this machine, and the lab couldn't install it."""
 
 
 class BrokerTooOldError(BrokerError):
-    """RabbitMQ is older than what the lab needs."""
+    """This version of RabbitMQ is too old for the lab."""
 
 
 class BrokerDownError(BrokerError):
-    """No AMQP server answers at the broker's address."""
+    """No AMQP server is responding at the broker's address."""
 
 
 class BrokerStartError(BrokerError):
-    """The broker did not start; the message has the end of its output."""
+    """The broker didn't start. The message includes the last lines of its output."""
 
 
 class PortTakenError(BrokerError):
-    """Another program listens on a port that the broker needs."""
+    """Another program is listening on a port that the broker or a tap needs."""
 
 
 class NotOurBrokerError(BrokerError):
-    """A remote broker cannot be started, stopped, restarted or killed from here."""
+    """The broker is remote, so the lab can't start, stop, restart or kill it."""
 
 
 class AccessRefusedError(BrokerError):
@@ -100,19 +157,19 @@ class AccessRefusedError(BrokerError):
 
 
 class VirtualHostError(BrokerError):
-    """The virtual host does not exist, or this user may not enter it."""
+    """The virtual host doesn't exist, or the user has no access to it."""
 
 
 class ResourceAlarmError(BrokerError):
-    """The broker blocks publishers because its disk or its memory runs low."""
+    """The broker is blocking publishers because it is low on memory or disk space."""
 
 
 class ForeignQueueError(BrokerError):
-    """The queue exists, and the lab did not declare it: it neither deletes it nor declares it anew."""
+    """The queue exists, but the lab didn't declare it and therefore won't delete or redeclare it."""
 
 
 class QueueMismatchError(BrokerError):
-    """The queue exists with other arguments (406 PRECONDITION_FAILED)."""
+    """The queue already exists with different arguments (406 PRECONDITION_FAILED)."""
 
 
 class QueueMissingError(BrokerError):
@@ -124,19 +181,25 @@ class ExchangeMissingError(QueueMissingError):
 
 
 class FeatureRefusedError(BrokerError):
-    """This RabbitMQ refuses a deprecated feature."""
+    """The broker doesn't allow a deprecated feature."""
 
 
 class EngineError(BrokerError):
-    """Docker is not installed, does not run, or refuses permission."""
+    """Docker isn't installed, isn't running, or denied permission."""
 
 
 class ImageMissingError(EngineError):
-    """The image of ``compose.yaml`` is not on this machine and could not be downloaded."""
+    """The image named in ``compose.yaml`` isn't on this machine and couldn't be downloaded."""
 
 
 class ManagementError(LabError):
-    """The management API at ``url`` failed, with this HTTP ``status`` and RabbitMQ's ``reason`` if it gave any."""
+    """A request to the management API failed.
+
+    Attributes:
+        url: The URL of the request.
+        status: The HTTP status, if there was a response.
+        reason: The reason that RabbitMQ gave, if any.
+    """
 
     url: str | None = None
     status: int | None = None
@@ -144,35 +207,49 @@ class ManagementError(LabError):
 
 
 class WaitTimeoutError(LabError, TimeoutError):
-    """A condition was not met within ``limit`` seconds."""
+    """The lab timed out while waiting for something.
+
+    Attributes:
+        limit: The timeout in seconds, if known.
+    """
 
     limit: float | None = None
 
 
 class ProgramError(LabError):
-    """A program did not start, or ended too early."""
+    """A program didn't start, or exited too early.
+
+    Attributes:
+        name: The name of the program.
+        exit_code: Its exit status, or None if it never ran.
+        output: The last lines of its output.
+    """
 
     name = ""
-    exit_code: int | None = None  # None if it never ran
-    output = ""  # its last lines
+    exit_code: int | None = None
+    output = ""
 
 
 class BrokenProgramError(ProgramError, WaitTimeoutError):
-    """A program has a mistake that keeps the experiment from finishing, such as a forgotten ack.
+    """A program has a bug, such as a forgotten ack, that keeps the experiment from finishing.
 
-    It is a WaitTimeoutError too, because it takes the place of a wait that would time out.
+    This is also a ``WaitTimeoutError``, because it is raised in place of a timeout that would otherwise follow.
     """
 
 
 class CancelledError(LabError):
-    """Another thread ended the experiment before it was finished."""
+    """Another thread stopped the experiment before it finished."""
 
 
 class TaskError(LabError, ValueError):
-    """A task is invalid; ``field`` is the name of the field that is wrong."""
+    """A task is invalid.
+
+    Attributes:
+        field: The name of the invalid field.
+    """
 
     field = ""
 
 
 class SavedRunError(LabError):
-    """A file is not a saved run, or it is damaged."""
+    """The file isn't a saved run, or it is damaged."""

@@ -1,4 +1,4 @@
-"""Run the examples in the package's docstrings and in docs/python.md, against a real broker."""
+"""Run the examples in the package's docstrings and in the Python guides, against a real broker."""
 
 import ast
 import doctest
@@ -8,11 +8,12 @@ from pathlib import Path
 
 import pytest
 
-import labkit.lab
+from labkit import Lab, Run, Strategy, Task
 from labkit.lab import open_labs
 
 ROOT = Path(__file__).parents[1]
-GUIDE = (ROOT / "docs" / "python.md").read_text(encoding="utf-8")
+GUIDES = ("python.md", "strategies.md")
+MAIN_API = (Lab, Run, Strategy, Task, Lab.workers, Lab.processes, Lab.publish, Lab.compare)
 OPTIONS = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
 
 
@@ -33,6 +34,17 @@ def docstrings_with_examples(module):
     return sum(">>> " in docstring for docstring in docstrings)
 
 
+def guide_examples():
+    """Return the Python code blocks of the guides. Only the first is run by day, because they take real time."""
+    examples = []
+    for page in GUIDES:
+        text = (ROOT / "docs" / page).read_text(encoding="utf-8")
+        for number, code in enumerate(re.findall(r"```python\n(.*?)```", text, re.DOTALL), 1):
+            marks = [pytest.mark.night] if examples else []
+            examples.append(pytest.param(code, id=f"{page}-{number}", marks=marks))
+    return examples
+
+
 @pytest.fixture
 def sandbox(broker, tmp_path, monkeypatch):
     """Run the test in an empty folder with the broker running, and close the labs that it leaves open."""
@@ -49,7 +61,7 @@ def test_the_examples_in_docstrings_print_what_they_show(name, sandbox):
     """An example may use its own module's names and ``Lab`` without importing them."""
     module = importlib.import_module(name)
     finder = doctest.DocTestFinder()
-    examples = [test for test in finder.find(module, extraglobs={"Lab": labkit.lab.Lab}) if test.examples]
+    examples = [test for test in finder.find(module, extraglobs={"Lab": Lab}) if test.examples]
     assert len(examples) >= docstrings_with_examples(module), "A decorator hides an example from doctest."
     report = []
     runner = doctest.DocTestRunner(optionflags=OPTIONS, verbose=False)
@@ -57,3 +69,14 @@ def test_the_examples_in_docstrings_print_what_they_show(name, sandbox):
         runner.run(example, out=report.append)
     if runner.failures:
         pytest.fail("".join(report), pytrace=False)
+
+
+@pytest.mark.parametrize("documented", MAIN_API, ids=lambda documented: documented.__qualname__)
+def test_the_main_classes_and_methods_have_an_example(documented):
+    examples = doctest.DocTestParser().get_examples(documented.__doc__)
+    assert any(example.want and not example.options.get(doctest.SKIP) for example in examples)
+
+
+@pytest.mark.parametrize("code", guide_examples())
+def test_the_examples_in_the_guides_run(code, sandbox):
+    exec(code, {"__name__": "guide"})

@@ -64,7 +64,7 @@ class ConsumingClient(ReconnectingClient):
 
     @property
     def consuming(self) -> bool:
-        """True while it is subscribed or polling. A worker in a task notices a lost connection only after the task."""
+        """Whether the worker is subscribed or polling. A busy worker notices a lost connection only after its task."""
         return self._consuming
 
     def _delivered(self, _: Channel, method: Arrival, properties: BasicProperties, body: bytes) -> None:

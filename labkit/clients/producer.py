@@ -38,9 +38,10 @@ ELECTION_TIMEOUT = 10.0  # seconds in which a queue of a cluster that has lost a
 class Route(NamedTuple):
     """Where and how a producer publishes one task.
 
-    ``queue``        the queue in which the message ends up
-    ``priority``     the message's priority, 0 to 255
-    ``routing_key``  for an exchange that doesn't route by queue name; without one, it is the queue's name
+    Attributes:
+        queue: The queue that the message should end up in.
+        priority: The message priority, from 0 to 255.
+        routing_key: The routing key, for an exchange that doesn't route by queue name. The default is the queue name.
     """
 
     queue: str
@@ -54,21 +55,34 @@ class NoLeaderError(BrokerError):
 
 @checks.known_settings()
 class Producer(ReconnectingClient):
-    """Publishes the tasks of ``workload`` to ``queue``, in order, and records that in the ``ledger``.
+    """A thread that publishes a workload in order, over its own connection, and records that in a ledger.
 
-    ``parameters``  where to connect (its connection name becomes the producer's name)
-    ``confirms``    how many messages may wait for the broker's confirm: True or 1 is one at a time, 100 a window
-                    of 100, False or 0 does without confirms. A message that was not confirmed because the
-                    connection broke is published again after reconnecting
-    ``persistent``  delivery mode 2 instead of 1
-    ``rate``        tasks a second, at most; None: as the tasks' own delays say
-    ``exchange``    the default exchange routes by the queue's name
-    ``routes``      a ``Route`` by task id, for tasks that go to another queue or have a message priority
-    ``mandatory``   have messages returned that reach no queue (only with confirms)
-    ``reconnect``   True: continue after a lost connection
+    You normally get a producer from ``Lab.publish``. If you create one yourself, call ``start`` to run it. If the
+    producer fails or is stopped early, the rest of the workload is recorded as never published.
 
-    If it fails or is stopped early, the ledger records the rest of the workload as never published.
-    https://www.rabbitmq.com/docs/confirms#publisher-confirms
+    Args:
+        parameters: Where to connect.
+        queue: The queue to publish to.
+        workload: The tasks to publish.
+        ledger: Where to record what the producer does. By default, the producer gets a new ledger.
+        name: The producer's name.
+        confirms: How many messages may be waiting for a
+            `publisher confirm <https://www.rabbitmq.com/docs/confirms#publisher-confirms>`__ at a time. True means
+            one, and False or 0 turns confirms off. Messages that are still unconfirmed when the connection is lost
+            are published again after reconnecting.
+        persistent: Whether to mark the messages as persistent (``delivery_mode=2``).
+        rate: The maximum number of tasks per second. By default, each task is published after its own ``delay``.
+        exchange: The exchange to publish to. The default exchange routes by queue name.
+        mandatory: Whether RabbitMQ should return messages that it can't route to a queue. This requires confirms.
+        reconnect: Whether to reconnect and carry on if the connection is lost.
+        routes: A ``Route`` for each task that needs a different queue, a priority or a routing key, by task ID.
+
+    Attributes:
+        published: How many tasks have been published. With confirms, a task counts once RabbitMQ has answered.
+        error: Why the producer isn't connected or has given up, or None if all is well.
+
+    Raises:
+        UsageError: A task is invalid, or a setting is invalid or misspelled.
     """
 
     def __init__(
@@ -130,14 +144,16 @@ class Producer(ReconnectingClient):
 
     @property
     def leaving(self) -> bool:
-        """True once it was asked to stop, or has published everything."""
+        """Whether the producer has published everything or has been asked to stop."""
         return self._stopping or self.published >= len(self.workload)
 
     def wait(self, timeout: float = 60) -> None:
-        """Wait until everything is published.
+        """Wait up to ``timeout`` seconds for everything to be published.
 
-        WaitTimeoutError after ``timeout`` seconds; ResourceAlarmError if the broker blocks publishers because
-        its disk or memory runs low; the producer's own error if it gave up.
+        Raises:
+            WaitTimeoutError: Publishing didn't finish in time.
+            ResourceAlarmError: The broker is blocking publishers because it is low on memory or disk space.
+            LabError: The producer gave up because of this error.
         """
         deadline = time.monotonic() + timeout
         while self.is_alive() and time.monotonic() < deadline:
@@ -153,9 +169,9 @@ class Producer(ReconnectingClient):
             raise self.error
 
     def raise_if_stuck(self) -> None:
-        """Raise the producer's error if waiting does not help.
+        """Raise the producer's error if waiting any longer won't help.
 
-        It is ResourceAlarmError if the broker has not read from this producer for too long.
+        The error is a ``ResourceAlarmError`` if the broker has been blocking this producer for too long.
         """
         error = self.error
         if error is not None and (self._failed or isinstance(error, ResourceAlarmError)):

@@ -31,15 +31,20 @@ if sys.platform == "win32":  # a hidden console for the guard and the program, e
 
 
 class Program:
-    """A running command; ``state`` is "running", "frozen", "killed" or "ended".
+    """A child process that you can kill, stop and freeze. ``Lab.program`` and ``Lab.processes`` return these.
 
-    It ends with this Python, also after ``kill -9``: a second process, ``labkit.clients.program_guard``, ends it.
+    The process never outlives the Python process that started it, even if that one is killed with ``kill -9``.
+
+    Attributes:
+        name: The name that the lab uses for the program.
+        pid: Its process ID.
     """
 
     def __init__(self, name: str, command: Sequence[str], environment: Mapping[str, str]) -> None:
-        """Start the ``command`` in the current folder, with exactly this ``environment``.
+        """Start ``command`` in the current folder, with exactly this ``environment``.
 
-        ``name`` is what the lab calls it. ProgramError if the system cannot start it.
+        Raises:
+            ProgramError: The operating system couldn't start the command.
         """
         self.name, self.command = name, list(command)
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
@@ -90,7 +95,7 @@ class Program:
 
     @property
     def exit_code(self) -> int | None:
-        """Its exit status; None while it runs. After a signal it is negative: -9 is SIGKILL."""
+        """The exit status, or None while the program is running. It is negative after a signal, so -9 means SIGKILL."""
         if self._guard.poll() is None:
             return None
         with self._lock:
@@ -104,7 +109,10 @@ class Program:
 
     @property
     def state(self) -> str:
-        """Its state according to the operating system: other programs can kill or freeze it, too."""
+        """Whether the program is "running", "frozen", "killed" or "ended".
+
+        This comes from the operating system, so it also reflects signals sent by other programs.
+        """
         if (status := self.exit_code) is not None:
             return "killed" if status == program_guard.KILLED else "ended"
         if self._suspended:
@@ -135,7 +143,7 @@ class Program:
 
     @property
     def output(self) -> str:
-        """What it printed last, at most 16 kB, standard output and standard error in one."""
+        """The last 16 kB of the program's output, with standard output and standard error combined."""
         if self._guard.poll() is not None:
             self._reader.join(OUTPUT_TIMEOUT)
         output = self._output
@@ -144,12 +152,16 @@ class Program:
         return output.decode("utf-8", "replace").replace("\r\n", "\n")
 
     def last_lines(self, count: int = 5) -> str:
-        """Return the last lines that it printed, for an error message."""
+        """Return the last ``count`` lines of the program's output, shortened to fit in an error message."""
         lines = self.output.strip().splitlines()[-count:]
         return "\n".join(line[:200] for line in lines) or "(nothing)"
 
     def wait(self, timeout: float) -> int:
-        """Wait until it ends, and return its ``exit_code``. WaitTimeoutError after ``timeout`` seconds."""
+        """Wait up to ``timeout`` seconds for the program to exit, and return its ``exit_code``.
+
+        Raises:
+            WaitTimeoutError: The program didn't exit in time.
+        """
         checks.seconds("timeout", timeout)
         try:
             self._guard.wait(timeout)
@@ -159,9 +171,11 @@ class Program:
         return self._release()
 
     def wait_for(self, text: str, timeout: float = 30) -> None:
-        """Wait until it has printed this text, and the rest of that line.
+        """Wait up to ``timeout`` seconds for the program to print ``text`` and the rest of that line.
 
-        ProgramError if it ends before that, WaitTimeoutError after ``timeout`` seconds.
+        Raises:
+            ProgramError: The program exited without printing it.
+            WaitTimeoutError: The program didn't print it in time.
         """
 
         def printed() -> bool:
@@ -192,20 +206,25 @@ class Program:
     # --- signals ------------------------------------------------------------------
 
     def kill(self) -> None:
-        """Kill it and all its children (SIGKILL), as a crash would. It has ended when this returns.
+        """Kill the program and all its children with SIGKILL, and wait until it is gone.
 
-        Harmless if it has ended before. WaitTimeoutError if the operating system does not end it.
+        This does nothing if the program has already exited.
+
+        Raises:
+            WaitTimeoutError: The operating system didn't terminate the program.
         """
         self._send("SIGKILL")
         self.wait(SIGNAL_TIMEOUT)
 
     def stop(self, timeout: float = 10) -> None:
-        """Ask it to end (SIGTERM, as ``kill PID`` does), and wait until it has.
+        """Send SIGTERM, as ``kill PID`` does, and wait up to ``timeout`` seconds for the program to exit.
 
-        On Windows, only Python programs can receive SIGTERM, so other programs get Ctrl-C.
+        This does nothing if the program has already exited. On Windows, only Python programs can receive SIGTERM, so
+        other programs get Ctrl-C instead.
 
-        Harmless if it has ended before. WaitTimeoutError if it still runs after ``timeout`` seconds; UsageError
-        if it is frozen, because it cannot react then.
+        Raises:
+            WaitTimeoutError: The program didn't exit in time.
+            UsageError: The program is frozen, so it can't react to the signal.
         """
         self._end_with("SIGTERM", timeout)
 
@@ -228,14 +247,19 @@ class Program:
         self.wait(timeout)
 
     def freeze(self) -> None:
-        """Freeze it and all its children (SIGSTOP): it does nothing, and keeps its connections and its tasks.
+        """Suspend the program and all its children with SIGSTOP. It keeps its connections and its tasks.
 
-        ProgramError if it has ended.
+        Raises:
+            ProgramError: The program has exited.
         """
         self._signal_until("SIGSTOP", "frozen")
 
     def thaw(self) -> None:
-        """Let it continue after ``freeze`` (SIGCONT). The same errors as ``freeze``."""
+        """Resume the program with SIGCONT after ``freeze``.
+
+        Raises:
+            ProgramError: The program has exited.
+        """
         self._signal_until("SIGCONT", "running")
 
     def _signal_until(self, name: str, state: str) -> None:
@@ -284,11 +308,11 @@ class Program:
                 self._suspended += running
 
     def ask_to_end(self) -> None:
-        """Send SIGTERM and return immediately. A frozen program gets SIGKILL, since it cannot react to SIGTERM."""
+        """Send SIGTERM and return immediately. A frozen program gets SIGKILL, because it can't react to SIGTERM."""
         self._send("SIGKILL" if self.state == "frozen" else "SIGTERM")
 
     def close(self, timeout: float = 0.0) -> None:
-        """Wait until it ends, and kill it after ``timeout`` seconds. Harmless when repeated."""
+        """Wait up to ``timeout`` seconds for the program to exit, then kill it. It's safe to call this twice."""
         with ignoring(WaitTimeoutError):
             self.wait(timeout)
             return

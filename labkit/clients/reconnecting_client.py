@@ -58,13 +58,17 @@ class ReconnectingClient(threading.Thread):
 
     @property
     def leaving(self) -> bool:
+        """Whether the client has been asked to stop."""
         return self._stopping
 
     def stop(self, timeout: float | None = 10) -> None:
-        """Ask it to finish its current task and disconnect.
+        """Ask the client to finish what it is doing and disconnect.
 
-        Waits up to ``timeout`` seconds for that; None returns immediately. WaitTimeoutError if it is still at work
-        then; it disconnects when its task is done.
+        Args:
+            timeout: How long to wait, in seconds. Pass None to return immediately.
+
+        Raises:
+            WaitTimeoutError: The client is still busy. It will disconnect once it is done.
         """
         self._stopping = True
         self._reconnect_now.set()
@@ -80,9 +84,10 @@ class ReconnectingClient(threading.Thread):
             )
 
     def cut(self) -> bool:
-        """Break its TCP connection, as a dying process would (FIN); the client notices, and connects again.
+        """Drop the client's TCP connection, as a dying process would. The client notices and reconnects.
 
-        Return False if there was no connection.
+        Returns:
+            False if the client wasn't connected.
         """
         if (broken := self._socket) is None:
             return False
@@ -115,6 +120,7 @@ class ReconnectingClient(threading.Thread):
     # --- the thread --------------------------------------------------------------------------
 
     def run(self) -> None:
+        """Connect, and keep working until stopped. This is the thread's main function, so call ``start`` instead."""
         try:
             self._connect_until_stopped()
         except Exception as error:  # a bug of ours, or of pika's, which would vanish with the thread

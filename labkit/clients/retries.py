@@ -18,13 +18,17 @@ MAX_ERROR_LENGTH = 500  # characters of the error in a header
 
 @dataclass(frozen=True)
 class Retries:
-    """How often the failed tasks of ``queue`` are tried again, and when.
+    """When and how often the failed tasks of a queue are retried. ``Lab.retries`` creates this and declares its queues.
 
-    A task that can never be done (its handler raised a TaskError) is parked immediately. Any other error may be
-    temporary: the task waits ``delays[0]`` seconds after its first attempt, ``delays[1]`` after its second, and so on;
-    the last delay repeats. After ``limit`` attempts the task is parked. A header of our own counts them: RabbitMQ 4
-    starts ``x-death`` anew once a client has published the message again.
-    https://www.rabbitmq.com/docs/dlx#effects
+    If a handler raises ``TaskError``, the task can never succeed, so it is parked immediately. Any other error may be
+    temporary, so the task is retried after a delay. Attempts are counted in a custom header, because RabbitMQ 4 resets
+    `x-death <https://www.rabbitmq.com/docs/dlx#effects>`__ when a client republishes a message.
+
+    Attributes:
+        queue: The queue whose tasks are retried.
+        delays: How long a task waits after its first failed attempt, after its second, and so on, in seconds. The last
+            delay is used for all further attempts.
+        limit: The number of attempts after which a task is parked.
     """
 
     queue: str
@@ -43,16 +47,16 @@ class Retries:
         checks.whole("limit", self.limit, 1, 1000)
 
     def waiting_room(self, delay: float) -> str:
-        """Return the name of the queue in which tasks wait ``delay`` seconds."""
+        """Return the name of the queue in which tasks wait for ``delay`` seconds."""
         return f"{self.queue}.wait-{round(delay * 1000)}ms"
 
     @property
     def parked(self) -> str:
-        """The queue that keeps the tasks that are not tried again."""
+        """The name of the queue that holds the tasks that won't be retried."""
         return f"{self.queue}.parked"
 
     def after(self, properties: BasicProperties, error: BaseException) -> Step:
-        """Return where a message is published after its task failed with this error."""
+        """Return where to republish a message whose task has failed with this error."""
         tried = attempts(properties) + 1
         if isinstance(error, TaskError) or tried >= self.limit:
             reason = f"{type(error).__name__}: {checks.error_text(error)}"

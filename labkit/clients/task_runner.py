@@ -77,15 +77,17 @@ class TaskRunner(ConsumingClient):
 
     @property
     def buffered(self) -> int:
+        """The number of messages that have been delivered to the worker but not yet started."""
         return len(self._buffer)
 
     @property
     def republishing(self) -> bool:
-        """True while it waits for the broker to confirm a failed task that it has published to another queue."""
+        """Whether the worker is waiting for RabbitMQ to confirm a failed task that it published to another queue."""
         return self._republisher is not None and self._republisher.unconfirmed > 0
 
     @property
     def leaving(self) -> bool:
+        """Whether the worker has crashed or has been asked to stop."""
         return self._stopping or self._crashed
 
     def crash(self) -> None:
@@ -105,6 +107,7 @@ class TaskRunner(ConsumingClient):
             super()._use_channel(channel)
 
     def cut(self) -> bool:
+        """Drop the worker's TCP connection, as a network failure would. Return False if it wasn't connected."""
         with self._state_lock:  # what is answered until then is recorded, and nothing after it
             self._cut_socket = self._socket
             self._return_nameless()

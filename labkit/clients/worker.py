@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
-from typing import Any
 
 import pika
 
 from labkit import checks
 from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL
+from labkit.clients.retries import Retries
 from labkit.clients.task_runner import TaskRunner
 from labkit.clients.worker_listener import Listener, OnEvent
-from labkit.clients.worker_settings import WorkerSettings, takes_settings
+from labkit.clients.worker_settings import WorkerSettings
 from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
+from labkit.tasks.handlers import HANDLERS, Handler
 from labkit.waiting import becomes_true
 
 HANDLER_GRACE = 0.04  # seconds that a crash waits for a running handler
@@ -23,7 +24,7 @@ LAST_ACKS_TIMEOUT = 1.0  # seconds in which a crashing worker's acknowledgements
 
 
 class State(str, Enum):
-    """What a worker does at this moment."""
+    """What a worker is doing at the moment."""
 
     CONNECTING = "connecting"
     IDLE = "idle"
@@ -38,15 +39,29 @@ class State(str, Enum):
 
 @checks.known_settings()
 class Worker(TaskRunner):
-    """Consumes from ``queue``, does the tasks one after the other, and records that in the ``ledger``.
+    """A consumer that processes tasks one at a time, in its own thread, and records what it does in a ledger.
 
-    ``parameters``      where to connect (its connection name becomes the worker's name)
-    ``queue``           a name, or several: then it has a consumer for each, and the prefetch applies to each
-    ``listener``        notified of what it does, in this thread; ``on_event`` is the earlier form of it
-    ``settings``        see ``WorkerSettings``; UsageError for one that makes no sense
+    You normally get workers from ``Lab.workers``. If you create one yourself, call ``start`` to run it. The arguments
+    that aren't listed here are described under ``WorkerSettings``.
+
+    Args:
+        parameters: Where to connect.
+        queue: The queue to consume from, or a list of queues. The worker has one consumer per queue, and the prefetch
+            limit applies to each consumer separately.
+        name: The worker's name.
+        ledger: Where to record what the worker does. By default, the worker gets a new ledger.
+        listener: A ``Listener`` to notify, in the worker's thread, as tasks start, finish and fail.
+        on_event: A function to call instead of a listener, with the name of each event and its details.
+
+    Attributes:
+        current: The ID of the task in progress, or None.
+        error: Why the worker isn't connected or has given up, or None if all is well.
+        connections: How many times the worker has connected so far.
+
+    Raises:
+        UsageError: A setting is invalid or misspelled.
     """
 
-    @takes_settings
     def __init__(
         self,
         parameters: pika.connection.Parameters,
@@ -56,21 +71,53 @@ class Worker(TaskRunner):
         ledger: Ledger | None = None,
         listener: Listener | None = None,
         on_event: Callable[[str, object], None] | None = None,
-        **settings: Any,
+        prefetch: int | None = None,
+        ack: str = "manual",
+        ack_when: str = "after",
+        on_error: str = "reject",
+        own_thread: bool = False,
+        reconnect: bool = True,
+        speed: float = 1.0,
+        priority: int | None = None,
+        seconds_per_dot: float = 0.1,
+        handlers: Mapping[str, Handler] = HANDLERS,
+        retries: Retries | None = None,
+        dead_letters: bool = False,
+        dead_letter_queue: str | None = None,
+        poll_interval: float | None = None,
+        crash_in: int | None = None,
+        crash_when: str = "middle",
     ) -> None:
         if on_event is not None:
             listener = OnEvent(on_event)
         if listener is not None and not isinstance(listener, Listener):
             raise checks.refused("listener", listener, "Use a labkit.clients.worker_listener.Listener.")
-        checked = WorkerSettings(**settings)
-        super().__init__(parameters, queue, name=name, ledger=ledger, settings=checked, listener=listener)
+        settings = WorkerSettings(
+            prefetch=prefetch,
+            ack=ack,
+            ack_when=ack_when,
+            on_error=on_error,
+            own_thread=own_thread,
+            reconnect=reconnect,
+            speed=speed,
+            priority=priority,
+            seconds_per_dot=seconds_per_dot,
+            handlers=handlers,
+            retries=retries,
+            dead_letters=dead_letters,
+            dead_letter_queue=dead_letter_queue,
+            poll_interval=poll_interval,
+            crash_in=crash_in,
+            crash_when=crash_when,
+        )
+        super().__init__(parameters, queue, name=name, ledger=ledger, settings=settings, listener=listener)
         self._stopped = False  # its thread has ended, without a crash
 
     # --- what it does now --------------------------------------------------------------------
 
     @property
     def state(self) -> State:
-        """What the worker does now."""
+        """What the worker is doing at the moment."""
         if self._crashed:
             return State.CRASHED
         if self._stopped:
@@ -83,19 +130,19 @@ class Worker(TaskRunner):
 
     @property
     def paused(self) -> bool:
-        """True while it is paused."""
+        """Whether the worker is paused."""
         return self._paused
 
     @property
     def unacknowledged(self) -> int:
-        """The number of deliveries that it still has to acknowledge."""
+        """The number of deliveries that the worker has yet to acknowledge."""
         return 0 if self.ack == "automatic" else len(self._buffer) + (self.current is not None)
 
     # --- controls, for any thread ------------------------------------------------------------
 
     @property
     def speed(self) -> float:
-        """The speed of its work; 2.0 does a task in half the time."""
+        """How fast the worker is. At 2.0, a task takes half the time. You can change this while it is running."""
         return self._speed
 
     @speed.setter
@@ -104,14 +151,15 @@ class Worker(TaskRunner):
         self._call_in_loop(self._apply_controls)
 
     def pause(self) -> None:
-        """Pause its work. It stays connected, answers heartbeats and receives tasks as before.
+        """Pause the worker. It stays connected, answers heartbeats and keeps receiving deliveries.
 
-        No task starts or ends until ``resume()``, except one whose handler is running. A polling worker stops polling.
+        No task starts or finishes until you call ``resume``, except for a task whose handler is already running. A
+        polling worker stops polling.
         """
         self._set_paused(True)
 
     def resume(self) -> None:
-        """Continue after ``pause()``."""
+        """Resume work after ``pause``."""
         self._set_paused(False)
 
     def _set_paused(self, paused: bool) -> None:
@@ -127,10 +175,15 @@ class Worker(TaskRunner):
             self._start_next()
 
     def stop(self, timeout: float | None = 10) -> None:
-        """Ask it to finish its task and disconnect; its other deliveries stay unacknowledged.
+        """Ask the worker to finish its current task and disconnect, leaving its other deliveries unacknowledged.
 
-        A paused worker resumes for that. Waits up to ``timeout`` seconds (None: returns immediately), and raises
-        WaitTimeoutError if the task takes longer.
+        A paused worker is resumed so that it can finish.
+
+        Args:
+            timeout: How long to wait, in seconds. Pass None to return immediately.
+
+        Raises:
+            WaitTimeoutError: The task didn't finish in time.
         """
         self._stopping = True
         if self._paused:
@@ -138,10 +191,10 @@ class Worker(TaskRunner):
         super().stop(timeout)
 
     def crash(self) -> None:
-        """Break its TCP connection in the middle of its work, without closing it.
+        """Simulate a crash by dropping the worker's TCP connection in the middle of its work.
 
-        A running handler cannot be stopped: what it does after 40 ms is not recorded. RabbitMQ may drop an
-        acknowledgement that was sent a moment before, and redeliver that task.
+        A handler that is already running can't be stopped, but anything it does after the first 40 ms isn't recorded.
+        RabbitMQ may drop an acknowledgement that was sent just before the crash, and then redeliver that task.
         """
         in_own_thread = threading.current_thread() is self  # nothing finishes while it waits here
         if in_own_thread or not becomes_true(self._mark_crashed, HANDLER_GRACE, poll=HANDLER_GRACE / 40):

@@ -19,22 +19,27 @@ VERDICTS = {  # what a worker did with the message of a failed task
 
 
 class Listener:
-    """Does nothing: override the methods that you need. They are called in the worker's thread.
+    """Receive notifications from a worker. Subclass this and override the methods you need.
 
-    What they raise becomes the worker's ``error``; the worker continues.
+    The methods are called in the worker's thread. If one raises an exception, the worker reports it as its ``error``
+    and keeps running.
     """
 
     def received(self, task: Task, redelivered: bool) -> None:
-        """Called when a task starts; ``redelivered`` is true if it was delivered before."""
+        """Called when a task starts. ``redelivered`` is True if it may have been delivered before."""
 
     def done(self, task: Task, result: object) -> None:
-        """Called when a task is done and not yet acknowledged; ``result`` is what its handler returned."""
+        """Called when a task is done but not yet acknowledged. ``result`` is what its handler returned."""
 
     def failed(self, message: bytes, error: BaseException, verdict: str) -> None:
-        """Called when a task has failed; ``verdict`` is one of VERDICTS, or "" where no answer is sent."""
+        """Called when a task has failed.
+
+        ``verdict`` is what the worker did with the message: "acknowledged", "requeued", "rejected", "dead-lettered" or
+        "delayed". It is empty if the worker sent no reply to RabbitMQ.
+        """
 
     def reconnecting(self, error: LabError) -> None:
-        """Called when the connection is lost, before the worker connects again."""
+        """Called when the connection has been lost, before the worker reconnects."""
 
 
 class OnEvent(Listener):

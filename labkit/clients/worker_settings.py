@@ -1,7 +1,8 @@
-"""The settings of workers: for each a field, with its check, its explanation, and how it is written as text.
+"""Define each worker setting once: its default, its validation, its help text, and how it is parsed from a string.
 
-``Lab.workers``, strategies, the playground and commands pass them on, and make their options from the fields. So a new
-setting is a field here, and the place where it takes effect. This needs only the standard library.
+Strategies, the playground and the command line build their options from these fields. ``Worker``, ``Lab.workers`` and
+``Lab.processes`` spell them out as keyword arguments for editors and type checkers, and a test keeps those signatures
+in step with the fields. This module needs only the standard library.
 """
 
 from __future__ import annotations
@@ -70,19 +71,22 @@ class CheckedSettings:
 @checks.known_settings()
 @dataclass(frozen=True)
 class TeamSettings(CheckedSettings):
-    """What all workers of a team have in common, as simple values.
+    """The settings that all workers in a team share.
 
-    ``prefetch``   how many unacknowledged tasks the broker may send to a worker; None: no limit
-    ``ack``        "manual": acknowledged when done; "automatic": ``auto_ack=True``, the broker forgets a task as it
-                   sends it, and ignores the prefetch; "forgotten": never acknowledged, as in a common mistake
-    ``ack_when``   "after" the work or "before" it
-    ``on_error``   what happens to the message of a failed task: "reject", "requeue", "acknowledge", or "dead-letter":
-                   published to another queue and then acknowledged
-    ``own_thread`` True: handlers run in a thread of their own. Otherwise one that computes blocks the connection,
-                   heartbeats included, as in most programs
-    ``reconnect``  True: connect again after a lost connection
+    See RabbitMQ's guides to `acknowledgements <https://www.rabbitmq.com/docs/confirms>`__ and
+    `prefetch <https://www.rabbitmq.com/docs/consumer-prefetch>`__.
 
-    https://www.rabbitmq.com/docs/confirms, https://www.rabbitmq.com/docs/consumer-prefetch
+    Attributes:
+        prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
+        ack: ``"manual"`` acknowledges each task. ``"automatic"`` subscribes with ``auto_ack=True``, so RabbitMQ deletes
+            each message as it delivers it and ignores the prefetch limit. ``"forgotten"`` never acknowledges, to
+            demonstrate that common bug.
+        ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
+        on_error: What to do with the message when its task fails: ``"reject"``, ``"requeue"``, ``"acknowledge"``, or
+            ``"dead-letter"``, which publishes it to another queue and then acknowledges it.
+        own_thread: Whether to run handlers in a separate thread. Otherwise, as in most programs, a CPU-bound handler
+            blocks the connection, including its heartbeats.
+        reconnect: Whether to reconnect if the connection is lost.
     """
 
     prefetch: int | None = setting(
@@ -116,26 +120,29 @@ class TeamSettings(CheckedSettings):
     reconnect: bool = boolean(True, "reconnect if the connection is lost", kw_only=True)
 
     def team_settings(self) -> dict[str, Any]:
-        """Return these settings as arguments of ``Lab.workers``."""
+        """Return the shared settings as keyword arguments for ``Lab.workers``."""
         return {one.name: getattr(self, one.name) for one in fields(TeamSettings)}
 
 
 @checks.known_settings()
 @dataclass(frozen=True, kw_only=True)
 class WorkerSettings(TeamSettings):
-    """The settings of one worker: those of its team, and its own.
+    """All settings of one worker, including those inherited from ``TeamSettings``.
 
-    ``speed``             2.0 does the work in half the time
-    ``seconds_per_dot``   seconds of work for a cost of 1 at speed 1
-    ``handlers``          the function for each kind of task
-    ``dead_letters``      True if the queue has a dead-letter exchange, so that a rejected task goes there
-    ``dead_letter_queue`` where failed tasks are published with ``on_error="dead-letter"``
-    ``retries``           instead of ``on_error``: failed tasks wait and are tried again, see ``Retries``
-    ``priority``          consumer priority (``x-priority``)
-    ``poll_interval``     poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever all
-                          queues are empty; the prefetch doesn't apply
-    ``crash_in``          crash by itself in its n-th task: in the "middle" of the work, or "after" the work and
-    ``crash_when``        before the acknowledgement
+    Attributes:
+        speed: How fast the worker is. At 2.0, a task takes half the time.
+        seconds_per_dot: How long one dot takes at speed 1, in seconds.
+        handlers: The function to call for each kind of task.
+        dead_letters: Whether the queue has a dead-letter exchange, so that rejected tasks are recorded as
+            dead-lettered.
+        dead_letter_queue: The queue for failed tasks when ``on_error`` is ``"dead-letter"``.
+        retries: A ``Retries`` object, to retry failed tasks after a delay instead of applying ``on_error``.
+        priority: The consumer priority (``x-priority``).
+        poll_interval: Poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever all queues
+            are empty. The prefetch limit doesn't apply to polling.
+        crash_in: Make the worker crash during this task, counting from 1.
+        crash_when: Whether that crash happens in the ``"middle"`` of the work, or ``"after"`` the work but before the
+            acknowledgement.
     """
 
     speed: float = setting(

@@ -1,9 +1,10 @@
-"""Compare dispatch strategies on the same tasks.
+"""Compare dispatch strategies by running them on the same tasks.
 
-``strategy`` says what a strategy is, ``catalog`` has the ready-made ones, and ``scenarios`` has situations in which
-different ones win. ``planning`` checks a comparison, ``race`` runs it with a ``lane`` for each strategy, and
-``measurement`` turns each run into a result.
+Start with ``Lab.compare``. A ``Strategy`` decides how tasks reach workers, and a ``Scenario`` supplies the tasks, the
+workers and any faults. ``STRATEGIES`` and ``SCENARIOS`` hold the built-in ones by name.
 """
+
+# `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.compare.compare import compare

@@ -34,7 +34,6 @@ def compare(
     names: Sequence[str] | None = None,
     seconds_per_dot: float | None = None,
     latency: float | None = None,
-    distance: float | None = None,
     faults: Iterable[Fault] | None = None,
     focus: str | None = None,
     title: str | None = None,
@@ -46,32 +45,14 @@ def compare(
     observers: Iterable[RaceObserver] = (),
     on_progress: Callable[[str], object] = print,
 ) -> Comparison:
-    """Race the strategies on the same tasks, each with its own queues and workers, and return their results.
+    """Race several strategies on the same tasks in ``lab``, and return the results.
 
-    ``strategies``       ``Strategy`` objects, or strings such as "priority-queue" and "prefetch=5"
-    ``workload``         tasks, or their costs in dots
-    ``scenario``         one of ``SCENARIOS`` by name, or your own; it supplies whatever you leave out
-    ``workers``          how many (default: 2); a strategy with ``workers`` or ``speeds`` of its own keeps them
-    ``speeds``           one for each worker instead: ``[1, 3]`` is two workers, the second three times as fast
-    ``names``            the workers' names
-    ``seconds_per_dot``  by default the scenario's, or the lab's
-    ``latency``          seconds each way between the workers and the broker (``distance`` is its earlier name)
-    ``faults``           each ``Fault`` hits all strategies at the same moment
-    ``focus``            what the verdict is about; see ``Scenario``
-    ``title``            the workload's name on charts
-    ``in_turn``          True runs one strategy after another, and False makes them race. By default they race unless
-                         they would disturb each other, and the verdict then says why
-    ``repeat``           rounds; each strategy's best one counts, because other programs only ever slow a run down
-    ``timeout``          seconds for one run (default: what the tasks need)
-    ``loads``            False skips the management API's per-worker counts, which saves about a second
-    ``speed_up``         20 makes work, pauses, latency and faults 20 times as fast
-    ``observers``        they follow the race; see ``RaceObserver``
-    ``say``              called with a sentence before a comparison that takes more than a minute
+    This is the function behind ``Lab.compare``, which documents the arguments. Here, ``lab`` may also be a stand-in
+    that starts other kinds of workers, in which case the strategies run one after another.
 
-    Raises UsageError for an invalid setting or an impossible strategy, before anything runs, and WaitTimeoutError if a
-    run doesn't finish in time. For example::
-
-        lab.compare(["prefetch", "priority-queue"], scenario="short-behind-long")
+    Raises:
+        UsageError: A setting is invalid or misspelled, or a strategy can't be used here.
+        WaitTimeoutError: A run didn't finish in time.
     """
     if seconds_per_dot is None and scenario is None:
         seconds_per_dot = lab.seconds_per_dot
@@ -85,7 +66,7 @@ def compare(
         speeds=speeds,
         names=names,
         seconds_per_dot=seconds_per_dot,
-        latency=latency if distance is None else distance,
+        latency=latency,
         faults=faults,
         focus=focus,
         title=title,

@@ -42,10 +42,17 @@ PHRASES = {
 
 @dataclass(frozen=True)
 class Fault:
-    """``what`` happens to the ``worker`` with this name, ``after`` this many seconds from the first task.
+    """A fault that hits every strategy in a comparison at the same moment.
 
-    ``what`` is "crash", "pause", "resume", "slow down" or "speed up"; or, without a worker, "join", "restart broker" or
-    "kill broker". For example, ``Fault("crash", "worker-1", after=1.5)``.
+    Attributes:
+        what: ``"crash"``, ``"pause"``, ``"resume"``, ``"slow down"`` or ``"speed up"``, which apply to a worker, or
+            ``"join"``, ``"restart broker"`` or ``"kill broker"``, which don't.
+        worker: The name of the worker.
+        after: When the fault happens, in seconds after the first task.
+
+    Example:
+        >>> print(Fault("crash", "worker-1", after=1.5))
+        worker-1 crashes after 1.5 s
     """
 
     what: str
@@ -53,7 +60,7 @@ class Fault:
     after: float = 1.0
 
     def problem(self) -> str:
-        """Return what is wrong with it, as advice; "" if nothing is."""
+        """Return advice on how to fix the fault if it is invalid, or an empty string if it is valid."""
         if not isinstance(self.what, str) or self.what not in PHRASES:
             return f"Use one of these: {', '.join(PHRASES)}."
         if self.what in WORKER_FAULTS and not self.worker:

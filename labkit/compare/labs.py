@@ -9,7 +9,6 @@ from labkit.brokers import Broker
 from labkit.clients.worker import Worker
 from labkit.ledger import Ledger
 from labkit.results.run import Run
-from labkit.tasks import Task
 
 
 class HasWorkers(Protocol):
@@ -19,9 +18,9 @@ class HasWorkers(Protocol):
 
     def queue(self, name: str, *, type: str, arguments: dict[str, Any] | None = None) -> str: ...
 
-    def workers(self, count: int, queue: Any, **settings: Any) -> Any: ...
+    def workers(self, *arguments: Any, **settings: Any) -> Any: ...
 
-    def publish(self, queue: str, workload: Iterable[Task], **settings: Any) -> object: ...
+    def publish(self, *arguments: Any, **settings: Any) -> object: ...
 
     def finish(self, *, name: str, timeout: float) -> Run: ...
 

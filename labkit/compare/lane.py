@@ -29,7 +29,14 @@ EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its esti
 
 
 class Lane:
-    """One ``strategy``'s part in a race. Its ``lab`` is set when it begins, and its ``result`` when it ends."""
+    """One strategy's part in a race.
+
+    Attributes:
+        number: The lane's position, counting from 1.
+        strategy: The strategy that runs in this lane.
+        lab: The lab that it runs in, or None until the lane begins.
+        result: The result, or None until the lane has finished.
+    """
 
     def __init__(
         self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None
@@ -56,7 +63,7 @@ class Lane:
     # --- the run -----------------------------------------------------------------------------
 
     def prepare(self) -> None:
-        """Do everything that comes before the start."""
+        """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
         self._declare_queues()
         self._publishing = self._producer_settings()
         if self.strategy.publish_first:
@@ -65,7 +72,7 @@ class Lane:
             self._start_team()
 
     def start(self) -> None:
-        """Let the workers get their first tasks."""
+        """Start the run, so that the workers get their first tasks."""
         if self.strategy.publish_first:
             self._start_team()
         else:
@@ -92,7 +99,7 @@ class Lane:
         return run
 
     def tasks_over(self) -> int:
-        """Return how many of its tasks are done, or can no longer be done."""
+        """Return how many tasks are done or can no longer be done."""
         if self.result is not None:
             return len(self._plan.tasks)
         if self.ledger is None:
@@ -144,7 +151,7 @@ class Lane:
         return faults
 
     def end_turn(self) -> None:
-        """Clean up after a turn in the lab itself."""
+        """Clean up after a run that used the lab itself because the strategies didn't race."""
         if not has_lanes(self.lab):
             return
         with ignoring(BrokerError):  # the lab deletes its queues when it closes
@@ -234,11 +241,11 @@ class Lane:
         return None
 
     def has_work_left(self) -> bool:
-        """Return True if it has started, and some of its tasks have yet to be published or processed."""
+        """Return True if the lane has started and some of its tasks have yet to be published or processed."""
         return self.running and self.tasks_over() < len(self._plan.tasks)
 
     def inject(self, fault: Fault) -> None:
-        """Apply a fault to one of its workers, or add a worker."""
+        """Apply a fault to one of the lane's workers, or add a worker."""
         if fault.what == JOIN:
             with self._joining:
                 self.faults.append(fault)  # first, because the new worker may finish the run

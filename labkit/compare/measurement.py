@@ -23,9 +23,15 @@ def measure(
     workers: int | Sequence[float],
     seconds_per_dot: float,
 ) -> Result:
-    """Return the times and counts of a run; ``workers`` is their number, or the speed of each.
+    """Compute a strategy's ``Result`` from its run.
 
-    With ``seconds_per_dot=0`` the tasks' durations are unknown, and the run is not compared with an ideal schedule.
+    Args:
+        run: The finished run.
+        strategy: The strategy that was used.
+        workload: The tasks that were published.
+        workers: The number of workers, or the speed of each.
+        seconds_per_dot: How long one dot took, in seconds. Pass 0 if the tasks' durations are unknown, in which case
+            the run isn't compared with an ideal schedule.
     """
     ledger, counts, speeds = run.ledger, run.counts, checks.workers(workers)
     # Behind a tap only the acknowledgement shows when a task was done.

@@ -41,7 +41,15 @@ class Entry:
 
 @dataclass(frozen=True)
 class ComparisonPlan:
-    """Everything that a comparison will do. ``pace`` is the seconds per dot; all times include the ``speed_up``."""
+    """Everything that a comparison is going to do. All times already take ``speed_up`` into account.
+
+    Attributes:
+        entries: Each strategy with its queues, its workers and its estimated time.
+        tasks: The tasks that every strategy gets.
+        pace: How long one dot takes, in seconds.
+        races: Whether the strategies run at the same time.
+        reason_for_turns: Why several strategies don't race, as a clause. Otherwise, it is empty.
+    """
 
     entries: tuple[Entry, ...]
     tasks: list[Task]
@@ -79,7 +87,7 @@ class ComparisonPlan:
 
     @property
     def seconds(self) -> float:
-        """The estimated seconds for all runs."""
+        """The estimated total time for all runs, in seconds."""
         times = [entry.seconds for entry in self.entries]
         return self.repeat * (max(times) if self.races else sum(times))
 
@@ -116,10 +124,16 @@ def plan_comparison(
     broker: BrokerFeatures | None = None,
     obstacle: str = "",
 ) -> ComparisonPlan:
-    """Check the settings of a comparison, as ``compare`` takes them, and return its plan. This needs no broker.
+    """Validate the settings of a comparison and return its plan, without using a broker.
 
-    Raises UsageError for an invalid setting or an impossible strategy. What depends on RabbitMQ's version is only
-    checked if ``broker`` is given. ``obstacle`` is a reason why the caller can't run strategies at the same time.
+    The arguments are the same as for ``Lab.compare``, with two additions.
+
+    Args:
+        broker: What the broker supports. Anything that depends on RabbitMQ's version is only checked if you pass this.
+        obstacle: A reason why the caller can't run strategies at the same time.
+
+    Raises:
+        UsageError: A setting is invalid, or a strategy can't be used here.
     """
     if scenario is None:
         base = Scenario("", "", "", "", list, tuple(map(Strategy.named, DEFAULT_STRATEGIES)), focus="")

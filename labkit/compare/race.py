@@ -20,10 +20,10 @@ STOPPED = "This comparison was stopped before it finished."
 
 
 class RaceObserver:
-    """Follows a comparison, for example to draw it. Its methods may be called from any thread."""
+    """Follow a comparison as it runs, for example to draw it. The methods may be called from any thread."""
 
     def race_begins(self, race: Race) -> None:
-        """Called before anything runs; with ``repeat``, once for each round."""
+        """Called before anything runs. With ``repeat``, this is called once per round."""
 
     def lane_begins(self, lane: Lane) -> None:
         """Called when ``lane.lab`` is set, before its queues are declared."""
@@ -32,11 +32,16 @@ class RaceObserver:
         """Called when ``lane.result`` is set."""
 
     def race_ends(self, race: Race) -> None:
-        """Called at the end, also after an error or an interrupt."""
+        """Called when the race is over, even after an error or an interrupt."""
 
 
 class Race:
-    """One round of a comparison, with a lane for each strategy. ``in_turn`` says why they don't run at once."""
+    """One round of a comparison, with one lane per strategy.
+
+    Attributes:
+        lanes: The lanes, in the order of the strategies.
+        in_turn: A sentence that explains why the strategies run one after another. It is empty if they race.
+    """
 
     def __init__(
         self,
@@ -65,7 +70,11 @@ class Race:
         self._errors: list[BaseException] = []
 
     def run(self) -> list[Result]:
-        """Run every lane, and return the results. Raises CancelledError after ``cancel``."""
+        """Run every lane, and return the results.
+
+        Raises:
+            CancelledError: Another thread called ``cancel``.
+        """
         with contextlib.ExitStack() as ending:
             for observer in self._observers:
                 ending.callback(observer.race_ends, self)
@@ -77,9 +86,10 @@ class Race:
         return [lane.result for lane in self.lanes if lane.result is not None]
 
     def inject(self, what: str, worker: str | None = None) -> None:
-        """Make a fault hit all running lanes now, and return immediately; see ``Fault``.
+        """Inject a fault into all running lanes, and return immediately. The arguments are as for ``Fault``.
 
-        Raises UsageError if it is invalid, or if nothing is running.
+        Raises:
+            UsageError: The fault is invalid, or nothing is running.
         """
         if (clock := self._clock) is None:
             raise nothing_running()

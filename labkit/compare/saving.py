@@ -21,7 +21,7 @@ MAX_NAME_LENGTH = 80  # characters of a strategy's name in a file name
 
 
 def save(comparison: Comparison, directory: str | Path) -> list[Path]:
-    """Write the runs, the table and the charts into the directory, and return the files' paths."""
+    """Write a comparison's runs, table and charts to a folder, and return the paths of the files."""
     from labkit import charts  # imports matplotlib, which most callers don't need
 
     directory = Path(directory)

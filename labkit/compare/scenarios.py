@@ -24,9 +24,19 @@ ONE_ACCOUNT_PER_WORKER = ["account-21", "account-7", "account-48", "account-11"]
 class Scenario:
     """A situation in which to compare strategies.
 
-    ``question`` is what to ask before running it, and ``description`` says what the workload is. ``make_tasks`` returns
-    the tasks, and ``speeds`` has an entry for each worker. ``latency`` is in seconds each way. ``focus`` is what the
-    verdict is about: the total "time", waiting time by "class" or by "key", "order" within a key, or "safety".
+    Attributes:
+        name: The name used to select the scenario.
+        title: The name shown on charts.
+        question: A question to think about before running it.
+        description: A short description of the workload.
+        make_tasks: A function that returns the tasks.
+        strategies: The strategies to compare by default.
+        focus: What the verdict is about: the total ``"time"``, the waiting time by ``"class"`` or by ``"key"``, the
+            ``"order"`` of tasks with the same key, or ``"safety"``.
+        speeds: The speed of each worker.
+        seconds_per_dot: How long one dot takes, in seconds.
+        latency: The network delay between the workers and the broker, in seconds each way.
+        faults: The faults to inject.
     """
 
     name: str
@@ -42,7 +52,7 @@ class Scenario:
     faults: tuple[Fault, ...] = ()
 
     def tasks(self) -> list[Task]:
-        """Return its tasks, with new ids."""
+        """Return the scenario's tasks, with new IDs."""
         return tasks.workload(self.make_tasks())
 
 
@@ -103,6 +113,7 @@ def _strategies(*texts: str) -> tuple[Strategy, ...]:
     return tuple(map(Strategy.parse, texts))
 
 
+#: The built-in scenarios, by name.
 SCENARIOS: dict[str, Scenario] = {
     scenario.name: scenario
     for scenario in (

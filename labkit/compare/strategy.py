@@ -16,8 +16,10 @@ from labkit.errors import UsageError
 from labkit.tasks import Task
 from labkit.words import plural, prefetch_limit
 
-TYPES = ("classic", "quorum")  # of queues
-STRATEGIES: dict[str, Strategy] = {}  # by name; see ``Strategy.register``
+#: The queue types that a strategy can use.
+TYPES = ("classic", "quorum")
+#: The available strategies, by name. Add your own with ``Strategy.register``.
+STRATEGIES: dict[str, Strategy] = {}
 _CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
 
 
@@ -47,33 +49,44 @@ def _workers(what: str, value: Any) -> int | None:
 @checks.known_settings()
 @dataclass(frozen=True)
 class Strategy(TeamSettings):
-    """How tasks reach workers. On its own: one queue, with the defaults of a program that sets nothing.
+    """A way of dispatching tasks to workers.
 
-    ``prefetch``, ``ack`` and the other ``TeamSettings`` apply to every worker.
+    A plain ``Strategy()`` is one queue with RabbitMQ's defaults. Use ``Strategy.named`` to get a built-in strategy. To
+    define your own, subclass this and override any of ``queue_for``, ``priority_for``, ``queue_arguments``,
+    ``queues_for`` and ``settings_for``.
 
-    ``queue_type``     "classic" or "quorum"
-    ``publish_first``  True: all tasks are in the queue before the first worker subscribes
-    ``priorities``     consumer priorities (``x-priority``), one for each worker; the remaining workers have 0
-    ``confirms``       True: the producer asks for publisher confirms, without waiting for each one
-    ``workers``        the number of workers; None: that of the comparison
-    ``speeds``         the speed of each worker instead of their number: ``(1, 1, 0.5)``
-    ``name``           for tables and charts; by default, it is made from the settings
+    Attributes:
+        prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
+        ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``. This applies to every worker, as do ``ack_when``,
+            ``on_error``, ``own_thread`` and ``reconnect``. See ``labkit.clients.TeamSettings``.
+        queue_type: ``"classic"`` or ``"quorum"``.
+        publish_first: Whether to publish all tasks before the first worker subscribes.
+        priorities: The consumer priority (``x-priority``) of each worker. Any remaining workers get 0.
+        confirms: Whether the producer uses publisher confirms. It doesn't wait for each one individually.
+        name: The name to show in tables and charts. By default, it is derived from the settings.
+        workers: The number of workers, if it should differ from the rest of the comparison.
+        speeds: One speed per worker, such as ``(1, 1, 0.5)``, as an alternative to ``workers``.
 
-    Raises UsageError for an invalid setting. To define your own strategy, override any of ``queue_for``,
-    ``priority_for``, ``queue_arguments``, ``queues_for`` and ``settings_for``::
+    Raises:
+        UsageError: A setting is invalid or misspelled.
 
-        class VipLane(Strategy):
-            '''Reserve the first worker for one customer.'''
+    Example:
+        >>> from labkit import Strategy
+        >>> Strategy(prefetch=5).label
+        'prefetch 5'
+        >>> Strategy.named("priority-queue", queue_type="quorum").label
+        'priority queue, quorum'
 
-            def queue_for(self, task, workers):
-                return "vip" if task.key == "Bakery" else "standard"
+        This strategy reserves the first worker for one customer:
 
-            def queues_for(self, worker, queues):
-                return ["vip"] if worker == 0 else ["standard"]
-
-        lab.compare(["prefetch", VipLane(prefetch=1)], scenario="flood")
-
-    https://www.rabbitmq.com/docs/consumer-prefetch
+        >>> class VipLane(Strategy):
+        ...     def queue_for(self, task, workers):
+        ...         return "vip" if task.key == "Bakery" else "standard"
+        ...
+        ...     def queues_for(self, worker, queues):
+        ...         return ["vip"] if worker == 0 else ["standard"]
+        >>> VipLane(prefetch=2).label
+        'VipLane, prefetch 2'
     """
 
     title: ClassVar[str] = ""  # begins the label; a subclass without one uses its class name
@@ -112,7 +125,7 @@ class Strategy(TeamSettings):
     # --- override these to define a strategy -------------------------------------------------
 
     def queue_for(self, task: Task, workers: int) -> str:
-        """Return the name of the queue that this task is published to; ``workers`` is how many there are."""
+        """Return the name of the queue to publish this task to. ``workers`` is the number of workers."""
         return DEFAULT_QUEUE
 
     def priority_for(self, task: Task) -> int | None:
@@ -128,17 +141,21 @@ class Strategy(TeamSettings):
         return queues
 
     def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
-        """Return the ``WorkerSettings`` in which a worker differs, such as ``{"prefetch": 10}``."""
+        """Return the ``WorkerSettings`` to override for this worker, such as ``{"prefetch": 10}``."""
         if not self.priorities:
             return {}
         return {"priority": self.priorities[worker] if worker < len(self.priorities) else 0}
 
     def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
-        """Return the queues to declare: by default, those that ``queue_for`` chooses for these tasks."""
+        """Return the queues to declare. By default, these are the queues that ``queue_for`` picks for the tasks."""
         return list(dict.fromkeys(self.queue_for(task, workers) for task in tasks))
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
-        """Collect the answers of the methods above. Raises UsageError if the strategy can't be used here."""
+        """Work out the queues, each task's destination and each worker's subscriptions.
+
+        Raises:
+            UsageError: The strategy can't be used with these tasks, these workers or this broker.
+        """
         queues = self.queue_names(tasks, workers)
         return Layout(
             queues={queue: self.queue_arguments(queue) for queue in queues},
@@ -151,25 +168,30 @@ class Strategy(TeamSettings):
     # --- how it runs -------------------------------------------------------------------------
 
     def subscription(self, worker: int, queues: Sequence[str]) -> tuple[str, ...]:
-        """Return the answer of ``queues_for`` as a tuple, also if that is a single name."""
+        """Return the result of ``queues_for`` as a tuple, even if that result is a single name."""
         chosen = self.queues_for(worker, list(queues))
         if isinstance(chosen, str):
             return (chosen,)
         return tuple(dict.fromkeys(chosen or ()))
 
     def team(self, default: Sequence[float]) -> list[float]:
-        """Return the speed of each of its workers, or ``default`` if it has none of its own."""
+        """Return the speed of each worker, or ``default`` if the strategy doesn't specify its own workers."""
         return list(self.speeds or (self.workers and [1.0] * self.workers) or default)
 
     def impossible(self, reason: str, do: str) -> UsageError:
-        """Return the error that refuses this strategy by name; ``reason`` continues the sentence."""
+        """Return an error that says why this strategy can't be used.
+
+        Args:
+            reason: A phrase that completes the sentence "The strategy …".
+            do: What the user can do about it.
+        """
         return UsageError(f"The strategy {self.label!r} {reason}.", do=do, field="strategies")
 
     # --- how it is described -----------------------------------------------------------------
 
     @property
     def label(self) -> str:
-        """Its name in tables and charts."""
+        """The name shown in tables and charts."""
         if self.name:
             return self.name
         if type(self) is Strategy:
@@ -213,7 +235,7 @@ class Strategy(TeamSettings):
 
     @property
     def summary(self) -> str:
-        """One sentence about how it works. For a subclass, this is the first line of its docstring."""
+        """One sentence about how the strategy works. For a subclass, this is the first line of its docstring."""
         if type(self) is not Strategy:
             return (type(self).__doc__ or "").strip().partition("\n")[0]
         if self.prefetch is None or self.ack == "automatic":
@@ -222,7 +244,10 @@ class Strategy(TeamSettings):
         return f"Each worker holds at most {held}, and the rest wait in the queue for the next free worker."
 
     def pika_code(self) -> str:
-        """Return the few lines of plain pika that implement it. They assume ``channel``, ``body`` and ``work``."""
+        """Return the few lines of plain pika that implement the strategy.
+
+        The code assumes that ``channel``, ``body`` and ``work`` are defined.
+        """
         if type(self).queue_for is Strategy.queue_for:
             queue = json.dumps(DEFAULT_QUEUE)
             producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
@@ -236,21 +261,22 @@ class Strategy(TeamSettings):
         return pika_lines.program(producer, [*pika_lines.limit(self.prefetch), *worker])
 
     def options(self) -> list[Field[Any]]:
-        """Return the settings that a form should offer for it."""
+        """Return the settings that a form should offer for this strategy."""
         by_name = {field.name: field for field in fields(self)}
         return [by_name[name] for name in self.controls]
 
     # --- by name, as text, and in files ------------------------------------------------------
 
     def register(self, name: str) -> None:
-        """Make it available under this name, in ``compare`` and in the playground."""
+        """Make the strategy available under this name, in ``Lab.compare`` and in the playground."""
         STRATEGIES[checks.text("name", name)] = self
 
     @staticmethod
     def named(name: str, /, **settings: Any) -> Strategy:
-        """Return one of ``STRATEGIES``, with these settings changed: ``Strategy.named("prefetch", prefetch=5)``.
+        """Return the strategy with this name from ``STRATEGIES``, with the given settings changed.
 
-        Raises UsageError for an unknown name or setting, or an invalid value.
+        Raises:
+            UsageError: The name or a setting is unknown, or a value is invalid.
         """
         if not isinstance(name, str) or name not in STRATEGIES:
             closest = difflib.get_close_matches(str(name), STRATEGIES, n=1)
@@ -264,7 +290,10 @@ class Strategy(TeamSettings):
     def parse(cls, text: str) -> Strategy:
         """Return the strategy for a string such as "priority-queue", "polling,interval=1" or "prefetch=5".
 
-        "default" sets nothing. Raises UsageError for an unknown name or setting, or an invalid value.
+        The string "default" stands for a plain ``Strategy()``.
+
+        Raises:
+            UsageError: The name or a setting is unknown, or a value is invalid.
         """
         parts = [part.strip() for part in text.split(",")]
         strategy = cls()
@@ -302,7 +331,7 @@ class Strategy(TeamSettings):
         return changed
 
     def code(self) -> str:
-        """Return a Python expression that makes this strategy."""
+        """Return a Python expression that creates this strategy."""
         function = type(self).__name__
         arguments = []
         changed = self._changed_settings()
@@ -316,16 +345,19 @@ class Strategy(TeamSettings):
         return f"{function}({', '.join(arguments)})"
 
     def settings(self) -> dict[str, Any]:
-        """Return it as plain data for a JSON file; ``from_settings`` reads that."""
+        """Return the strategy as plain data that can be saved as JSON and read back with ``from_settings``."""
         if type(self) is Strategy:
             return asdict(self)
         return {**asdict(self), "class": _saved_name(type(self)), "label": self.label}
 
     @staticmethod
     def from_settings(settings: Mapping[str, Any]) -> Strategy:
-        """Return the strategy that ``settings`` describes. Raises UsageError for an invalid setting.
+        """Return the strategy that ``settings`` describes.
 
-        If its class isn't defined in this Python, the strategy keeps its label, but can't be run.
+        If its class isn't defined in this Python process, the strategy keeps its label but can't be run.
+
+        Raises:
+            UsageError: A setting is invalid.
         """
         values = dict(settings)
         class_name = values.pop("class", None)

@@ -1,5 +1,6 @@
-"""Set up an experiment on a real broker, run it, and clean up."""
+"""Set up an experiment on a real broker, run it, and clean up afterward."""
 
 from labkit.lab.lab import Lab
+from labkit.lab.lab_tap import LabTap
 
-__all__ = ["Lab"]
+__all__ = ["Lab", "LabTap"]

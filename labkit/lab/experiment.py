@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -17,6 +17,7 @@ from labkit.clients.producer import Producer
 from labkit.clients.program import Program
 from labkit.clients.worker import State, Worker
 from labkit.errors import CancelledError, UsageError, WaitTimeoutError
+from labkit.lab import retry_queues
 from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
@@ -125,7 +126,9 @@ class Experiment:
             if loads:
                 self._prepare_sampler()
             for number, role in enumerate(roles, len(self.workers) + 1):
-                own = {"ledger": self.ledger, **settings, **role}
+                own = {**settings, **role}
+                if own["ledger"] is None:
+                    own["ledger"] = self.ledger
                 name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
                 started.append(Worker(self._parameters(name, latency, polled_queue), queues, **own))
             self._start_workers(started, queues[0], timeout)
@@ -191,10 +194,12 @@ class Experiment:
         self,
         count: int,
         queue: str,
+        settings: Mapping[str, Any],
         *,
+        names: Sequence[str] | None,
         loads: bool,
+        timeout: float,
         parameters: pika.ConnectionParameters | None,
-        **settings: Any,
     ) -> list[Program]:
         self._session.raise_if_cancelled()
         self._session.depth(queue)  # QueueMissingError now; a worker process would declare it
@@ -202,7 +207,13 @@ class Experiment:
         if loads:
             self._prepare_sampler()
         started = self.programs.start_workers(
-            count, queue, reserved=self._worker_names(), parameters=parameters, **settings
+            count,
+            queue,
+            names=names,
+            reserved=self._worker_names(),
+            timeout=timeout,
+            parameters=parameters,
+            **settings,
         )
         self.process_queues.update(dict.fromkeys(started, queue))
         if parameters is None and not self._taps:
@@ -235,7 +246,11 @@ class Experiment:
         workload: Iterable[Task],
         parameters: pika.ConnectionParameters | None,
         settings: Mapping[str, Any],
+        *,
+        wait: bool,
+        timeout: float,
     ) -> Producer:
+        checks.seconds("timeout", timeout)
         valid_queue_name(queue)
         number = len(self.producers) + 1
         name = "producer" if number == 1 else f"producer-{number}"
@@ -246,7 +261,24 @@ class Experiment:
                 self.use(target)
             self.producers.append(producer)
             producer.start()
+        if wait:
+            producer.wait(timeout)
+            self._session.raise_if_cancelled()
         return producer
+
+    def replay(self, parked: str, to: str) -> int:
+        """Move the messages in the queue ``parked`` to the queue ``to``, and return how many there were."""
+        self._session.check_ours(parked, to)
+        self._session.depth(to)  # raises QueueMissingError before the ledger records a replay
+        self.use(to)
+        with self._session.channel("replays", reuse=not self._session.prefix) as channel:
+            return retry_queues.replay(channel, self.ledger, parked, to)
+
+    def wait_until(self, condition: Callable[[], object], description: str, timeout: float) -> None:
+        """Wait until the condition is true, but fail early if a program turns out to have a bug."""
+        self._session.wait_until(
+            condition, description, timeout, self.state, self.programs.probes.raise_if_broken
+        )
 
     def state(self) -> str:
         """Return a sentence that says what each worker and program is doing, and which producers have failed."""

@@ -1,11 +1,11 @@
-"""The lab: set up an experiment on a real broker, run it, and get a run to look at.
+"""The ``Lab`` class, the facade through which notebooks and scripts run experiments.
 
-Every public method of ``Lab`` is here and delegates to the part that does the work:
+This file holds the public signatures and their documentation. The work is done elsewhere:
 
-- ``lab_session`` connects to the broker, names queues and deletes them at the end,
-- ``experiment`` starts workers, producers and programs, ``completion`` decides when they are done,
-- ``lanes`` are experiments that run at the same time, ``lab_tap`` is a proxy for any other AMQP client,
-- ``broker_faults`` restart and kill the broker, ``accounts`` creates users and virtual hosts.
+- ``lab_session`` connects to the broker, names queues and deletes them at the end.
+- ``experiment`` starts workers, producers and programs, and ``completion`` decides when they are done.
+- ``lanes`` runs several experiments at the same time, and ``lab_tap`` is a proxy for any other AMQP client.
+- ``broker_faults`` restarts and kills the broker, and ``accounts`` creates users and virtual hosts.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 
 from labkit import brokers, checks
-from labkit.clients.producer import Producer
+from labkit.clients.producer import Producer, Route
 from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
-from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare import Comparison, RaceObserver, Scenario, Strategy, compare
+from labkit.clients.worker_listener import Listener
+from labkit.compare import Comparison, Fault, RaceObserver, Scenario, Strategy, compare
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
 from labkit.lab.experiment import Experiment, roles
-from labkit.lab.lab_session import LabSession, valid_queue_name
+from labkit.lab.lab_session import LabSession, check_lesson_name
 from labkit.lab.lab_tap import LabTap, OpenTaps
 from labkit.lab.lanes import SEPARATOR, Lanes
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
@@ -44,19 +44,47 @@ from labkit.management.api_objects import Queue
 from labkit.results.run import Run
 from labkit.setup.progress import say, waiting
 from labkit.tasks import Task
+from labkit.tasks.handlers import HANDLERS, Handler
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
 
 
 class Lab:
-    """A lab for one lesson: ``Lab("01")`` finds the broker, starts it, and deletes what an earlier run left there.
+    """Run work-queue experiments on a real RabbitMQ broker.
 
-    ``nodes=3`` makes the broker a cluster. When Python ends, the cluster is as it was found: one that the lab created
-    is deleted, one that existed is stopped, or has the same nodes running.
-    ``seconds_per_dot`` is how long a task's dot takes; ``progress`` shows what takes long, and for how many seconds;
-    ``say`` is called with a sentence about it. Use the lab as a context manager, or ``close()`` it; leaving Python
-    closes it, too.
+    Creating a lab finds a broker, starts it if necessary, and deletes anything that an earlier run left
+    behind. In a typical experiment, you declare a ``queue``, start some ``workers``, ``publish`` a workload and call
+    ``finish`` to get the results.
+
+    Use the lab as a context manager, or call ``close`` when you're done. It also closes when Python exits.
+
+    Args:
+        lesson: A name for the lab, made of letters, digits, hyphens and underscores. If a lab with this name is already
+            open in this Python process, that lab is closed first.
+        broker: The broker to use. By default, the lab finds one with ``labkit.brokers.find``.
+        nodes: Pass 3 to use a cluster. When Python exits, the cluster is put back as it was: it is deleted if the lab
+            created it, and otherwise only the nodes that were running before are left running.
+        seconds_per_dot: How long one dot (one unit of a task's cost) takes, in seconds.
+        progress: Whether to show a progress line during slow steps.
+        on_progress: Called with each status message, for example while RabbitMQ starts. By default, they are printed.
+
+    Attributes:
+        broker: The broker, with connection details that point to the lab's own virtual host.
+        management: A client for the management API.
+
+    Raises:
+        UsageError: An argument is invalid.
+        BrokerError: No broker could be found, started or reached.
+
+    Example:
+        >>> from labkit import Lab, tasks
+        >>> with Lab("orders", seconds_per_dot=0.01) as lab:
+        ...     queue = lab.queue("orders")
+        ...     workers = lab.workers(2, queue, prefetch=1, loads=False)
+        ...     run = lab.run(tasks.equal(4), queue)
+        >>> run.counts.done, run.counts.lost
+        (4, 0)
     """
 
     @checks.known_settings()
@@ -70,21 +98,20 @@ class Lab:
         progress: bool = True,
         on_progress: Callable[[str], object] = say,
     ) -> None:
-        if not isinstance(lesson, str) or not lesson.replace("-", "").replace("_", "").isalnum():
-            raise UsageError(
-                f"The lesson is named {lesson!r}.", do="Use letters and digits, for example Lab('01')."
-            )
-        checks.text("The name of the lesson", lesson)
+        check_lesson_name(lesson)
         checks.seconds("seconds_per_dot", seconds_per_dot)
         checks.function("on_progress", on_progress)
         if broker is not None and not isinstance(broker, brokers.Broker):
-            raise UsageError(f"broker is {broker!r}.", do="Leave it out: the lab finds it.")
+            raise checks.refused(
+                "broker", broker, "Pass a Broker, or leave it out so that the lab finds one."
+            )
         open_labs.close_previous(lesson)
         broker = broker or brokers.find(nodes=nodes, lesson=lesson, on_progress=on_progress)
         if nodes:
             restore_at_exit(broker, open_labs.close_all)
         self.lesson = lesson
-        self.seconds_per_dot, self.progress = seconds_per_dot, progress
+        self.seconds_per_dot = seconds_per_dot
+        self.progress = progress
         self.race_observers: list[RaceObserver] = []  # they follow every comparison
         self.follows_one_experiment = 0  # how many views and scheduled faults need strategies to run in turn
         with waiting("Starting RabbitMQ", shown=progress):
@@ -105,11 +132,14 @@ class Lab:
     # --- lanes ------------------------------------------------------------------------------
 
     def lane(self, name: str) -> Lab:
-        """Open a lab with an experiment of its own in this lab's virtual host, for use in another thread.
+        """Open a lane, which is a separate lab in the same virtual host that another thread can use.
 
-        The names of its queues, exchanges and connections begin with ``name`` and a slash. Use it as a context manager:
-        closing it stops its experiment and deletes only its own queues. This lab's ``cancel``, ``begin`` and ``close``
-        end its lanes too, and so does an interrupt. UsageError if a lane with this name is open.
+        The names of the lane's queues, exchanges and connections start with ``name`` and a slash. Use the lane as a
+        context manager: closing it stops its experiment and deletes only its own queues. Calling ``cancel``, ``begin``
+        or ``close`` on this lab also stops its lanes, and so does an interrupt.
+
+        Raises:
+            UsageError: A lane with this name is already open, or this lab is itself a lane.
         """
         if self.lane_name:
             raise UsageError(
@@ -126,61 +156,77 @@ class Lab:
 
     @property
     def lane_name(self) -> str:
-        """The name of this lane; empty for a lab that isn't a lane."""
+        """The name of this lane, or an empty string if this lab isn't a lane."""
         return self._session.prefix.removesuffix(SEPARATOR)
 
     # --- the broker -------------------------------------------------------------------------
 
     @property
     def amqp_url(self) -> str:
-        """The broker's URL for ``pika.URLParameters``. It contains the password, so do not print it.
+        """The broker's URL, for ``pika.URLParameters``. It contains the password, so don't print it.
 
-        It turns heartbeats off: a connection that one cell opens and the next one uses must outlive the reading
-        between them. https://www.rabbitmq.com/docs/heartbeats
+        The URL turns off `heartbeats <https://www.rabbitmq.com/docs/heartbeats>`__, so that a connection opened in one
+        notebook cell stays open however long you take to run the next.
         """
         return self._session.amqp_url
 
     @property
     def version(self) -> tuple[int, ...]:
-        """RabbitMQ's version, for example (4, 0, 5)."""
-        version = self._session.overview.rabbitmq_version.split("-")[0]
-        return tuple(int(part) for part in version.split(".") if part.isdigit())
+        """RabbitMQ's version, for example ``(4, 0, 5)``."""
+        return self._session.version
 
     @checks.known_settings(brokers.Broker.parameters, pika.ConnectionParameters)
-    def parameters(self, name: str, **more: Any) -> pika.ConnectionParameters:
-        """Return connection parameters for pika; the management page shows ``name``."""
-        return self._session.parameters(name, **more)
+    def parameters(self, name: str, **options: Any) -> pika.ConnectionParameters:
+        """Return parameters for connecting to the lab's virtual host with pika.
+
+        Args:
+            name: The connection name to show in the management UI.
+            **options: Other arguments for ``pika.ConnectionParameters``, such as ``heartbeat``.
+        """
+        return self._session.parameters(name, **options)
 
     def channel(self, name: str = "lab") -> contextlib.AbstractContextManager[BlockingChannel]:
-        """Open a channel on a connection of its own, as a context manager. pika's errors become the lab's."""
+        """Return a context manager that opens a pika channel on a separate connection.
+
+        Errors that pika raises inside the ``with`` block are converted to the lab's errors.
+        """
         return self._session.channel(name, reuse=not self.lane_name)
 
     @abandon_if_interrupted
     def restart_broker(self, timeout: float | None = None) -> float:
-        """Restart the broker gracefully and return the seconds in which it was down.
+        """Restart the broker gracefully, and return how many seconds it was down.
 
-        The lab cannot restart a remote broker: it asks for that, and waits. ``timeout`` is in seconds (default: 90,
-        and 600 for a remote broker); WaitTimeoutError or BrokerStartError then. PortTakenError if the broker came back
-        at other ports, because another program took one of its own in the meantime.
+        The lab can't restart a remote broker. In that case, it asks you to have the broker restarted, and waits.
+
+        Args:
+            timeout: How long to wait, in seconds. The default is 90, or 600 for a remote broker.
+
+        Raises:
+            BrokerStartError: The broker didn't start.
+            WaitTimeoutError: The broker wasn't back in time.
+            PortTakenError: The broker came back on different ports, because another program took one of its ports.
         """
         with waiting("Restarting RabbitMQ", shown=self.progress):
             return broker_faults.restart(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
     def kill_broker(self, timeout: float | None = None) -> float:
-        """Kill the broker with SIGKILL, start it again, and return the seconds in which it was down.
+        """Kill the broker with SIGKILL, start it again, and return how many seconds it was down.
 
-        It waits until the newest queue is three seconds old, since RabbitMQ can forget a younger one.
-        For a remote broker and ``timeout`` see ``restart_broker``.
+        This first waits until the newest queue is three seconds old, because RabbitMQ can lose a queue that was
+        declared more recently. Remote brokers, ``timeout`` and errors are handled as in ``restart_broker``.
         """
         with waiting("Killing RabbitMQ and starting it again", shown=self.progress):
             return broker_faults.kill(self._session, self._lanes, timeout)
 
     @abandon_if_interrupted
     def kill_node(self, node: str) -> None:
-        """Kill one node of the cluster with SIGKILL, once the newest queue is three seconds old.
+        """Kill one node of the cluster with SIGKILL, after waiting until the newest queue is three seconds old.
 
-        ``lab.broker.start()`` starts it again. UsageError if no node has this name.
+        Call ``lab.broker.start()`` to start the node again.
+
+        Raises:
+            UsageError: There is no node with this name.
         """
         broker_faults.kill_node(self._session, self._lanes, node)
 
@@ -196,12 +242,20 @@ class Lab:
         type: str = "classic",
         arguments: dict[str, Any] | None = None,
     ) -> str:
-        """Declare an empty queue and return its name, which in a lane begins with the lane's.
+        """Declare an empty `queue <https://www.rabbitmq.com/docs/queues>`__, and return its name.
 
-        One that the lab has declared by this name is deleted first; if this experiment already uses it, a new
-        experiment begins. ForeignQueueError if another program has declared it.
-        FeatureRefusedError where RabbitMQ refuses queues that are not durable.
-        https://www.rabbitmq.com/docs/queues
+        If the lab has already declared a queue with this name, that queue is deleted first. If the current experiment
+        is using it, a new experiment begins. In a lane, the returned name starts with the name of the lane.
+
+        Args:
+            name: The name of the queue.
+            durable: Whether the queue survives a restart of the broker.
+            type: ``"classic"`` or ``"quorum"``.
+            arguments: Optional queue arguments, such as ``{"x-max-priority": 5}``.
+
+        Raises:
+            ForeignQueueError: Another program has declared a queue with this name.
+            FeatureRefusedError: The queue isn't durable, and this broker doesn't allow that.
         """
         checks.one_of("The queue type", type, ("classic", "quorum"))
         if arguments is not None:
@@ -218,69 +272,88 @@ class Lab:
         return name
 
     def name(self, name: str) -> str:
-        """Return the name, for a queue or an exchange that a program declares; ``close`` deletes it."""
+        """Reserve a name for a queue or an exchange that your own code declares, and return the full name.
+
+        The lab deletes that queue or exchange when it closes.
+        """
         return self._session.reserve(self._session.full_name(name))
 
     @property
     def has_hash_exchange(self) -> bool:
-        """True if the broker has the consistent-hash exchange plugin enabled."""
+        """Whether the broker has the consistent-hash exchange plugin enabled."""
         return hash_exchange.is_available(self._session)
 
     @abandon_if_interrupted
     def hash_exchange(
         self, name: str, queues: Sequence[str], keys: Iterable[str]
     ) -> tuple[str, dict[str, str]]:
-        """Declare a consistent-hash exchange that spreads routing keys evenly over these queues.
+        """Declare a consistent-hash exchange that spreads routing keys evenly across the given queues.
 
-        Returns its full name, and the queue to which it routes each of the ``keys``. UsageError if the broker doesn't
-        have the plugin; QueueMissingError if a queue doesn't exist.
+        Returns:
+            The full name of the exchange, and a dictionary that maps each of the ``keys`` to the queue it is routed to.
+
+        Raises:
+            UsageError: The broker doesn't have the plugin enabled.
+            QueueMissingError: One of the queues doesn't exist.
         """
         return hash_exchange.declare(self._session, name, queues, keys)
 
     def depth(self, queue: str) -> tuple[int, int]:
-        """Return (ready messages, consumers) of a queue, asked over AMQP. QueueMissingError if it does not exist."""
+        """Return the number of ready messages in a queue and its number of consumers, as reported over AMQP.
+
+        Raises:
+            QueueMissingError: The queue doesn't exist.
+        """
         return self._session.depth(queue)
 
     def delete(self, queue: str) -> None:
-        """Delete the queue. After a crash of the broker a quorum queue refuses it until it has a leader."""
+        """Delete a queue. After a broker crash, a quorum queue can't be deleted until it has elected a leader."""
         self._session.delete(queue)
 
     @checks.known_settings()
     def retries(
         self, queue: str, *, delays: Sequence[float] = (0.2, 0.4, 0.8), limit: int | None = None
     ) -> Retries:
-        """Declare a queue for each of the ``delays`` (in seconds), and one for tasks that are given up.
+        """Declare the queues needed to retry failed tasks: one per delay, plus one for tasks that are given up on.
 
-        Returns what ``lab.workers(…, retries=…)`` takes: ``Retries`` says what is tried again and what is parked.
-        ``limit`` is how often a task is tried at most (default: once more than there are delays).
+        Args:
+            queue: The queue whose tasks should be retried.
+            delays: How long a task waits after its first failed attempt, after its second, and so on, in seconds.
+            limit: The maximum number of attempts per task. The default is the number of delays plus one.
+
+        Returns:
+            A ``Retries`` object to pass to ``workers`` as ``retries=``.
         """
-        retries = Retries(valid_queue_name(queue), tuple(delays), len(delays) + 1 if limit is None else limit)
-        self._session.check_ours(queue)
-        # Not in use by the experiment: what is parked is finished.
-        self._session.declare(retries.parked, {"x-queue-type": "classic"})
-        # Equal delays share a queue, and declaring one again would begin a new experiment.
-        for name, delay in {retries.waiting_room(delay): delay for delay in retries.delays}.items():
-            self._declare(name, {"x-queue-type": "classic", **retry_queues.delay_queue(queue, delay)})
-        return retries
+        return retry_queues.declare(self._session, self._declare, queue, delays, limit)
 
     @abandon_if_interrupted
     def replay(self, parked: str, to: str) -> int:
-        """Move the messages that are parked in a queue now to the queue ``to``, and return how many they were.
+        """Move the messages currently in the queue ``parked`` to the queue ``to``, and return how many were moved.
 
-        QueueMissingError if one of them does not exist. See ``labkit.lab.retry_queues.replay``.
+        The headers that count attempts are removed, so each task starts over.
+
+        Raises:
+            QueueMissingError: One of the queues doesn't exist.
         """
-        self._session.check_ours(parked, to)
-        self.depth(to)  # QueueMissingError, before the ledger records a replay
-        self._experiment.use(to)
-        with self.channel("replays") as channel:
-            return retry_queues.replay(channel, self.ledger, parked, to)
+        return self._experiment.replay(parked, to)
 
     @abandon_if_interrupted
     def policy(self, name: str, queue: str, definition: Mapping[str, object]) -> str:
-        """Apply these settings to an existing queue, and return the policy's name once it is in force.
+        """Apply a `policy <https://www.rabbitmq.com/docs/policies>`__ to a queue, and wait until it takes effect.
 
-        The policy is deleted with the lab. AccessRefusedError for a user without the tag policymaker;
-        QueueMissingError if there is no such queue. https://www.rabbitmq.com/docs/policies
+        The policy is deleted when the lab closes.
+
+        Args:
+            name: The name of the policy.
+            queue: The name of an existing queue.
+            definition: The settings to apply, such as ``{"max-length": 100}``.
+
+        Returns:
+            The name of the policy.
+
+        Raises:
+            AccessRefusedError: The lab's user doesn't have the ``policymaker`` tag.
+            QueueMissingError: The queue doesn't exist.
         """
         self._session.set_policy(name, queue, definition)
         self.wait(lambda: self.management.policy_of(queue) == name, f"the policy {name!r} to take effect")
@@ -292,9 +365,12 @@ class Lab:
 
     @abandon_if_interrupted
     def vhost(self, name: str) -> str:
-        """Create an empty virtual host and return its full name; ``close`` deletes it.
+        """Create an empty `virtual host <https://www.rabbitmq.com/docs/vhosts>`__, and return its full name.
 
-        AccessRefusedError if the lab is no administrator of the broker. https://www.rabbitmq.com/docs/vhosts
+        The virtual host is deleted when the lab closes.
+
+        Raises:
+            AccessRefusedError: The lab's user isn't an administrator.
         """
         return accounts.create_vhost(self._session, name)
 
@@ -311,78 +387,213 @@ class Lab:
         password: str | None = None,
         tag: str = "",
     ) -> pika.ConnectionParameters:
-        """Create a user, or change its permissions on the virtual host; returns how pika logs in as that user.
+        """Create a user, or change a user's permissions on a virtual host.
 
-        The permissions are regular expressions for the names of queues and exchanges. Without a ``password`` it is a
-        random one. ``close`` deletes the user. AccessRefusedError if the lab is no administrator of the broker.
-        https://www.rabbitmq.com/docs/access-control#authorisation
+        Each `permission <https://www.rabbitmq.com/docs/access-control#authorisation>`__ is a regular expression for the
+        names of queues and exchanges. The default matches nothing. The user is deleted when the lab closes.
+
+        Args:
+            name: The name of the user.
+            vhost: The virtual host that the permissions apply to.
+            configure: What the user may declare and delete.
+            write: What the user may publish to.
+            read: What the user may consume from.
+            password: The user's password. By default, a random one is generated.
+            tag: A user tag, such as ``"monitoring"``.
+
+        Returns:
+            Parameters for connecting as that user with pika.
+
+        Raises:
+            AccessRefusedError: The lab's user isn't an administrator.
         """
         permissions = {"configure": configure, "write": write, "read": read}
         return accounts.create_user(self._session, name, vhost, permissions, password, tag)
 
-    # --- who takes part ---------------------------------------------------------------------
+    # --- workers, producers and taps --------------------------------------------------------
 
     @abandon_if_interrupted
-    @checks.known_settings(Worker)
+    @checks.known_settings()
     def workers(
         self,
         count: int,
         queue: str | Sequence[str],
         *,
         names: Sequence[str] | None = None,
+        prefetch: int | None = None,
+        ack: str = "manual",
+        ack_when: str = "after",
+        on_error: str = "reject",
+        own_thread: bool = False,
+        reconnect: bool = True,
         speed: float | Sequence[float] = 1.0,
         priority: int | Sequence[int] | None = None,
+        seconds_per_dot: float | None = None,
         latency: float = 0.0,
-        distance: float | None = None,
+        handlers: Mapping[str, Handler] = HANDLERS,
+        retries: Retries | None = None,
+        dead_letters: bool = False,
+        dead_letter_queue: str | None = None,
+        poll_interval: float | None = None,
+        crash_in: int | None = None,
+        crash_when: str = "middle",
+        listener: Listener | None = None,
+        on_event: Callable[[str, object], None] | None = None,
+        ledger: Ledger | None = None,
         loads: bool = True,
         timeout: float = WORKERS_TIMEOUT,
-        **settings: Any,
     ) -> list[Worker]:
-        """Start workers on one queue or several, and return them when RabbitMQ shows ``count`` more consumers.
+        """Start workers, and return them once RabbitMQ reports them as consumers.
 
-        They subscribe one after the other, so the first one gets the first task. ``speed`` and ``priority`` are one
-        value for all or one each. With a ``latency`` in seconds (``distance`` is its earlier name), everything between
-        them and the broker takes that long each way. ``loads=False`` does without the broker's metrics for this run,
-        which saves about a second at its end and leaves the machine to the workers. ``settings`` are those of
-        ``WorkerSettings``; with ``poll_interval`` the workers call ``basic_get`` instead of subscribing.
-        WaitTimeoutError after ``timeout`` seconds; a worker's own error (QueueMissingError, AccessRefusedError, …) if
-        it cannot consume.
+        Each worker is a thread with its own connection. The workers subscribe in order, so the first worker gets the
+        first task. They run until the experiment ends.
+
+        Args:
+            count: How many workers to start.
+            queue: The queue to consume from, or a list of queues.
+            names: A name for each worker. The default is worker-1, worker-2 and so on.
+            prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
+            ack: ``"manual"`` acknowledges each task. ``"automatic"`` subscribes with ``auto_ack=True``, which also
+                disables the prefetch limit. ``"forgotten"`` never acknowledges, to demonstrate that common bug.
+            ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
+            on_error: What to do with the message when its task fails: ``"reject"``, ``"requeue"``, ``"acknowledge"``,
+                or ``"dead-letter"``, which publishes it to ``dead_letter_queue``.
+            own_thread: Whether to run handlers in a separate thread, so that they don't block heartbeats.
+            reconnect: Whether to reconnect if the connection is lost.
+            speed: One speed for all workers, or a list with one per worker. At 2.0, a task takes half the time.
+            priority: One consumer priority for all workers, or a list with one per worker.
+            seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
+            latency: The network delay to add between the workers and the broker, in seconds each way.
+            handlers: The function to call for each kind of task.
+            retries: The result of ``Lab.retries``, to retry failed tasks instead of applying ``on_error``.
+            dead_letters: Pass True if the queue has a dead-letter exchange, so that rejected tasks are recorded as
+                dead-lettered.
+            dead_letter_queue: The queue for failed tasks when ``on_error`` is ``"dead-letter"``.
+            poll_interval: Poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever the
+                queues are empty.
+            crash_in: Make each worker crash during this task, counting from 1.
+            crash_when: Whether that crash happens in the ``"middle"`` of the work, or ``"after"`` the work but before
+                the acknowledgement.
+            listener: A ``Listener`` to notify as tasks start, finish and fail.
+            on_event: A function to call instead of a listener, with the name of each event and its details.
+            ledger: Where to record what the workers do. The default is the current experiment's ledger.
+            loads: Whether to collect per-worker metrics from the management API. Turning this off saves about a second
+                at the end of the run, and leaves more CPU time for the workers.
+            timeout: How long to wait for the workers to subscribe, in seconds.
+
+        Raises:
+            UsageError: A setting is invalid or misspelled.
+            BrokerError: A worker can't consume, for example because the queue is missing or access was refused.
+            WaitTimeoutError: The workers didn't subscribe in time.
+
+        Example:
+            Without a prefetch limit, Ada gets every other task even though she is much slower than Ben:
+
+            >>> from labkit import Lab, tasks
+            >>> with Lab(seconds_per_dot=0.01) as lab:
+            ...     queue = lab.queue("emails")
+            ...     ada, ben = lab.workers(2, queue, names=["Ada", "Ben"], speed=[1, 10], loads=False)
+            ...     run = lab.run(tasks.equal(6), queue)
+            >>> len(run.ledger.finished_by("Ada"))
+            3
         """
-        if distance is not None:
-            latency = checks.seconds("distance", distance)
-        settings = {"seconds_per_dot": self.seconds_per_dot, **settings}
-        wanted = roles(count, names, speed, priority)
+        settings = {
+            "prefetch": prefetch,
+            "ack": ack,
+            "ack_when": ack_when,
+            "on_error": on_error,
+            "own_thread": own_thread,
+            "reconnect": reconnect,
+            "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
+            "handlers": handlers,
+            "retries": retries,
+            "dead_letters": dead_letters,
+            "dead_letter_queue": dead_letter_queue,
+            "poll_interval": poll_interval,
+            "crash_in": crash_in,
+            "crash_when": crash_when,
+            "listener": listener,
+            "on_event": on_event,
+            "ledger": ledger,
+        }
         return self._experiment.add_workers(
-            queue, wanted, settings, latency=latency, loads=loads, timeout=timeout
+            queue,
+            roles(count, names, speed, priority),
+            settings,
+            latency=latency,
+            loads=loads,
+            timeout=timeout,
         )
 
     @abandon_if_interrupted
-    @checks.known_settings(WorkerSettings)
+    @checks.known_settings()
     def processes(
         self,
         count: int,
         queue: str,
         *,
         names: Sequence[str] | None = None,
+        prefetch: int | None = None,
+        ack: str = "manual",
+        ack_when: str = "after",
+        on_error: str = "reject",
+        own_thread: bool = False,
+        reconnect: bool = True,
+        speed: float = 1.0,
+        seconds_per_dot: float | None = None,
         loads: bool = True,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
-        **settings: Any,
     ) -> list[Program]:
-        """Start n workers in processes of their own; returns them when RabbitMQ shows n more consumers.
+        """Start workers as separate processes, and return them once RabbitMQ reports them as consumers.
 
-        They can be killed, stopped and frozen, and share nothing with this Python. Behind ``lab.tap()`` the ledger
-        records their tasks; without a tap these are "done elsewhere". RabbitMQ may serve them in any order.
-        ``loads`` is as in ``workers``. ``settings``: ``seconds_per_dot``, ``speed``, and those of
-        ``labkit.clients.worker_settings.TeamSettings``, such as ``prefetch`` and ``ack``.
-        They connect through the tap that was opened last, or else directly; ``parameters`` lead them elsewhere.
-        They end with the experiment: with the next ``run``, ``finish``, ``begin`` or ``close``.
-        WaitTimeoutError after ``timeout`` seconds, or ProgramError if one ends before; none is left then.
+        Unlike threads, processes can be killed, stopped and frozen with real signals. They may subscribe in any order,
+        and they run until the experiment ends. Open ``lab.tap()`` first if you want a record of their tasks. Without a
+        tap, the run only counts those tasks as "done elsewhere".
+
+        Args:
+            count: How many processes to start.
+            queue: The queue to consume from.
+            names: A name for each process. The default is process-1, process-2 and so on.
+            prefetch: The maximum number of unacknowledged messages per worker, or None for no limit.
+            ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``, as in ``workers``.
+            ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
+            on_error: What to do with the message when its task fails: ``"reject"``, ``"requeue"``, ``"acknowledge"``,
+                or ``"dead-letter"``, which publishes it to ``QUEUE.dead-letters``.
+            own_thread: Whether to run handlers in a separate thread, so that they don't block heartbeats.
+            reconnect: Whether to reconnect if the connection is lost.
+            speed: How fast the workers are. At 2.0, a task takes half the time.
+            seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
+            loads: Whether to collect per-worker metrics from the management API.
+            timeout: How long to wait for the workers to subscribe, in seconds.
+            parameters: Where to connect. The default is the most recently opened tap, or else the broker.
+
+        Raises:
+            UsageError: A setting is invalid or misspelled.
+            ProgramError: A process exited before it subscribed. The others are stopped.
+            WaitTimeoutError: The workers didn't subscribe in time. All of them are stopped.
+
+        Example:
+            >>> from labkit import Lab
+            >>> with Lab() as lab:
+            ...     (worker,) = lab.processes(1, lab.queue("emails"), prefetch=1, loads=False)
+            ...     worker.kill()
+            >>> worker.state
+            'killed'
         """
-        settings = {"seconds_per_dot": self.seconds_per_dot, **settings}
+        settings = {
+            "prefetch": prefetch,
+            "ack": ack,
+            "ack_when": ack_when,
+            "on_error": on_error,
+            "own_thread": own_thread,
+            "reconnect": reconnect,
+            "speed": speed,
+            "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
+        }
         with waiting("Starting the workers", shown=self.progress):
             return self._experiment.add_processes(
-                count, queue, names=names, loads=loads, timeout=timeout, parameters=parameters, **settings
+                count, queue, settings, names=names, loads=loads, timeout=timeout, parameters=parameters
             )
 
     @abandon_if_interrupted
@@ -399,21 +610,33 @@ class Lab:
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
     ) -> list[Program]:
-        """Start any program n times: a file (``.py`` files with this Python), or a list such as ["node", "w.js"].
+        """Start one or more copies of any program, and return them. They run until the experiment ends.
 
-        Without ``n``, it starts once for each of the ``names``, and the copies subscribe in that order.
-        ``{name}`` in its ``arguments`` is replaced by the name of each.
-        It finds the broker's address in its environment: AMQP_URL, or AMQP_HOST and AMQP_PORT (also as RABBITMQ_…,
-        CLOUDAMQP_URL and CELERY_BROKER_URL); one that uses TLS needs the URL. One with a fixed ``localhost:5672`` needs
-        ``lab.tap(port=5672)``. The address leads through the tap that was opened last; ``parameters`` lead elsewhere.
-        With ``consumers``, the name of a queue, it returns when RabbitMQ shows n more consumers there, and takes the
-        broker's metrics for them; otherwise after a second. They end with the experiment, like ``processes``.
-        UsageError if the command does not exist; WaitTimeoutError after ``timeout`` seconds; ProgramError if one ends
-        before it consumes, or within a second with another exit status than 0; none is left then.
+        The program gets the broker's address from its environment: ``AMQP_URL``, or ``AMQP_HOST`` and ``AMQP_PORT``.
+        The address is also available as ``RABBITMQ_…``, ``CLOUDAMQP_URL`` and ``CELERY_BROKER_URL``. A program that
+        uses TLS must use the URL. If the program has ``localhost:5672`` hard-coded, open ``lab.tap(port=5672)`` first.
 
-        With ``diagnose``, the lab watches a ``.py`` file that uses pika for mistakes such as a forgotten ack, an
-        exception in its callback, or a wrong queue name. This call, ``wait`` or ``finish`` then ends the experiment and
-        raises BrokenProgramError. By default, that applies to "worker.py", "producer.py" and programs from ``%%keep``.
+        Args:
+            command: A file, or a list such as ``["node", "worker.js"]``. A ``.py`` file is run with the lab's Python.
+            count: How many copies to start. By default, one copy is started for each of the ``names``, and the copies
+                subscribe in that order.
+            arguments: Command-line arguments. ``{name}`` is replaced by the name of each copy.
+            names: A name for each copy.
+            consumers: The queue that the program consumes from. If you pass this, the call returns once RabbitMQ
+                reports every copy as a consumer, and the lab collects their metrics. Otherwise, it returns after a
+                second.
+            diagnose: Whether to watch a ``.py`` file that uses pika for bugs such as a forgotten ack, an exception in
+                the callback or a wrong queue name. By default, this applies to ``worker.py``, ``producer.py`` and
+                programs written by ``%%keep``.
+            timeout: How long to wait for the copies to subscribe, in seconds.
+            parameters: Where to connect. The default is the most recently opened tap, or else the broker.
+
+        Raises:
+            UsageError: The command doesn't exist.
+            ProgramError: A copy exited before it subscribed, or failed within a second. The others are stopped.
+            WaitTimeoutError: The copies didn't subscribe in time. All of them are stopped.
+            BrokenProgramError: ``diagnose`` found a bug, which ends the experiment. ``wait`` and ``finish`` can raise
+                this error too.
         """
         with waiting("Starting the program", shown=self.progress):
             return self._experiment.add_programs(
@@ -428,29 +651,66 @@ class Lab:
             )
 
     @abandon_if_interrupted
-    @checks.known_settings(Producer)
+    @checks.known_settings()
     def publish(
         self,
         queue: str,
         workload: Iterable[Task],
         *,
+        confirms: bool | int = True,
+        persistent: bool = True,
+        rate: float | None = None,
+        exchange: str = "",
+        routes: Mapping[str, Route] | None = None,
+        mandatory: bool = False,
+        reconnect: bool = True,
         wait: bool = True,
         timeout: float = 60,
         parameters: pika.ConnectionParameters | None = None,
-        **settings: Any,
     ) -> Producer:
-        """Publish the workload to the queue; returns when everything is published, or immediately with ``wait=False``.
+        """Publish tasks to a queue, in order, and return the producer.
 
-        ``parameters`` say where the producer connects, if that matters; ``settings`` are those of ``Producer``,
-        such as ``routes`` for tasks that go to other queues.
-        WaitTimeoutError after ``timeout`` seconds.
+        Args:
+            queue: The queue to publish to.
+            workload: The tasks to publish, for example ``tasks.equal(10)``.
+            confirms: How many messages may be waiting for a publisher confirm at a time. True means one, and False or 0
+                turns confirms off.
+            persistent: Whether to mark the messages as persistent (``delivery_mode=2``).
+            rate: The maximum number of tasks per second. By default, each task is published after its own ``delay``.
+            exchange: The exchange to publish to. The default exchange routes by queue name.
+            routes: A ``Route`` for each task that needs a different queue, a priority or a routing key, by task ID.
+            mandatory: Whether RabbitMQ should return messages that it can't route to a queue. This requires confirms.
+            reconnect: Whether to reconnect and carry on if the connection is lost.
+            wait: Whether to wait until everything has been published. If False, publishing continues in the background.
+            timeout: How long to wait, in seconds.
+            parameters: Where to connect, for example a tap's parameters. The default is the broker.
+
+        Raises:
+            UsageError: A task is invalid, or a setting is invalid or misspelled.
+            ResourceAlarmError: The broker is blocking publishers because it is low on memory or disk space.
+            WaitTimeoutError: Publishing didn't finish in time.
+
+        Example:
+            >>> from labkit import Lab, tasks
+            >>> with Lab() as lab:
+            ...     queue = lab.queue("emails")
+            ...     producer = lab.publish(queue, tasks.equal(5), persistent=False)
+            ...     ready, consumers = lab.depth(queue)
+            >>> producer.published, ready
+            (5, 5)
         """
-        checks.seconds("timeout", timeout)
-        producer = self._experiment.add_producer(queue, workload, parameters, settings)
-        if wait:
-            producer.wait(timeout)
-            self._session.raise_if_cancelled()
-        return producer
+        settings = {
+            "confirms": confirms,
+            "persistent": persistent,
+            "rate": rate,
+            "exchange": exchange,
+            "routes": routes,
+            "mandatory": mandatory,
+            "reconnect": reconnect,
+        }
+        return self._experiment.add_producer(
+            queue, workload, parameters, settings, wait=wait, timeout=timeout
+        )
 
     @abandon_if_interrupted
     @checks.known_settings()
@@ -463,73 +723,189 @@ class Lab:
         certificate: SSLContext | None = None,
         on_bytes: Callable[[bytes], object] | None = None,
     ) -> LabTap:
-        """Open a proxy to the broker for any AMQP 0-9-1 client, whose tasks are then in the ledger and on the charts.
+        """Open a proxy to the broker that records the tasks of any AMQP 0-9-1 client, so that they appear in the run.
 
-        Use it as a context manager, ``with lab.tap() as parameters:``; these are for ``pika.BlockingConnection``, and
-        ``str(parameters)`` is a URL for any other program. ``port`` is where it listens (0: any that is free);
-        ``at_once`` is how many tasks such a client works on in parallel, if that is known. With ``loads`` the broker's
-        metrics are taken for all consumers behind it (default: if a ``port`` is given, for programs that are started
-        outside the lab). With a ``certificate`` clients must use TLS; ``hears`` is called with all bytes between them
-        and the tap, encrypted or not. ``problems`` lists what the tap could not record, and errors of ``hears``.
-        Its faults strike a client by name: ``cut``, ``disconnect``, ``silence`` and ``release``, ``delay``, ``limit``,
-        ``swallow_ack`` and ``swallow_confirm``. PortTakenError if the port is not free.
+        Use the tap as a context manager: ``with lab.tap() as parameters:``. Pass those parameters to
+        ``pika.BlockingConnection``, or give the URL ``str(parameters)`` to any other program.
+
+        The tap can also inject faults into a client's connection. See its methods ``cut``, ``disconnect``, ``silence``,
+        ``release``, ``delay``, ``limit``, ``swallow_ack`` and ``swallow_confirm``. Its ``problems`` attribute lists
+        anything it couldn't record, and any errors that ``on_bytes`` raised.
+
+        Args:
+            port: The port to listen on. With 0, any free port is used.
+            concurrency: How many tasks each client processes in parallel, if you know.
+            loads: Whether to collect the broker's metrics for the consumers behind the tap. This is on by default if
+                you pass a ``port``, which is typical for programs started outside the lab.
+            certificate: A server certificate. If you pass one, clients must connect with TLS.
+            on_bytes: Called with all bytes that pass between the clients and the tap, whether encrypted or not.
+
+        Raises:
+            PortTakenError: The port is in use.
         """
-        loads = bool(port) if loads is None else loads
-        settings = {"concurrency": concurrency, "certificate": certificate, "on_bytes": on_bytes}
-        tap = self._taps.open(self._session, self.ledger, port=port, loads=loads, **settings)
+        tap = self._taps.open(
+            self._session,
+            self.ledger,
+            port=port,
+            loads=loads,
+            concurrency=concurrency,
+            certificate=certificate,
+            on_bytes=on_bytes,
+        )
         self._experiment.measure_taps()
         return tap
 
     # --- the experiment ---------------------------------------------------------------------
 
     @abandon_if_interrupted
-    @checks.known_settings(publish, Producer)
+    @checks.known_settings()
     def run(
-        self, workload: Iterable[Task], queue: str, *, name: str = "", timeout: float = 60, **settings: Any
+        self,
+        workload: Iterable[Task],
+        queue: str,
+        *,
+        name: str = "",
+        timeout: float = 60,
+        confirms: bool | int = True,
+        persistent: bool = True,
+        rate: float | None = None,
+        exchange: str = "",
+        routes: Mapping[str, Route] | None = None,
+        mandatory: bool = False,
+        reconnect: bool = True,
+        parameters: pika.ConnectionParameters | None = None,
     ) -> Run:
-        """Publish the workload, wait until it is done, and return the run: ``publish`` and ``finish`` in one.
+        """Publish a workload, wait until it has been processed, and return the run.
 
-        After an interrupt the next experiment starts with empty queues.
+        This is a shortcut for ``publish`` followed by ``finish``. ``name`` and ``timeout`` are passed to ``finish``,
+        and the other arguments to ``publish``.
         """
-        self.publish(queue, workload, wait=False, **settings)
+        self.publish(
+            queue,
+            workload,
+            confirms=confirms,
+            persistent=persistent,
+            rate=rate,
+            exchange=exchange,
+            routes=routes,
+            mandatory=mandatory,
+            reconnect=reconnect,
+            wait=False,
+            parameters=parameters,
+        )
         return self.finish(name=name, timeout=timeout)
 
     @abandon_if_interrupted
-    @checks.known_settings(compare)
+    @checks.known_settings()
     def compare(
         self,
         strategies: Iterable[Strategy | str] | None = None,
         workload: Iterable[Task | float] | None = None,
-        workers: int | None = None,
+        workers: int | Sequence[float] | None = None,
         *,
         scenario: Scenario | str | None = None,
         speeds: Sequence[float] | None = None,
-        **settings: Any,
+        names: Sequence[str] | None = None,
+        seconds_per_dot: float | None = None,
+        latency: float | None = None,
+        faults: Iterable[Fault] | None = None,
+        focus: str | None = None,
+        title: str | None = None,
+        in_turn: bool | None = None,
+        repeat: int = 1,
+        timeout: float | None = None,
+        loads: bool = True,
+        speed_up: float = 1.0,
+        observers: Iterable[RaceObserver] = (),
+        on_progress: Callable[[str], object] = print,
     ) -> Comparison:
-        """Race strategies on the same tasks: ``lab.compare(["prefetch", "queue-per-customer"], scenario="flood")``.
+        """Race several strategies on the same tasks, each with its own queues and workers, and return the results.
 
-        See ``labkit.compare.compare`` for the arguments and the other ``settings``.
+        Args:
+            strategies: ``Strategy`` objects, or strings such as ``"priority-queue"`` and ``"prefetch=5"``.
+            workload: The tasks, or just their costs in dots.
+            workers: The number of workers (2 by default). A strategy's own ``workers`` or ``speeds`` take precedence.
+            scenario: A ``Scenario``, or the name of a built-in one. It supplies every argument that you leave out.
+            speeds: One speed per worker. ``[1, 3]`` means two workers, the second three times as fast as the first.
+            names: A name for each worker.
+            seconds_per_dot: How long one dot takes, in seconds. The default is the scenario's setting, or the lab's.
+            latency: The network delay between the workers and the broker, in seconds each way.
+            faults: ``Fault`` objects. Each fault hits all strategies at the same moment.
+            focus: What the verdict should be about. See ``Scenario`` for the choices.
+            title: The name of the workload on charts.
+            in_turn: True runs the strategies one after another, and False makes them race. By default, they race unless
+                they would interfere with each other, in which case the verdict says why.
+            repeat: The number of rounds. Each strategy's best round counts, because other programs on the machine can
+                only slow a run down.
+            timeout: The time limit for each run, in seconds. The default depends on the tasks.
+            loads: Whether to collect per-worker metrics from the management API, which takes about a second.
+            speed_up: A factor by which to speed up the work, the delays, the latency and the faults.
+            observers: ``RaceObserver`` objects to notify as the race progresses.
+            on_progress: Called with a time estimate before a comparison that will take more than a minute.
+
+        Raises:
+            UsageError: A setting is invalid or misspelled, or a strategy can't be used here. This is checked before
+                anything runs.
+            WaitTimeoutError: A run didn't finish in time.
+
+        Example:
+            >>> from labkit import Lab
+            >>> with Lab(seconds_per_dot=0.02) as lab:
+            ...     comparison = lab.compare(["round-robin", "prefetch=1"], [5, 1, 5, 1], workers=2, loads=False)
+            >>> [(result.name, result.done) for result in comparison]
+            [('round-robin', 4), ('prefetch 1', 4)]
         """
-        return compare(self, strategies, workload, workers, scenario=scenario, speeds=speeds, **settings)
+        return compare(
+            self,
+            strategies,
+            workload,
+            workers,
+            scenario=scenario,
+            speeds=speeds,
+            names=names,
+            seconds_per_dot=seconds_per_dot,
+            latency=latency,
+            faults=faults,
+            focus=focus,
+            title=title,
+            in_turn=in_turn,
+            repeat=repeat,
+            timeout=timeout,
+            loads=loads,
+            speed_up=speed_up,
+            observers=observers,
+            on_progress=on_progress,
+        )
 
     @abandon_if_interrupted
     @checks.known_settings()
     def finish(self, *, name: str = "", timeout: float = 60) -> Run:
-        """Wait until nothing more can happen to any task, stop the workers, and return the run.
+        """Wait until nothing more can happen to any task, then stop the workers and return the run.
 
-        That is when every task is done, or when the workers that are left have nothing to do. The broker's
-        metrics are taken before the workers leave. A task that neither the broker nor a worker has is lost, or was
-        handed over to clients that the lab does not watch, or done there; ``labkit.ledger.fate`` has
-        the rule. If a producer failed, the rest of its workload is "never published". ``run.counts.adds_up`` says
-        whether the record agrees with the workload and the queue depths.
-        WaitTimeoutError after ``timeout`` seconds; the workers then continue. CancelledError if another
-        thread ends the experiment, as an interrupted cell does. After an interrupt the next experiment starts with
-        empty queues.
+        The wait is over when every task is done, or when the remaining workers have nothing left to do. A task that is
+        in neither the broker nor a worker is counted as lost, unless a client that the lab isn't watching took it. If a
+        producer failed, the rest of its workload is counted as "never published". ``run.counts.adds_up`` tells you
+        whether the record is consistent with the workload and the queue depths.
+
+        If you interrupt the wait, the next experiment starts with empty queues.
+
+        Args:
+            name: The name of the run, for tables and charts. The default is the name of the lab.
+            timeout: How long to wait, in seconds.
+
+        Raises:
+            WaitTimeoutError: The tasks didn't finish in time. The workers keep running.
+            CancelledError: Another thread ended the experiment, for example because a cell was interrupted.
         """
-        experiment, dots = self._experiment, self.seconds_per_dot
+        experiment = self._experiment
         try:
             run = completion.finish(
-                self._session, experiment, name, timeout, progress=self.progress, seconds_per_dot=dots
+                self._session,
+                experiment,
+                name,
+                timeout,
+                progress=self.progress,
+                seconds_per_dot=self.seconds_per_dot,
             )
             experiment.raise_if_ended()
         finally:
@@ -540,21 +916,27 @@ class Lab:
 
     @abandon_if_interrupted
     def wait(self, condition: Callable[[], object], description: str, timeout: float = 30) -> None:
-        """Wait until the condition holds. WaitTimeoutError after ``timeout`` seconds says ``what`` was waited for.
+        """Wait until a condition is true.
 
-        An iterator, such as ``ledger.events(…)`` returns, holds if it yields something.
-        BrokenProgramError if a program has a mistake; see ``program``.
+        Args:
+            condition: A function that is called repeatedly. If it returns an iterator, as ``ledger.events(…)`` does,
+                the condition is true once the iterator yields something.
+            description: A phrase that completes "Waiting for …", for the progress line and the error message.
+            timeout: How long to wait, in seconds.
+
+        Raises:
+            WaitTimeoutError: The condition didn't become true in time.
+            BrokenProgramError: A program has a bug. See ``program``.
         """
         checks.function("The condition", condition)
         with waiting(f"Waiting for {description}", shown=self.progress):
-            experiment = self._experiment
-            probes = experiment.programs.probes
-            self._session.wait_until(
-                condition, description, timeout, experiment.state, probes.raise_if_broken
-            )
+            self._experiment.wait_until(condition, description, timeout)
 
     def begin(self) -> None:
-        """Start a new experiment: an empty ledger, no workers, lanes or queues in use. Queues keep their messages."""
+        """Stop the current experiment and begin a new one, with an empty ledger and no workers or lanes.
+
+        Queues keep their messages.
+        """
         with self._begin_lock:  # the thread that gets CancelledError closes the lab meanwhile
             self._experiment.abandoned = True  # a thread that waits in ``finish`` gets CancelledError
             try:
@@ -566,20 +948,24 @@ class Lab:
                 self._experiment = Experiment(self._session, self._taps)
 
     def at_end(self, callback: Callable[[], object]) -> None:
-        """Call this function when the current experiment ends, however that happens.
+        """Register a function to call when the current experiment ends, for whatever reason.
 
-        If it raises, the lab finishes cleaning up, and the call that ended the experiment then raises that error.
+        If the function raises an exception, the lab finishes cleaning up, and the call that ended the experiment then
+        raises that exception.
         """
         self._experiment.at_end.callback(checks.function("The callback", callback))
 
     @property
     def ledger(self) -> Ledger:
-        """What happened to every task of the present experiment."""
+        """The record of what has happened to every task in the current experiment."""
         return self._experiment.ledger
 
     @property
     def active(self) -> list[Worker]:
-        """All workers of the present experiment, the dead ones too; while it has none, those of the lanes in order."""
+        """All workers in the current experiment, including those that have crashed or stopped.
+
+        If the lab has no workers of its own, this lists the workers of its lanes, in the order the lanes were opened.
+        """
         workers = self._experiment.workers  # not a copy: callers add workers that they have started
         if workers or self.lane_name:
             return workers
@@ -587,24 +973,24 @@ class Lab:
 
     @property
     def programs(self) -> dict[str, Program]:
-        """The processes and programs of the present experiment by name, the dead ones too."""
+        """The processes and programs in the current experiment by name, including those that have exited."""
         return self._experiment.programs.by_name
 
     @property
     def taps(self) -> list[LabTap]:
-        """The taps that are open, the oldest first."""
+        """The open taps, oldest first."""
         return self._taps
 
     @property
     def samples(self) -> list[Sample]:
-        """The broker's metrics in this experiment so far, oldest first."""
+        """The samples of the broker's metrics taken so far in this experiment, oldest first."""
         sampler = self._experiment.sampler
         return sampler.samples if sampler is not None else []
 
-    # --- the end ----------------------------------------------------------------------------
+    # --- cleanup ----------------------------------------------------------------------------
 
     def abandon(self) -> None:
-        """End the experiment and empty its queues, as an interrupt does; start the broker if the lab has killed it."""
+        """End the experiment and empty its queues, as an interrupt does. If the lab killed the broker, restart it."""
         # An interrupt is not answered with another error.
         with sigint_masked(), ignoring(LabError):
             queues = self._experiment.queues
@@ -618,9 +1004,9 @@ class Lab:
                     self._session.purge(queues)
 
     def cancel(self) -> None:
-        """End what another thread does with this lab: that thread gets CancelledError, now or at its next step.
+        """Cancel whatever another thread is doing with this lab, and return immediately.
 
-        It has to close the lab; this call returns immediately.
+        That thread gets a ``CancelledError``, either right away or at its next step, and must then close the lab.
         """
         self._session.cancel()
         self._experiment.cancel()
@@ -628,14 +1014,14 @@ class Lab:
             self._lanes.cancel()
 
     def delete_queues(self) -> None:
-        """Delete all queues, exchanges and policies of this lab."""
+        """Delete all of this lab's queues, exchanges and policies."""
         self._session.delete_all()
 
     def close(self) -> None:
-        """Stop all workers and producers, and delete what the lab has declared. Harmless when repeated.
+        """Stop all workers and producers, and delete everything that the lab declared. It's safe to call this twice.
 
-        The nodes of a cluster that were up before the lab are started again. If a step fails, such as an ``at_end``
-        callback, the other steps still run, and the error is raised afterward.
+        Cluster nodes that were running before the lab was opened are started again. If a step fails, such as an
+        ``at_end`` callback, the remaining steps still run, and the error is raised afterward.
         """
         open_labs.discard(self)
         if self.lane_name:
@@ -663,8 +1049,8 @@ class Lab:
         self.close()
 
     def __repr__(self) -> str:
-        version, address = self._session.overview.rabbitmq_version, self.broker.address()
+        version = self._session.overview.rabbitmq_version
         return (
-            f"Lesson {self.lesson} on RabbitMQ {version} at {address} ({self.broker.kind});"
+            f"Lesson {self.lesson} on RabbitMQ {version} at {self.broker.address()} ({self.broker.kind});"
             f" management UI: {self.broker.management_url}"
         )

@@ -66,6 +66,11 @@ class LabSession:
     # --- connections ------------------------------------------------------------------------
 
     @property
+    def version(self) -> tuple[int, ...]:
+        version = self.overview.rabbitmq_version.split("-")[0]
+        return tuple(int(part) for part in version.split(".") if part.isdigit())
+
+    @property
     def amqp_url(self) -> str:
         """The broker's URL with the password, without heartbeats."""
         self.vhost.reopen()  # notebooks go on after their last cell
@@ -335,6 +340,14 @@ def close_quietly(closable: pika.BlockingConnection | BlockingChannel | None) ->
     with ignoring(AMQPError):
         if closable is not None:
             closable.close()
+
+
+def check_lesson_name(lesson: object) -> None:
+    """Raise UsageError unless the name can be part of the name of a virtual host."""
+    if not isinstance(lesson, str) or not lesson.replace("-", "").replace("_", "").isalnum():
+        do = "Use letters, digits, hyphens and underscores, for example Lab('01')."
+        raise checks.refused("The lesson name", lesson, do)
+    checks.text("The lesson name", lesson)
 
 
 def valid_queue_name(value: object) -> str:

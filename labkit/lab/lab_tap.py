@@ -21,9 +21,10 @@ from labkit.tap import Tap, TapParameters, TappedConnection
 
 
 class LabTap(Tap):
-    """A tap for ``with lab.tap() as parameters:``. ``on_close`` is called with it once, when it is closed."""
+    """A tap opened by ``Lab.tap``. Entering it in a ``with`` statement gives you its connection parameters."""
 
     loads = False  # True: the broker's metrics are taken for its clients, too
+    # Called once, with the tap, when it is closed.
     on_close: Callable[[LabTap], object] = staticmethod(lambda _: None)
 
     def __enter__(self) -> TapParameters:  # type: ignore[override]
@@ -31,7 +32,7 @@ class LabTap(Tap):
 
     @property
     def open(self) -> list[TappedConnection]:
-        """The connections that are open now; none while the tap is being closed."""
+        """The connections that are currently open. The list is empty while the tap is closing."""
         try:
             return self.connections
         except (TimeoutError, futures.TimeoutError, futures.CancelledError, RuntimeError):
@@ -39,7 +40,7 @@ class LabTap(Tap):
             return []
 
     def consuming(self, program: Program) -> list[TappedConnection]:
-        """Return the open connections through which this program consumes."""
+        """Return the open connections on which this program is consuming."""
         return [
             one
             for one in self.open
@@ -47,7 +48,7 @@ class LabTap(Tap):
         ]
 
     def close(self) -> None:
-        """Close every connection that goes through it. Harmless when repeated."""
+        """Close the tap and every connection that goes through it. It's safe to call this twice."""
         super().close()
         on_close, self.on_close = self.on_close, lambda _: None
         on_close(self)
@@ -56,8 +57,10 @@ class LabTap(Tap):
 class OpenTaps(list[LabTap]):
     """The open taps of a lab, the oldest first."""
 
-    def open(self, session: LabSession, ledger: Ledger, *, port: int, loads: bool, **settings: Any) -> LabTap:
-        """Open a tap before the broker; see ``Lab.tap``. It leaves the list when it is closed."""
+    def open(
+        self, session: LabSession, ledger: Ledger, *, port: int, loads: bool | None, **settings: Any
+    ) -> LabTap:
+        """Open a tap in front of the broker; see ``Lab.tap``. It leaves the list when it is closed."""
         try:
             tap = LabTap(
                 session.parameters("tap"),
@@ -69,7 +72,9 @@ class OpenTaps(list[LabTap]):
             )
         except PortTakenError as error:
             raise port_taken(port, session.broker) from error
-        tap.on_close, tap.loads = self.remove, loads
+        tap.on_close = self.remove
+        # A fixed port is for programs that are started outside the lab, which nothing else would measure.
+        tap.loads = bool(port) if loads is None else loads
         self.append(tap)
         return tap
 

@@ -2,20 +2,40 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 
 from labkit.clients.republisher import portable
-from labkit.clients.retries import ATTEMPT, ATTEMPTS, ERROR
-from labkit.lab.lab_session import valid_queue_name
+from labkit.clients.retries import ATTEMPT, ATTEMPTS, ERROR, Retries
+from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.ledger import Kind, Ledger
 
 # Headers that a replayed message loses: a worker that counts attempts by them would give up immediately.
 # The production worker's counter is x-retries.
 REMOVED_HEADERS = (ATTEMPT, ATTEMPTS, ERROR, "x-retries", "x-death", "x-delivery-count", "x-acquired-count")
 _DEATH_HEADERS = ("x-first-death-", "x-last-death-")
+
+
+def declare(
+    session: LabSession,
+    declare_in_experiment: Callable[[str, dict[str, Any]], object],
+    queue: str,
+    delays: Sequence[float],
+    limit: int | None,
+) -> Retries:
+    """Declare the delay queues and the parking queue for ``Lab.retries``."""
+    retries = Retries(valid_queue_name(queue), tuple(delays), len(delays) + 1 if limit is None else limit)
+    session.check_ours(queue)
+    # The parking queue isn't part of the experiment, because a parked task counts as finished.
+    session.declare(retries.parked, {"x-queue-type": "classic"})
+    # Equal delays share a queue, and declaring it twice would begin a new experiment.
+    delay_by_queue = {retries.waiting_room(delay): delay for delay in retries.delays}
+    for name, delay in delay_by_queue.items():
+        declare_in_experiment(name, {"x-queue-type": "classic", **delay_queue(queue, delay)})
+    return retries
 
 
 def delay_queue(queue: str, delay: float) -> dict[str, Any]:

@@ -137,7 +137,13 @@ def _persistence(delivery_mode: int | None) -> str:
 
 @dataclass(frozen=True)
 class Census:
-    """What some queues held at one moment, according to the broker. Both mappings are by queue name."""
+    """What some queues held at one moment, according to the broker.
+
+    Attributes:
+        kinds: The kind of each queue (a key of ``QUEUES``), by queue name.
+        messages: The number of persistent and transient messages in each queue, by queue name.
+        ledger: The experiment's ledger, which records whether the broker goes down.
+    """
 
     kinds: Mapping[str, str]  # a key of QUEUES
     messages: Mapping[str, Counter[str]]  # how many of each kind in MESSAGES
@@ -229,12 +235,18 @@ def survivors_of_kill(lab: Lab, producers: Iterable[Producer]) -> SurvivalMatrix
 
 
 class Survival:
-    """Fills a queue for each kind of queue and message, and counts what is left after a restart or a kill.
+    """Fill one queue for each kind of queue and message, then count what is left after a restart or a kill.
 
-    ``refused`` has the kinds of queue that this RabbitMQ does not allow (non-durable ones, from 4.3). With ``shared``,
-    the lab asks for the restart of a broker that it cannot restart itself, as in a class, and waits for it. A quorum
-    queue that is younger than about three seconds when its broker is killed can be empty afterwards, even if its
-    messages were confirmed.
+    If the broker is killed less than about three seconds after a quorum queue was declared, that queue can come back
+    empty even though its messages were confirmed.
+
+    Args:
+        lab: The lab to use.
+        count: How many messages to publish to each queue.
+        shared: If the lab can't restart the broker itself, as in a classroom, ask for a restart and wait for it.
+
+    Attributes:
+        refused: The kinds of queue that this broker doesn't allow. RabbitMQ 4.3 and later refuse non-durable queues.
     """
 
     def __init__(self, lab: Lab, count: int = MESSAGES_OF_EACH_KIND, *, shared: bool = False) -> None:
@@ -254,9 +266,10 @@ class Survival:
         lab.begin()
 
     def restart(self) -> SurvivalMatrix:
-        """Fill a queue for each kind, with confirms; restart the broker; count what is left.
+        """Fill the queues using confirms, restart the broker, and count what is left.
 
-        WaitTimeoutError when the queues cannot be read a minute after the broker is back.
+        Raises:
+            WaitTimeoutError: The queues still can't be read a minute after the broker is back.
         """
         if not self.restarts:
             return self._recorded("After a restart", RESTART)
@@ -268,10 +281,12 @@ class Survival:
         )
 
     def kill(self) -> SurvivalMatrix:
-        """Publish persistent messages, with confirms and without; kill the broker; count what is left.
+        """Publish persistent messages with and without confirms, kill the broker, and count what is left.
 
-        Messages without confirms are published some seconds before the kill, and up to its moment. WaitTimeoutError as
-        in ``restart``.
+        Some unconfirmed messages are published a few seconds before the kill, and others right up to it.
+
+        Raises:
+            WaitTimeoutError: The queues still can't be read a minute after the broker is back.
         """
         if not self.restarts:
             return self._recorded("After kill -9", KILL)
@@ -341,7 +356,7 @@ _KILLED_CELLS: list[Cell] = [(queue, when) for queue in KILLED for when in (CONF
 
 
 def interrupt(lab: Lab) -> None:
-    """Restart the broker. If the lab cannot, cut all connections through its taps instead, and say so."""
+    """Restart the broker. If the lab can't, print a note and cut all connections through its taps instead."""
     if lab.broker.can_restart:
         lab.restart_broker()
         return
@@ -363,10 +378,12 @@ class Fetched:
 def fetch(
     lab: Lab, queue: str, timeout: float = FETCH_TIMEOUT, *, remove: bool = True
 ) -> list[Fetched] | None:
-    """Fetch and delete all messages in the queue; None if it does not exist.
+    """Fetch and delete all messages in a queue. Return None if the queue doesn't exist.
 
-    With ``remove=False`` they go back to the queue, marked as redelivered.
-    Tries again while the queue has no leader yet; WaitTimeoutError after ``timeout`` seconds.
+    With ``remove=False``, the messages go back into the queue, marked as redelivered.
+
+    Raises:
+        WaitTimeoutError: The queue couldn't be read within ``timeout`` seconds, for example because it has no leader.
     """
     found: list[Fetched] = []
     deadline = time.monotonic() + timeout
