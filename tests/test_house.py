@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 import subprocess
 import sys
 from collections import Counter
@@ -12,8 +13,6 @@ ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "labkit"
 LIMIT = 120  # seconds to import everything on a busy machine
 
-# The layers from the bottom up, as in pyproject.toml; those before "charts" must run in a plain terminal.
-BEFORE_CHARTS = ("setup", "tasks", "management", "brokers", "ledger", "clients", "loads", "results")
 PICTURES = ("matplotlib", "ipywidgets", "IPython", "anywidget")
 
 # What may be imported inside a function: what is heavy and not always needed …
@@ -34,6 +33,12 @@ ANYTHING = (
     "compare/saving.py",  # charts
     *("tasks/__init__.py", "compare/compare.py", "exercises/recorded_runs.py"),  # pandas and charts
 )
+
+
+def tiers():
+    """Return the parts of each tier, from the top down, as the import contract lists them."""
+    layers = re.search(r"^layers = \[$(.*?)^\]", (ROOT / "pyproject.toml").read_text("utf-8"), re.M | re.S)[1]
+    return [layer.split(" : ") for layer in re.findall(r'"(.*)"', layers)]
 
 
 def modules():
@@ -61,11 +66,19 @@ def test_imports_are_at_the_top_of_their_module():
     assert wrong == []
 
 
+def test_the_diagram_shows_the_tiers_of_the_import_contract():
+    diagram = (ROOT / "docs" / "images" / "tiers.svg").read_text("utf-8")
+    drawn = [parts.split() for parts in re.findall(r'class="parts"[^>]*>([^<]*)', diagram)]
+    assert drawn == [[part for part in tier if part != "__main__"] for tier in tiers()]
+
+
 def test_what_runs_in_a_plain_terminal_imports_no_charts_or_widgets():
+    # The commands that print results run in a terminal too.
+    parts = {"results", *(part for tier in tiers()[3:] for part in tier)}
     names = [
         ".".join(path.relative_to(ROOT).with_suffix("").parts)
         for path in modules()
-        if path.relative_to(PACKAGE).parts[0] in BEFORE_CHARTS
+        if path.relative_to(PACKAGE).parts[0].removesuffix(".py") in parts
     ]
     code = f"""import importlib, sys
 for name in {names}:
