@@ -53,7 +53,7 @@ def test_the_wheel_has_every_module_the_lessons_and_the_compose_file(wheel):
     # That file describes the smaller package, which is built from the same folder.
     assert set(tracked.stdout.splitlines()) - {"labkit/pyproject.toml"} <= inside
     lessons = {f"labkit/notebooks/{path.name}" for path in (ROOT / "notebooks").glob("*.ipynb")}
-    assert lessons | {"labkit/compose.yaml", "labkit/notebooks/images/try_it.png"} <= inside
+    assert lessons | {"labkit/compose.yaml", "labkit/notebooks/images/path-of-a-message.svg"} <= inside
 
 
 def test_a_lesson_runs_with_the_installed_package_outside_a_checkout(uv, wheel, tmp_path):

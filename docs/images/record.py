@@ -1,0 +1,82 @@
+"""Record the README's pictures from a real run: ``.venv/bin/python docs/images/record.py``.
+
+It needs Chromium on the PATH, and Playwright, which ``python3 -m labkit test`` installs.
+"""
+
+import io
+import shutil
+from pathlib import Path
+
+from PIL import Image
+from playwright.sync_api import sync_playwright
+
+from labkit import Lab, Run, Strategy, charts, live, tasks
+
+FOLDER = Path(__file__).parent
+WORKERS = ["Ada", "Ben"]
+WORKLOAD = tasks.alternating(12, heavy=5, light=1)
+RACE_SECONDS_PER_DOT = 0.25
+LOADS_SECONDS_PER_DOT = 1.0  # slow enough for the management API, which lags by a second or two
+WIDTH = 960  # CSS pixels
+FRAME_MS = 80
+LAST_FRAME_MS = 3000
+
+
+def record_loads(lab: Lab) -> None:
+    """Save the load chart of a round-robin run."""
+    queue = lab.queue("emails")
+    lab.workers(len(WORKERS), queue, names=WORKERS, prefetch=None)
+    lab.publish(queue, WORKLOAD)
+    charts.loads(lab.finish()).savefig(FOLDER / "load-chart.png", dpi=100)
+
+
+def record_race(lab: Lab) -> None:
+    """Save a race between round-robin and fair dispatch as an animated GIF."""
+    strategies = [Strategy(prefetch=None, name="Round-robin"), Strategy(prefetch=1, name="Fair dispatch")]
+    comparison = lab.compare(strategies, WORKLOAD, workers=len(WORKERS))
+    runs = [result.run for result in comparison]
+    frames = capture_frames(runs)
+    # With one palette for all frames, the file only has to store what changes between them.
+    palette = common_palette(frames)
+    first, *others = [frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames]
+    durations = [FRAME_MS] * len(others) + [LAST_FRAME_MS]
+    first.save(FOLDER / "race.gif", save_all=True, append_images=others, duration=durations, loop=0)
+
+
+def common_palette(frames: list[Image.Image]) -> Image.Image:
+    """Return an image whose palette covers the colors of the whole animation."""
+    samples = frames[::10]
+    width, height = frames[0].size
+    strip = Image.new("RGB", (width, height * len(samples)))
+    for index, frame in enumerate(samples):
+        strip.paste(frame, (0, index * height))
+    return strip.quantize()
+
+
+def capture_frames(runs: list[Run]) -> list[Image.Image]:
+    """Replay the runs side by side in a browser, and return a screenshot of each frame."""
+    frame_count = round(1000 * (max(run.ledger.now() for run in runs) + 1.5) / FRAME_MS)
+    frames = []
+    with sync_playwright() as playwright:
+        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
+        page = browser.new_page(viewport={"width": WIDTH, "height": 720})
+        # With a simulated clock, the frames are evenly spaced however long a screenshot takes.
+        page.clock.install(time=0)
+        page.set_content(f'<body style="font-family: sans-serif">{live.race_html(runs)}</body>')
+        replay = page.get_by_role("button", name="Replay")
+        replay.wait_for()
+        page.clock.pause_at(3600)
+        replay.dispatch_event("click")
+        for _ in range(frame_count):
+            page.clock.run_for(FRAME_MS)
+            screenshot = page.screenshot(clip=page.locator(".lk-film").bounding_box())
+            frames.append(Image.open(io.BytesIO(screenshot)).convert("RGB"))
+        browser.close()
+    return frames
+
+
+if __name__ == "__main__":
+    with Lab("readme", seconds_per_dot=LOADS_SECONDS_PER_DOT) as lab:
+        record_loads(lab)
+    with Lab("readme", seconds_per_dot=RACE_SECONDS_PER_DOT) as lab:
+        record_race(lab)
