@@ -70,7 +70,7 @@ def check_more(lab: Lab, runs: dict[str, Run], seconds: dict[str, float]) -> Non
 def reveal_restart(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “A worker that restarts”."""
     counts = shares.delivery_counts(run)
-    after_restart = counts["Ben restarted"]
+    after_restart = counts["new Ben"]
     prediction.reveal(
         plural(after_restart, "task") if after_restart else "nothing",
         "When Ben stopped, his unacknowledged tasks went back to the queue. Ada was the only consumer at that"

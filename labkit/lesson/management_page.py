@@ -54,7 +54,7 @@ def page(lab: Lab, name: str, queue: str = "") -> tuple[str, str]:
         )
     title, path = _PAGES[name]
     with ignoring(ManagementError), management.of(lab.broker) as api:
-        title = api.tab(path) or title
+        title = api.tab_title(path) or title
     if queue:
         title, path = (
             f"{title} → {queue}",

@@ -26,7 +26,7 @@ def remove_old_mails(broker: brokers.Broker) -> None:
     """Delete the lessons' emails at the front of queues that have no consumer, and say so. Other messages stay."""
     if not (broker.can_restart or os.environ.get(votes.CLASS)):
         return  # queues of these names may be a company's
-    parameters = broker.in_vhost(broker.ordinary_vhost).parameters("lab removes old emails")
+    parameters = broker.in_vhost(broker.default_vhost).parameters("lab removes old emails")
     for queue in QUEUES:
         # The queue does not exist yet, or the broker is down.
         with ignoring(AMQPError, LabError), brokers.connect(parameters) as connection:

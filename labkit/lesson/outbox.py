@@ -93,7 +93,9 @@ class Outbox:
                 delay = FIRST_RETRY_DELAY
             except Exception:  # whatever went wrong, later messages still need this thread
                 logger.debug(
-                    "Some answers didn't reach the class's broker. Retrying in %g s.", delay, exc_info=True
+                    "Some answers didn't reach the class's broker, so the lab will try again in %g s.",
+                    delay,
+                    exc_info=True,
                 )
                 time.sleep(delay)
                 delay = min(2 * delay, MAX_RETRY_DELAY)

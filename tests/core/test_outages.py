@@ -35,7 +35,9 @@ def restarted(broker, shared_lab):
                 channel.basic_publish("", shared_lab.queue(name), b"x", properties)
         assert [shared_lab.depth(name)[0] for name in KINDS] == [1, 1]
         assert tap.ledger.outcomes() == dict.fromkeys(KINDS, Outcome.WAITING)
-        together = threading.Barrier(len(SOLUTIONS), action=lambda: broker.restart(say=lambda text: None))
+        together = threading.Barrier(
+            len(SOLUTIONS), action=lambda: broker.restart(on_progress=lambda text: None)
+        )
         with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(len(SOLUTIONS)) as pool:
             patch.setattr(Lab, "restart_broker", lambda lab: together.wait(RESTART_TIMEOUT))
             results = dict(zip(SOLUTIONS, pool.map(check, SOLUTIONS, SOLUTIONS.values()), strict=True))

@@ -118,7 +118,7 @@ def test_vs_code_keeps_sections_apart(vs_code, labels):
     assert vs_code.run("outcome").startswith(NOT_READY)
     vs_code.run("fills")
     vs_code.run("takes")
-    assert vs_code.run("takes").endswith("running again first.\na (0, 0)\n")
+    assert vs_code.run("takes").endswith("rerunning the cells above it first.\na (0, 0)\n")
 
 
 def test_vs_code_notices_an_edit_that_is_not_saved(vs_code):

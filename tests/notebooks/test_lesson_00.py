@@ -47,8 +47,8 @@ work = partial(variant, lesson_00.work)
         (work({"method.delivery_tag": ""}), "which message you mean"),
         (work({ACK: f"{ACK}; {ACK}"}), "acknowledged twice"),
         (work({ACK: "channel.basic_reject(method.delivery_tag, requeue=False)"}), "were rejected"),
-        (work({'"sent", body': '"sent", method'}), "was not printed"),
-        (work({'print("sent", body)': ""}), "was not printed"),
+        (work({'"sent", body': '"sent", method'}), "didn't print it"),
+        (work({'print("sent", body)': ""}), "didn't print it"),
         (
             work({"channel, method, properties, ": "", ACK: ""}),
             "calls work(channel, method, properties, body)",

@@ -111,7 +111,7 @@ IF_NEW, NOTE = "if properties.message_id not in sent:", "sent.add(properties.mes
         ({"properties.message_id": "method.delivery_tag"}, "never sent"),
         (
             {"def work": "mine = set()\n\n    def work", "in sent": "in mine", "sent.add": "mine.add"},
-            "gone after a crash",
+            "don't survive a crash",
         ),
         (
             {IF_NEW: f"if properties.message_id in sent:\n            return\n        {IF_NEW}"},

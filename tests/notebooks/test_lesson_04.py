@@ -207,7 +207,7 @@ ANSWERS = {  # by name: exercise, answer, whether it is right, part of the messa
 @pytest.fixture(scope="module")
 def results(broker):
     """The results of all answers that need a restart: their checks wait for each other, and share one."""
-    together = threading.Barrier(len(ANSWERS), action=lambda: broker.restart(say=lambda text: None))
+    together = threading.Barrier(len(ANSWERS), action=lambda: broker.restart(on_progress=lambda text: None))
     with pytest.MonkeyPatch.context() as patch, ThreadPoolExecutor(len(ANSWERS)) as pool:
         patch.setattr(Lab, "restart_broker", lambda lab: together.wait(BARRIER_TIMEOUT))
         checks = {name: pool.submit(row[0].check, row[1]) for name, row in ANSWERS.items()}

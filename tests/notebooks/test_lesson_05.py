@@ -40,7 +40,7 @@ def test_a_limit_for_the_whole_channel_is_accepted(broker):
 
 @pytest.mark.parametrize(
     ("wrong", "said"),
-    [(1, "next task to arrive"), (10, "holds tasks"), (0, "holds tasks")],
+    [(1, "next task to arrive"), (10, "is holding tasks"), (0, "is holding tasks")],
 )
 def test_a_prefetch_that_misses_a_goal_is_refused_with_the_measurement(wrong, said, broker):
     result = lesson_05.prefetch.check(wrong)
@@ -87,8 +87,8 @@ def test_a_right_prefetch_is_measured_again_if_the_machine_was_busy(monkeypatch)
     ("wrong", "said"),
     [
         ({"who": "Ben", "where": "b", "cure": "b"}, "without a single bar"),
-        ({"who": "Cleo", "where": "a", "cure": "b"}, "none ready"),
-        ({"who": "Cleo", "where": "c", "cure": "b"}, "still to be done"),
+        ({"who": "Cleo", "where": "a", "cure": "b"}, "had been ready"),
+        ({"who": "Cleo", "where": "c", "cure": "b"}, "hadn't been processed"),
         ({"who": "Cleo", "where": "d", "cure": "b"}, "none was lost"),
         ({"who": "Cleo", "where": "b", "cure": "a"}, "empty queue"),
         ({"who": "Cleo", "where": "b", "cure": "c"}, "no limit at all"),

@@ -73,7 +73,7 @@ def numbers(program, words):
 
 @pytest.fixture
 def kept(stage, broker, tmp_path):
-    with Lab("kept", broker=broker, progress=False, say=lambda text: None) as lab, lab.tap():
+    with Lab("kept", broker=broker, progress=False, on_progress=lambda text: None) as lab, lab.tap():
         yield Kept(stage, tmp_path, lab)
 
 
