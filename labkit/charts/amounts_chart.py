@@ -27,16 +27,19 @@ def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: s
     """
     rows = {
         str(name): [
-            float(checks.number(f"An amount of {name}", value))
+            float(checks.number(f"A measurement for {name}", value))
             for value in (values if isinstance(values, Sequence) else [values])
         ]
         for name, values in checks.mapping("measured", measured).items()
     }
     if not rows or not all(rows.values()):
-        raise checks.refused("measured", measured, 'Give numbers, for example {"one": [3]}.')
+        raise checks.refused(
+            "measured", measured, 'Use a dictionary of numbers, such as {"one worker": [3.1, 3.3]}.'
+        )
     few, many = min(map(len, rows.values())), max(map(len, rows.values()))
     times = f"{many}" if few == many else f"{few} to {many}"
-    text = f"In {unit}: {'; '.join(f'{name}: {_with_range(values)}' for name, values in rows.items())}."
+    results = listed([f"{_with_range(values)} for “{name}”" for name, values in rows.items()])
+    text = f"Measured in {unit.partition(';')[0]}, the result was {results}."
     text += f" Each value is the median of {times} measurements." if many > 1 else ""
     chart = Chart(title or _title(rows, unit), text)
     (panel,) = chart.panels()
@@ -59,12 +62,12 @@ def _title(rows: Mapping[str, Sequence[float]], unit: str) -> str:
     smallest = min(medians, key=medians.__getitem__)
     unit = unit.partition(";")[0]
     if len(rows) == 1:
-        return f"{largest}: {_number(medians[largest])} {unit}"
+        return f"The result for “{largest}” was {_number(medians[largest])} {unit}"
     if medians[largest] <= medians[smallest] * EQUAL_FACTOR:
-        names = listed([f"“{name}”" for name in rows]) if len(rows) == 2 else f"All {len(rows)}"
+        names = listed([f"“{name}”" for name in rows]) if len(rows) == 2 else f"All {len(rows)} results"
         return f"{names} are about the same"
     if not medians[smallest]:
-        return f"“{largest}” measured {_number(medians[largest])} {unit}, and “{smallest}” measured zero"
+        return f"The result was {_number(medians[largest])} {unit} for “{largest}” and zero for “{smallest}”"
     if len(rows[largest]) > 1 and min(rows[largest]) <= max(rows[smallest]):
         return f"No clear difference: the measurements for “{smallest}” and “{largest}” overlap"
     ratio = medians[largest] / medians[smallest]
@@ -79,7 +82,7 @@ def _title(rows: Mapping[str, Sequence[float]], unit: str) -> str:
 def _with_range(values: Sequence[float]) -> str:
     """Return the median, with the lowest and the highest value if these differ."""
     low, middle, high = (_number(choose(values)) for choose in (min, median, max))
-    return middle if low == high else f"{middle} (from {low} to {high})"
+    return middle if low == high else f"{middle} (range: {low} to {high})"
 
 
 def _number(value: float) -> str:

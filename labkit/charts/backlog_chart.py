@@ -8,7 +8,7 @@ from typing import Any
 from matplotlib.ticker import MaxNLocator
 
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
-from labkit.charts.chart_input import ChartInput, chart_inputs, with_names
+from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM, BLUE, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, ORANGE, PAPER, VERMILLION
 from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import width_of
@@ -44,7 +44,25 @@ def backlog(runs: Any) -> Chart:
         return _draw(courses, courses[0].title(), courses[0].sentence(), [""])
     heads = with_names(given, [course.title() for course in courses])
     text = " ".join(with_names(given, [course.sentence() for course in courses]))
-    return _draw(courses, f"The backlog in {len(courses)} runs, on the same axes", text, heads)
+    return _draw(courses, _title_of_several(run_names(given), courses), text, heads)
+
+
+def _title_of_several(names: list[str], courses: list[_Course]) -> str:
+    """Return in which runs the queue was longest and shortest."""
+    peaks = [
+        (max(course.ready), name) for name, course in zip(names, courses, strict=True) if course.drawable
+    ]
+    low, low_name = min(peaks, key=lambda peak: peak[0])
+    high, high_name = max(peaks, key=lambda peak: peak[0])
+    if not high:
+        return "No messages were waiting in the queue in any sample"
+    waited = f"Up to {plural(high, 'message')} waited in the queue"
+    if low < high:
+        fewest = f"at most {low:,}" if low else "none"
+        return f"{waited} with “{high_name}”, but {fewest} with “{low_name}”"
+    if len(peaks) < len(courses):
+        return f"{waited} with “{high_name}”"
+    return f"{waited} in {'both runs' if len(courses) == 2 else 'every run'}"
 
 
 class _Course:
@@ -90,13 +108,14 @@ class _Course:
         if not any(self.ready + self.unacked):
             text = "No messages were ready or unacknowledged in any sample."
         else:
-            text = f"Ready: {self._in_words(self.ready)}. Unacknowledged: {self._in_words(self.unacked)}."
+            text = f"The ready count {self._in_words(self.ready)}."
+            text += f" The unacknowledged count {self._in_words(self.unacked)}."
         return " ".join([text, *self.history.trouble()])
 
     def _in_words(self, values: list[int]) -> str:
         most = max(values)
         if not most:
-            return "none"
+            return "stayed at 0"
         return (
             f"peaked at {most:,} after {seconds(self.times[values.index(most)])} and ended at {values[-1]:,}"
         )

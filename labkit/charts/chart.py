@@ -303,7 +303,8 @@ def _in_words(sentence: str) -> str:
     """Return the HTML of the sentence, folded."""
     return (
         '<details style="margin:.2em 0 .2em 22px; font-size:14px; max-width:58em">'
-        f'<summary style="cursor:pointer; opacity:.8">In words</summary>{html.escape(sentence)}</details>'
+        f'<summary style="cursor:pointer; opacity:.8">Chart description</summary>'
+        f"{html.escape(sentence)}</details>"
     )
 
 

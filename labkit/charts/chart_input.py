@@ -35,7 +35,7 @@ def chart_inputs(runs: Any) -> list[ChartInput]:
     if not isinstance(runs, list | tuple):
         runs = [runs]
     if not runs:
-        raise UsageError("There is no run to draw.", do="Give the chart a run, or a list of runs.")
+        raise UsageError("There is no run to draw.", do="Pass a run or a list of runs.")
     return [_chart_input(run, "") for run in runs]
 
 
@@ -52,8 +52,8 @@ def _chart_input(run: Any, name: str) -> ChartInput:
             getattr(run, "about", None) or {},
         )
     raise UsageError(
-        f"A chart cannot be drawn of {type(run).__name__}.",
-        do="Give it what lab.finish() or lab.run() returned.",
+        f"Expected a run to draw, got {type(run).__name__}.",
+        do="Pass the run that lab.finish() or lab.run() returned.",
     )
 
 

@@ -27,6 +27,7 @@ from labkit.results.circumstances import fault_sentences, quoted
 from labkit.results.comparison import Comparison
 from labkit.results.measures import time_text
 from labkit.results.strategy_result import TIMING_ERROR
+from labkit.words import plural
 
 WINNER = "★"
 TINY_BAR = 0.04  # of a column's width
@@ -61,7 +62,7 @@ def comparison(
     columns = columns_of(results.verdict, ideals)
     chart = framed(results, results.headline, _sentence(results, columns), FROM_WORKERS, compact)
     if faults := " ".join(fault_sentences(results.results)):
-        one_line_footnote(chart, faults, "Faults happened during these runs; the timeline marks them.", INK)
+        one_line_footnote(chart, faults, "Faults occurred during these runs. The timeline shows when.", INK)
     chart.key(_key(columns))
     panels = chart.panels(1, len(columns), width_ratios=[column.weight for column in columns])
     tall = len(results) <= MAX_TALL_ROWS[compact]
@@ -94,8 +95,8 @@ def _ideals(results: Comparison, ideal: Any) -> list[float | None]:
         ideal = [ideal] * len(results)
     if len(ideal) != len(results):
         raise UsageError(
-            f"There are {len(results)} runs and {len(ideal)} ideals.",
-            do="Give one for all, or one each.",
+            f"Got {plural(len(ideal), 'ideal time')} for {plural(len(results), 'run')}.",
+            do="Pass a single time for all runs, or one time per run.",
             field="ideal",
         )
     times = [None if time is None else checks.number("ideal", time, unit="seconds") for time in ideal]

@@ -32,7 +32,7 @@ from labkit.loads.series import Curve, LoadSeries
 from labkit.results.circumstances import one_line, quoted
 from labkit.results.comparison import Comparison
 from labkit.results.measures import time_text
-from labkit.words import plural
+from labkit.words import listed, plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
@@ -83,10 +83,10 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
         QUEUED,
         HELD,
         NO_DATA,
-        Line2D([], [], linestyle="", label="number: peak"),
+        Line2D([], [], linestyle="", label="number = peak"),
     ]
     if not compact and any(curve.gone_at for course in series for curve in course.workers.values()):
-        entries.insert(-1, Line2D([], [], label="gone", markersize=11, **CROSS))
+        entries.insert(-1, Line2D([], [], label="disconnected", markersize=11, **CROSS))
     chart.key(entries)
     workers = _workers(runs, [list(course.workers) for course in series])
     grid = _grid(chart, runs, ["queue", *workers], time_axis=True)
@@ -116,15 +116,7 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
     workers = _workers(runs, [list(by_worker) for by_worker in counts])
     if not workers:
         return nothing_to_compare()
-    descriptions = [
-        ", ".join(
-            f"{name} got {'an unknown number' if count is None else count}" for name, count in row.items()
-        )
-        for row in counts
-    ]
-    sentence = " ".join(
-        [*with_names(runs, [f"{text or 'no workers'}." for text in descriptions]), caveat]
-    ).strip()
+    sentence = " ".join([*with_names(runs, map(_totals_sentence, counts)), caveat]).strip()
     source = FROM_API if from_api else FROM_WORKERS
     chart = framed(comparison, _totals_title(runs, counts), sentence, source, compact)
     if caveat:
@@ -142,6 +134,15 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
         for middle, count in lanes.items() if grid.has_text else ():
             panel.label(count or 0, middle, "?" if count is None else f"{count:,}")
     return chart
+
+
+def _totals_sentence(counts: dict[str, int | None]) -> str:
+    """Return how many tasks each worker received in one run."""
+    clauses = [
+        f"{name} received {'an unknown number of tasks' if count is None else plural(count, 'task')}"
+        for name, count in counts.items()
+    ]
+    return f"{listed(clauses) or 'There were no workers'}."
 
 
 def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:
@@ -232,13 +233,13 @@ def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str
         return loads_findings.finding(runs[0], series[0])
     peaks = [(_peak(course), run.name) for run, course in zip(runs, series, strict=True) if _peak(course)]
     if not peaks:
-        return "No worker was holding a task whenever RabbitMQ reported"
+        return loads_findings.NOTHING_HELD
     low, low_name = min(peaks, key=lambda pair: pair[0])
     high, high_name = max(peaks, key=lambda pair: pair[0])
     if low == high:
-        return f"RabbitMQ never reported more than {plural(high, 'unacknowledged task')} at any worker"
+        return f"RabbitMQ never reported more than {plural(high, 'unacknowledged task')} per worker"
     return (
-        f"RabbitMQ reported up to {high:,} tasks at one worker with {quoted(high_name)},"
+        f"RabbitMQ reported up to {high:,} tasks per worker with {quoted(high_name)},"
         f" but at most {low:,} with {quoted(low_name)}"
     )
 
@@ -249,14 +250,16 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
     candidates = [(run, numbers) for run, numbers in zip(runs, known, strict=True) if any(numbers)]
     if not candidates:
         return "RabbitMQ reported no deliveries"
+    if all(sum(numbers) == 1 for _, numbers in candidates):
+        return "Only 1 task was delivered" + (" with each strategy" if len(candidates) > 1 else "")
     if all(len(numbers) == 1 for _, numbers in candidates):
-        return f"A single worker got {value_range([numbers[0] for _, numbers in candidates])} of the tasks"
+        return f"A single worker received {value_range([numbers[0] for _, numbers in candidates])} tasks"
     run, numbers = max(candidates, key=lambda pair: _spread(pair[1]))
     if _spread(numbers) <= EVEN_SPREAD or max(numbers) - min(numbers) <= 1:
         return "The tasks were spread about evenly" + (" with every strategy" if len(runs) > 1 else "")
     if max(numbers) == sum(numbers):
-        return f"With {quoted(run.name)}, one worker got all {plural(max(numbers), 'task')}"
-    return f"With {quoted(run.name)}, workers got {value_range(numbers)} tasks each"
+        return f"With {quoted(run.name)}, one worker received all {plural(max(numbers), 'task')}"
+    return f"With {quoted(run.name)}, workers received {value_range(numbers)} tasks each"
 
 
 def _note_incomplete(chart: Chart, comparison: Comparison) -> None:
@@ -278,23 +281,23 @@ def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> 
     if not any(run.loads.samples for run in runs):
         return "The management API wasn't sampled, so this shows totals instead of the load over time."
     if any(run.loads.problem for run in runs):
-        return "The management API stopped answering, so this shows totals instead of the load over time."
+        return "The management API stopped responding, so this shows totals instead of the load over time."
     if any(course.slow_statistics for course in series):
-        return "This broker's statistics refresh only every 5 s, too slowly for these runs. Showing totals."
+        return "This broker refreshes its statistics only every 5 s, so this shows totals instead."
     longest = max(course.duration for course in series)
     if longest >= loads_findings.MIN_RUN:
-        return "The management API reported too little about the workers, so this shows totals."
+        return "The management API had too little data on the workers, so this shows totals."
     return "The runs were too short for the API's one-second statistics, so this shows totals."
 
 
 def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return why some of the curves show little; "" if the API could follow every run."""
     if any(run.ledger.downtime() for run in runs):
-        return "The API has no numbers for the time when the broker was down."
+        return "The API has no data for the period when the broker was down."
     if any(run.loads.problem for run in runs):
-        return "The management API stopped answering before the end."
+        return "The management API stopped responding before the runs ended."
     if any(course.slow_statistics for course in series):
-        return "This broker's statistics refresh only every 5 s, so they miss a lot."
+        return "This broker refreshes its statistics only every 5 s, so they miss short peaks."
     shortest = min(run.ledger.makespan() or course.duration for run, course in zip(runs, series, strict=True))
     if shortest < MIN_RUN:
         return f"A run of {time_text(shortest)} is too short for the API's one-second statistics."

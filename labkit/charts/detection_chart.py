@@ -25,25 +25,33 @@ def detection(detections: Sequence[Detection]) -> Chart:
     UsageError for anything but a list of detections.
     """
     given = list(detections)
-    if not given or not all(isinstance(one, Detection) for one in given):
-        raise checks.refused("detections", detections, "Give a list of labkit.alerts.Detection.")
-    last = max(given, key=lambda one: one.silent)
+    if not given or not all(isinstance(timing, Detection) for timing in given):
+        raise checks.refused("detections", detections, "Use a list of labkit.alerts.Detection objects.")
+    last = max(given, key=lambda timing: timing.alert_delay)
     text = " ".join(
-        f"{one.failure[:1].upper()}{one.failure[1:]}: it showed up in the metrics after {seconds(one.unseen)},"
-        f" and {one.alert} fired after {seconds(one.silent)}."
-        for one in given
+        f"With {timing.failure}, the metrics showed the problem after {seconds(timing.metric_delay)},"
+        f" and {timing.alert} fired after {seconds(timing.alert_delay)}."
+        for timing in given
     )
-    title = f"The slowest alert took {seconds(last.silent)} to fire: {last.failure}"
+    title = f"The slowest alert, for {last.failure}, took {seconds(last.alert_delay)} to fire"
     if len(given) == 1:
-        title = f"The alert took {seconds(last.silent)} to fire: {last.failure}"
+        title = f"The alert for {last.failure} took {seconds(last.alert_delay)} to fire"
     chart = Chart(title, text)
     (panel,) = chart.panels()
-    panel.rows([one.failure for one in given], last.silent, width=WIDEST_NAME)
-    for row, one in enumerate(given):
-        panel.barh(row, one.unseen, 0.67, **NOT_VISIBLE.patch_style())
-        panel.barh(row, one.silent - one.unseen, 0.67, one.unseen, **VISIBLE.patch_style())
-        panel.plot([one.silent], [row], "D", color=VERMILLION, markersize=11, clip_on=False, zorder=3)
-        panel.write(one.silent, row, f"{seconds(one.silent)} {one.alert}", right=ALERT_MARK, weight="bold")
+    panel.rows([timing.failure for timing in given], last.alert_delay, width=WIDEST_NAME)
+    for row, timing in enumerate(given):
+        panel.barh(row, timing.metric_delay, 0.67, **NOT_VISIBLE.patch_style())
+        panel.barh(
+            row, timing.alert_delay - timing.metric_delay, 0.67, timing.metric_delay, **VISIBLE.patch_style()
+        )
+        panel.plot([timing.alert_delay], [row], "D", color=VERMILLION, markersize=11, clip_on=False, zorder=3)
+        panel.write(
+            timing.alert_delay,
+            row,
+            f"{seconds(timing.alert_delay)} {timing.alert}",
+            right=ALERT_MARK,
+            weight="bold",
+        )
     panel.xaxis.set_major_locator(MaxNLocator(nbins=5, integer=True))
     panel.spines["bottom"].set_visible(True)
     panel.grid(axis="x", color=FAINT)

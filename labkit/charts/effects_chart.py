@@ -18,23 +18,23 @@ ROW_HEIGHT = 0.5  # inches
 MOST_JOBS = 30
 
 
-def effects(found: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Chart:
+def effects(counts: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Chart:
     """Draw a row for each kind of effect and a column for each job, with how often the effect exists.
 
-    ``found`` has for each kind, in the singular ("email"), how often it exists by job. ``jobs`` are all jobs, at most
+    ``counts`` has for each kind, in the singular ("email"), how often it exists by job. ``jobs`` are all jobs, at most
     30. UsageError for none, or too many.
     """
     jobs = [str(job) for job in jobs]
-    if not found or not 0 < len(jobs) <= MOST_JOBS:
-        raise checks.refused("jobs", jobs, f"Give it some effects, and 1 to {MOST_JOBS} jobs.")
-    counts = {kind: [by_job.get(job, 0) for job in jobs] for kind, by_job in found.items()}
-    chart = Chart(_title(counts), _sentence(counts, jobs))
+    if not counts or not 0 < len(jobs) <= MOST_JOBS:
+        raise checks.refused("jobs", jobs, f"Pass at least one kind of effect and 1 to {MOST_JOBS} jobs.")
+    rows = {kind: [by_job.get(job, 0) for job in jobs] for kind, by_job in counts.items()}
+    chart = Chart(_title(rows), _sentence(rows, jobs))
     (panel,) = chart.panels()
-    room = WIDTH - 0.5 - max(width_of(f"{kind}s", bold=True) for kind in counts)
+    room = WIDTH - 0.5 - max(width_of(f"{kind}s", bold=True) for kind in rows)
     heads = jobs if max(map(width_of, jobs)) < room / len(jobs) else [""] * len(jobs)
-    panel.cells([f"{kind}s" for kind in counts], heads, centred=True)
+    panel.cells([f"{kind}s" for kind in rows], heads, centred=True)
     used = set()
-    for row, each in enumerate(counts.values()):
+    for row, each in enumerate(rows.values()):
         for column, count in enumerate(each):
             style = (MISSING, ONCE)[count] if count < 2 else REPEATED
             used.add(style)
@@ -44,7 +44,7 @@ def effects(found: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Char
                 look: dict[str, Any] = {"ha": "center", "weight": "bold", "bbox": ground}
                 panel.write(column + 0.5, row, str(count), color=ink_on(style.colour), **look)
     chart.key([style for style in (ONCE, REPEATED, MISSING) if style in used])
-    return chart.arrange(ROW_HEIGHT * len(counts))
+    return chart.arrange(ROW_HEIGHT * len(rows))
 
 
 def _title(counts: Mapping[str, Sequence[int]]) -> str:

@@ -7,10 +7,10 @@ from collections import Counter
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style
 from labkit.charts.colours import BLUE, GREEN, GREY, ORANGE, PURPLE, SKY, ink_on
 from labkit.charts.text_metrics import width_of
-from labkit.ledger import Kind
+from labkit.ledger import Counts, Kind
 from labkit.results.failover import Failover, LeaderTerm
 from labkit.results.run import Run
-from labkit.words import plural, seconds
+from labkit.words import listed, plural, seconds
 
 INTERVAL = 0.1  # seconds that a bar counts
 NODE_COLOURS = (BLUE, ORANGE, SKY, PURPLE)
@@ -22,37 +22,53 @@ def failover(run: Run) -> Chart:
 
     UsageError for a run in which nothing was confirmed.
     """
-    found, counts = Failover.of(run), run.counts
-    order = ", then ".join(_labels(term)[0] for term in found.terms) or "not known"
-    lost = "nothing lost" if not counts.lost else f"{counts.lost} lost"
-    title = f"{seconds(found.gap)} without a confirm, {lost}"
-    text = (
-        f"The leader was {order}. For {seconds(found.gap)} no message was confirmed. Of"
-        f" {plural(counts.published, 'message')} {counts.done} were done, {counts.lost} lost, {counts.done_twice} done"
-        " twice."
-    )
+    found = Failover.of(run)
     confirmed = [event.time for event in run.ledger.events({Kind.CONFIRMED})]
     done = [event.time for event in run.ledger.events({Kind.FINISHED})]
     zero = confirmed[0]
     end = max(*confirmed, *done) - zero + INTERVAL
-    chart = Chart(title, text)
+    chart = Chart(_title(found, run.counts), _sentence(found, run.counts))
     panels = chart.panels(3, height_ratios=HEIGHTS)
     for panel in panels:
         panel.set(xlim=(0, end), ylim=(1, 0))
         panel.axvspan(found.began - zero, found.ended - zero, **BROKER_DOWN)
-        panel.set_xticks([]) if panel is not panels[-1] else panel.foot("seconds")
+        panel.set_xticks([]) if panel is not panels[-1] else panel.foot("Seconds since the first confirm")
     for panel, times, colour in zip(panels[1:], (confirmed, done), (GREY, GREEN), strict=True):
         bars = Counter(int((at - zero) / INTERVAL) for at in times)
         panel.set_ylim(0, max(bars.values(), default=1) * 1.05)
         places = [(at + 0.5) * INTERVAL for at in bars]
         panel.bar(places, list(bars.values()), width=INTERVAL * 0.85, **Style("", colour).patch_style())
-    for panel, name in zip(panels, ("leads", "confirmed", "done"), strict=True):
+    for panel, name in zip(panels, ("Leader", "Confirmed", "Done"), strict=True):
         panel.name_rows([sum(panel.get_ylim()) / 2], [name])
     middle = (found.began + found.ended) / 2 - zero
     panels[0].write(middle, 0, seconds(found.gap), up=0.15, ha="center", weight="bold")
     chart.arrange(sum(HEIGHTS))
     _draw_leaders(panels[0], found, zero, end)
     return chart
+
+
+def _title(failover: Failover, counts: Counts) -> str:
+    losses = "but nothing was lost"
+    if counts.lost:
+        losses = f"and {plural(counts.lost, 'message was', 'messages were')} lost"
+    return f"Confirms stopped for {seconds(failover.gap)}, {losses}"
+
+
+def _sentence(failover: Failover, counts: Counts) -> str:
+    leaders = ", then ".join(_labels(term)[0] for term in failover.terms)
+    outcomes = [
+        f"{plural(count, 'was', 'were') if count else 'none were'} {outcome}"
+        for count, outcome in (
+            (counts.done, "processed"),
+            (counts.lost, "lost"),
+            (counts.done_twice, "processed twice"),
+        )
+    ]
+    return (
+        f"The leader {f'was {leaders}' if leaders else 'is unknown'}."
+        f" No message was confirmed for {seconds(failover.gap)}."
+        f" Of {plural(counts.published, 'message')}, {listed(outcomes)}."
+    )
 
 
 def _draw_leaders(panel: Panel, found: Failover, zero: float, end: float) -> None:

@@ -22,7 +22,7 @@ def limits(counts: Mapping[tuple[str, str], int | None]) -> Chart:
     nothing.
     """
     if not counts:
-        raise checks.refused("counts", counts, "Give it what limits.matrix(lab) returned.")
+        raise checks.refused("counts", counts, "Pass the result of limits.matrix(lab).")
     ways, versions = (list(dict.fromkeys(cell[part] for cell in counts)) for part in (0, 1))
     chart = Chart(_title(counts, versions), _sentence(counts))
     (panel,) = chart.panels()
@@ -64,5 +64,5 @@ def _sentence(counts: Mapping[tuple[str, str], int | None]) -> str:
         fate = (
             f"left the queue after {plural(count, 'delivery', 'deliveries')}" if count else "kept coming back"
         )
-        sentences.append(f"With {way} on {version}, the message {fate}.")
+        sentences.append(f"With {way} on RabbitMQ {version}, the message {fate}.")
     return " ".join(sentences)

@@ -14,9 +14,7 @@ from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 
 MAX_LANES = 20  # workers in a run whose load is drawn over time
-TOO_MANY_WORKERS = (
-    f"Load over time is drawn for up to {MAX_LANES} workers, so this chart shows only their totals."
-)
+TOO_MANY_WORKERS = f"There are more than {MAX_LANES} workers, so this chart shows only their totals."
 NOT_SAMPLED = (
     "The management API was not sampled in this run. Start workers with lab.workers(…) or"
     " lab.program(…, consumers=QUEUE), or open lab.tap(loads=True) for programs that you start yourself."
@@ -37,7 +35,7 @@ def loads(runs: Any, *, compact: bool = False) -> Chart:
         return comparison_loads(runs, compact=compact)
     given = chart_inputs(runs)
     if not any(run.loads.final for run in given):
-        return empty_chart("There are no loads to show", _why_empty(given))
+        return empty_chart("There is no load data to show", _why_empty(given))
     series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
     caveat = _caveat(given, series)
     min_height = None
@@ -59,7 +57,8 @@ def _why_empty(runs: list[ChartInput]) -> str:
     problem = runs[0].loads.problem
     if not problem and not any(run.loads.samples for run in runs):
         return NOT_SAMPLED
-    return f"The broker gave no counts for any worker: {problem or 'No worker was connected when it was sampled.'}"
+    reason = problem or "No worker was connected while the lab was sampling."
+    return f"The broker reported no counts for any worker. {reason}"
 
 
 def _titled_chart(runs: list[ChartInput], series: list[LoadSeries], compact: bool) -> Chart:

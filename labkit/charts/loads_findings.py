@@ -13,6 +13,8 @@ MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be wort
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
 MIN_RUN_IF_SLOW = 30.0  # seconds that it needs with RabbitMQ's default of a refresh every 5 s
 MAX_NAMED = 3  # workers or runs that a title names
+QUEUE = "the queue"
+NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
 
 
 def is_drawable(series: LoadSeries) -> bool:
@@ -29,10 +31,10 @@ def caveat(run: ChartInput, series: LoadSeries) -> str:
     if not run.loads.samples:
         return ""
     if run.loads.problem:
-        return f"The management API stopped answering before the run ended. {run.loads.problem}"
+        return f"The management API stopped responding before the run ended. {run.loads.problem}"
     if series.slow_statistics and series.duration < MIN_RUN_IF_SLOW:
         return (
-            "This broker's statistics are too slow for this run: they refresh about every 5 s."
+            "This broker refreshes its statistics only about every 5 s, which is too slow for this run."
             f" Make the run last at least {MIN_RUN_IF_SLOW:.0f} s."
         )
     if series.duration < MIN_RUN:
@@ -41,8 +43,8 @@ def caveat(run: ChartInput, series: LoadSeries) -> str:
         return f"This run was too short to show load over time. Make it last at least {MIN_RUN:.0f} s."
     if _known_seconds(series) < series.duration / 4:
         return (
-            "This broker's statistics were too slow for this run: most of the time it reported nothing about"
-            " the workers. Use longer tasks, or check collect_statistics_interval on the broker."
+            "This broker's statistics were too slow: it had no data on the workers for most of"
+            " the run. Use longer tasks, or check collect_statistics_interval on the broker."
         )
     return ""
 
@@ -60,18 +62,25 @@ def finding(run: ChartInput, series: LoadSeries) -> str:
 
 def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return a title that compares how many tasks a single worker held in each run."""
-    peaks = {
-        f"{_peak(course):,} ({name})": _peak(course)
+    peaks = [
+        (_peak(course), name)
         for name, course in zip(run_names(runs), series, strict=True)
         if _peak(course) or is_drawable(course)
-    }
-    if len(runs) <= MAX_NAMED:
-        return f"Peak load per worker: {' vs. '.join(peaks)}"
-    lowest = min(peaks, key=peaks.__getitem__)
-    highest = max(peaks, key=peaks.__getitem__)
-    if peaks[lowest] == peaks[highest]:
-        return f"No worker held more than {plural(peaks[highest], 'task')} at a time"
-    return f"Peak load per worker ranged from {lowest} to {highest}"
+    ]
+    low, low_name = min(peaks, key=lambda peak: peak[0])
+    high, high_name = max(peaks, key=lambda peak: peak[0])
+    if not high:
+        return NOTHING_HELD
+    if low == high and len(peaks) == len(runs):
+        where = "either run" if len(runs) == 2 else "any run"
+        return f"No worker held more than {plural(high, 'task')} at a time in {where}"
+    if len(peaks) > MAX_NAMED:
+        if low == high:
+            return f"No worker held more than {plural(high, 'task')} at a time"
+        return (
+            f"The peak load per worker ranged from {low:,} with “{low_name}” to {high:,} with “{high_name}”"
+        )
+    return f"The peak load per worker was {listed([f'{peak:,} with “{name}”' for peak, name in peaks])}"
 
 
 def heading(name: str, series: LoadSeries) -> str:
@@ -85,19 +94,26 @@ def heading(name: str, series: LoadSeries) -> str:
 
 def description(run: ChartInput, series: LoadSeries) -> str:
     """Return every curve in words, for readers who cannot see the picture."""
-    workers = [f"{called(name)}, {_in_words(series.workers[name])}" for name in run.in_order(series.workers)]
-    return (
-        f"Ready in the queue: {_in_words(series.ready)}. Unacknowledged: {'; '.join(workers) or 'no data'}."
-    )
+    sentences = [_in_words(series.ready, QUEUE, "ready message")]
+    for name in run.in_order(series.workers):
+        sentences.append(_in_words(series.workers[name], called(name), "unacknowledged message"))
+    if not series.workers:
+        sentences.append("There is no data for any worker.")
+    return " ".join(sentences)
 
 
-def _in_words(curve: Curve) -> str:
+def _in_words(curve: Curve, holder: str, noun: str) -> str:
     if not curve.steps:
-        return "no data"
+        return f"There is no data for {holder}."
     if not curve.peak:
-        return "none reported"
+        return f"No {noun}s were reported for {holder}."
     peak = next(step for step in curve.steps if step.value == curve.peak)
-    return f"up to {peak.value:,} (at {seconds(peak.start)}), {curve.steps[-1].value:,} in the last report"
+    subject = "The queue" if holder == QUEUE else holder
+    last = f"{curve.steps[-1].value:,}" if curve.steps[-1].value else "none"
+    return (
+        f"{subject} peaked at {plural(peak.value, noun)} after {seconds(peak.start)}"
+        f" and had {last} in the last report."
+    )
 
 
 def _peak(series: LoadSeries) -> int:
@@ -157,17 +173,17 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
         if difference > widest and held[busiest] >= 2 * held[idlest]:
             widest = difference
             least = f"{held[idlest]:,}" if held[idlest] else "none"
-            title = f"{called(busiest)} held {held[busiest]:,} tasks while {called(idlest)} had {least}"
+            title = f"{called(busiest)} held {held[busiest]:,} tasks while {called(idlest)} held {least}"
     totals = {load.delivered for load in run.loads.final.values()}
     if title and len(totals) == 1:
-        return f"Equal counts, but {title}"
+        return f"The totals were equal, but {title}"
     return title
 
 
 def _even_load(series: LoadSeries) -> str:
     peak = _peak(series)
     if not peak:
-        return "No worker was holding a task whenever RabbitMQ reported"
+        return NOTHING_HELD
     if len(series.workers) == 1:
         return f"{called(next(iter(series.workers)))} held up to {plural(peak, 'task')} at a time"
     return f"No worker held more than {plural(peak, 'task')} at a time"

@@ -123,7 +123,7 @@ def _source(series: Sequence[LoadSeries], scale: _Scale) -> str:
     lag = "5–10 s" if any(course.slow_statistics for course in series) else "1–2 s"
     text = f"Time since the first task. Source: RabbitMQ's management API, which lags by {lag}."
     if not all(course.ready_from_api for course in series):
-        text += " Ready was read over AMQP."
+        text += " The ready count was read over AMQP."
     if scale.ready_top != scale.worker_top:
         text += " The queue has its own scale."
     return text

@@ -8,6 +8,7 @@ from labkit.loads import Load, Reconciliation, total
 from labkit.words import called, listed, plural, some
 
 MOST_NAMED = 4  # workers that a sentence names one by one
+MAX_IN_TITLE = 3  # workers that a title names one by one
 
 
 def loads_of(run: ChartInput) -> list[Load]:
@@ -33,57 +34,75 @@ def _unknown(run: ChartInput) -> list[str]:
 
 
 def title(run: ChartInput) -> str:
-    """Return how many tasks each worker got."""
+    """Return how many tasks each worker received."""
     if unknown := _unknown(run):
         return f"RabbitMQ reported no totals for {some(unknown, MOST_NAMED)}"
     rows = loads_of(run)
     if not rows:
-        return "no counts"
+        return "RabbitMQ reported no totals"
     counts = [load.delivered for load in rows]
-    redelivered = any(load.redelivered for load in rows)
-    noun = ("delivery", "deliveries") if redelivered else ("task", None)
-    workers = plural(len(rows), "worker")
-    if not any(counts):
-        return f"{workers}, nothing delivered"
-    if len(rows) == 1:
-        return f"1 worker, {plural(counts[0], *noun)}"
-    if min(counts) == max(counts):
-        return f"{workers}, {plural(counts[0], *noun)} each"
-    if len(rows) <= 3:
-        names = [called(load.worker) for load in rows]
-        names[1:] = [f"{name} got" if name[-1].isdigit() else name for name in names[1:]]  # not "worker-2 3"
-        first = plural(counts[0], *noun) if counts[0] else f"no {noun[0]}"
-        others = [
-            f"{name} {count:,}" if count else f"{name} none"
-            for name, count in zip(names, counts, strict=True)
-        ]
-        return ", ".join([f"{names[0]} got {first}", *others[1:]])
+    noun = ("delivery", "deliveries") if any(load.redelivered for load in rows) else ("task", "tasks")
     busy = [load for load in rows if load.delivered]
+    if not busy:
+        return f"Nothing was delivered to {called(rows[0].worker) if len(rows) == 1 else 'any worker'}"
+    if len(rows) == 1:
+        return f"{called(rows[0].worker)} received {plural(counts[0], *noun)}"
+    if min(counts) == max(counts):
+        return f"{len(rows):,} workers received {plural(counts[0], *noun)} each"
     if len(busy) == 1:
-        return f"{called(busy[0].worker)} got all {plural(busy[0].delivered, *noun)}, the others none"
-    return f"{workers}, {min(counts):,} to {max(counts):,} {noun[1] or 'tasks'} each"
+        share = f"the only {noun[0]}" if max(counts) == 1 else f"all {plural(max(counts), *noun)}"
+        idle = [called(load.worker) for load in rows if not load.delivered]
+        others = listed(idle) if len(idle) < MAX_IN_TITLE else "the others"
+        return f"{called(busy[0].worker)} received {share}, while {others} received none"
+    if len(rows) <= MAX_IN_TITLE:
+        first, *rest = [*busy, *(load for load in rows if not load.delivered)]
+        clauses = [f"{called(first.worker)} received {plural(first.delivered, *noun)}"]
+        clauses += [f"{called(load.worker)} received {_or_none(load.delivered)}" for load in rest]
+        return listed(clauses)
+    return f"{len(rows):,} workers received {min(counts):,} to {max(counts):,} {noun[1]} each"
+
+
+def _or_none(count: int) -> str:
+    return f"{count:,}" if count else "none"
 
 
 def sentence(run: ChartInput) -> str:
     """Return what was delivered to whom, what is unacknowledged, and whether the ledger agrees."""
     rows = [load for load in loads_of(run) if not is_unknown(run, load)]
     if not rows:
-        return f"The broker gave no counts. {run.loads.problem}".rstrip()
-    names, counts = [called(load.worker) for load in rows], [load.delivered for load in rows]
-    if len(rows) > MOST_NAMED or (len(rows) > 1 and len(set(counts)) == 1):
-        whom = listed(names) if len(rows) <= MOST_NAMED else f"{len(rows)} workers"
-        text = f"The broker delivered {value_range(counts)} to each of {whom}"
-    else:
-        text = f"The broker delivered {listed([f'{load.delivered:,} to {called(load.worker)}' for load in rows])}"
+        return f"The broker reported no counts. {run.loads.problem}".rstrip()
+    sentences = [f"The broker delivered {_deliveries(rows)}."]
     if held := [load for load in rows if load.unacknowledged]:
-        parts = [f"{called(load.worker)} holds {load.unacknowledged:,}" for load in held]
-        text += f"; {some(parts, MOST_NAMED)} unacknowledged"
+        first, *rest = held
+        clauses = [
+            f"{called(first.worker)} still held {plural(first.unacknowledged, 'unacknowledged message')}"
+        ]
+        clauses += [f"{called(load.worker)} held {load.unacknowledged:,}" for load in rest[: MOST_NAMED - 1]]
+        if others := rest[MOST_NAMED - 1 :]:
+            clauses.append(f"{plural(len(others), 'other worker')} held {total(others).unacknowledged:,}")
+        sentences.append(f"At the end, {listed(clauses)}.")
     if gone := [called(load.worker) for load in rows if is_gone(run, load)]:
-        text += f"; gone before the end: {some(gone, MOST_NAMED)}"
+        sentences.append(f"{some(gone, MOST_NAMED)} disconnected before the run ended.")
     if unknown := _unknown(run):
-        text += f"; no data for {some(unknown, MOST_NAMED)}"
-    found = _reconciliation(run)
-    return f"{text}. {found.sentence}" if found else f"{text}."
+        sentences.append(f"There are no totals for {some(unknown, MOST_NAMED)}.")
+    if reconciliation := _reconciliation(run):
+        sentences.append(reconciliation.sentence)
+    return " ".join(sentences)
+
+
+def _deliveries(rows: list[Load]) -> str:
+    """Return a phrase such as "5 messages to Ada and 3 to Ben"."""
+    counts = [load.delivered for load in rows]
+    names = [called(load.worker) for load in rows]
+    if not any(counts):
+        return "no messages"
+    if len(rows) > MOST_NAMED:
+        amount = plural(counts[0], "message") if len(set(counts)) == 1 else f"{value_range(counts)} messages"
+        return f"{amount} to each of {len(rows):,} workers"
+    if len(rows) > 1 and len(set(counts)) == 1:
+        return f"{plural(counts[0], 'message')} each to {listed(names)}"
+    amounts = [plural(counts[0], "message") if counts[0] else "no messages", *map(_or_none, counts[1:])]
+    return listed([f"{amount} to {name}" for amount, name in zip(amounts, names, strict=True)])
 
 
 def _reconciliation(run: ChartInput) -> Reconciliation | None:
@@ -97,5 +116,5 @@ def counted_by(run: ChartInput) -> str:
     """Return what the bars count, and whether the ledger agrees."""
     found = _reconciliation(run)
     if found is None:
-        return "messages, as the broker counted"
-    return f"counted by the broker; the ledger {'agrees' if found.agrees else 'differs'}"
+        return "Messages, as counted by the broker"
+    return f"Broker counts {'match' if found.agrees else 'differ from'} the lab's record"

@@ -74,7 +74,7 @@ def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
     title = "; ".join(with_names(runs, titles)) if len(set(titles)) > 1 else f"{listed(names)}: {titles[0]}"
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2:
         return title, names
-    return f"The loads of {len(runs)} runs, on one scale", with_names(runs, titles)
+    return f"Deliveries per worker in {len(runs)} runs, on the same scale", with_names(runs, titles)
 
 
 def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> None:

@@ -42,81 +42,83 @@ class Planned(Protocol):
     def by_hour(self, setting: Any) -> dict[int, float]: ...
 
 
-def plan(made: Planned) -> Chart:
+def plan(result: Planned) -> Chart:
     """Draw how long tasks wait with each setting of a plan; the title is the decision.
 
     Below it are the hours with the best setting, of a week if the workload has dates.
     """
-    several, hours = len(made.numbers) > 1, made.by_hour(made.best)
-    heights = [LINES_HEIGHT if several else ROW_HEIGHT * len(made.prefetches)]
-    heights += [HOURS_HEIGHT] if made.knows_waits and len(hours) > 1 and any(hours.values()) else []
-    chart = Chart(made.title.replace("`", "'"), made.text)
+    several, hours = len(result.numbers) > 1, result.by_hour(result.best)
+    heights = [LINES_HEIGHT if several else ROW_HEIGHT * len(result.prefetches)]
+    heights += [HOURS_HEIGHT] if result.knows_waits and len(hours) > 1 and any(hours.values()) else []
+    chart = Chart(result.title.replace("`", "'"), result.text)
     panels = chart.panels(len(heights), height_ratios=heights)
-    (_draw_lines if several else _draw_bars)(panels[0], made)
-    if not made.knows_waits:
+    (_draw_lines if several else _draw_bars)(panels[0], result)
+    if not result.knows_waits:
         panels[0].head("Delay added to the times in the file (95th percentile)", WIDTH - 1)
-    elif made.by_burst and not made.target:
-        panels[0].head("Total time" if made.is_batch else "How long a burst takes")
+    elif result.by_burst and not result.target:
+        panels[0].head("Total time" if result.is_batch else "How long a burst takes")
     else:
-        panels[0].head("95% wait no longer than")
+        panels[0].head("Wait time (95th percentile)")
     for panel in panels[1:]:
-        _draw_hours(panel, made, hours)
+        _draw_hours(panel, result, hours)
     return chart.arrange(sum(heights))
 
 
-def _draw_bars(panel: Panel, made: Planned) -> None:
+def _draw_bars(panel: Panel, result: Planned) -> None:
     """Draw a bar for each prefetch, for a plan with one number of workers."""
-    panel.rows([prefetch_limit(one.prefetch) for one in made.settings], max(map(made.cost, made.settings)))
-    for row, one in enumerate(made.settings):
-        cost = made.cost(one)
-        best = one is made.best and made.knows_waits
+    panel.rows(
+        [prefetch_limit(one.prefetch) for one in result.settings], max(map(result.cost, result.settings))
+    )
+    for row, one in enumerate(result.settings):
+        cost = result.cost(one)
+        best = one is result.best and result.knows_waits
         panel.barh(row, cost, 0.7, **Style("", BLUE if best else SKY).patch_style())
         panel.label(cost, row, duration(cost), weight="bold" if best else "normal")
 
 
-def _draw_lines(panel: Panel, made: Planned) -> None:
+def _draw_lines(panel: Panel, result: Planned) -> None:
     """Draw a line for each prefetch, for a plan with several numbers of workers."""
-    first, last = made.numbers[0], made.numbers[-1]
+    first, last = result.numbers[0], result.numbers[-1]
     margin = 0.04 * (last - first)
     lines: dict[tuple[float, ...], list[int | None]] = {}  # prefetches with equal results share a line
-    for prefetch in made.prefetches:
-        waits = tuple(round(made.cost(made.setting(number, prefetch)), 3) for number in made.numbers)
+    for prefetch in result.prefetches:
+        waits = tuple(round(result.cost(result.setting(number, prefetch)), 3) for number in result.numbers)
         lines.setdefault(waits, []).append(prefetch)
     top = max(map(max, lines)) or 1.0
     label_heights: list[float] = []
     for colour, (waits, prefetches) in zip(LINE_COLOURS * len(lines), lines.items(), strict=False):
-        panel.plot(made.numbers, waits, color=colour, linewidth=3, marker="o", markersize=8, clip_on=False)
+        panel.plot(result.numbers, waits, color=colour, linewidth=3, marker="o", markersize=8, clip_on=False)
         at = waits[-1]
         while any(abs(at - other) < top * 0.11 for other in label_heights):
             at += top * 0.115
         label_heights.append(at)
         panel.write(last, at, _prefetches(prefetches), 0.15, color=colour, weight="bold")
     marks = {top: duration(top)} if any(map(max, lines)) else {}
-    if made.target and made.knows_waits:
-        panel.axhline(made.target.seconds, color=INK, linestyle="--", linewidth=1.6)
-        marks = {mark: text for mark, text in marks.items() if abs(mark - made.target.seconds) > top * 0.1}
-        marks[made.target.seconds] = duration(made.target.seconds)
+    if result.target and result.knows_waits:
+        panel.axhline(result.target.seconds, color=INK, linestyle="--", linewidth=1.6)
+        marks = {mark: text for mark, text in marks.items() if abs(mark - result.target.seconds) > top * 0.1}
+        marks[result.target.seconds] = duration(result.target.seconds)
     panel.set(xlim=(first - margin / 2, last + margin / 2), ylim=(0, max(top, *marks, 0) * 1.08))
     panel.name_rows(list(marks), list(marks.values()))
-    labelled = [made.best.workers]
-    for number in made.numbers:
+    labelled = [result.best.workers]
+    for number in result.numbers:
         if min(abs(number - other) for other in labelled) > margin:
             labelled.append(number)
     panel.set_xticks(labelled, [f"{number:,}" for number in labelled])
-    panel.foot("workers")
+    panel.foot("Number of workers")
 
 
 def _prefetches(prefetches: list[int | None]) -> str:
-    """Return several prefetches in a few words: "prefetch 10, none"."""
+    """Return several prefetches in a few words: "prefetch 10, no limit"."""
     numbers = [str(one) for one in prefetches if one is not None]
     if not numbers:
         return prefetch_limit(None)
-    return f"prefetch {', '.join(numbers + ['none'] * (None in prefetches))}"
+    return f"prefetch {', '.join(numbers + ['no limit'] * (None in prefetches))}"
 
 
-def _draw_hours(panel: Panel, made: Planned, waits: Mapping[int, float]) -> None:
+def _draw_hours(panel: Panel, result: Planned, waits: Mapping[int, float]) -> None:
     """Draw how long tasks wait in each hour with the best setting."""
-    has_dates = made.workload.began is not None
+    has_dates = result.workload.began is not None
     week = has_dates and max(waits) - min(waits) >= 24
     first, last = (0, WEEK) if week else (min(waits), max(waits) + 1)
     top = max(waits.values())
@@ -128,6 +130,6 @@ def _draw_hours(panel: Panel, made: Planned, waits: Mapping[int, float]) -> None
     else:
         ticks = list(range(first, last + 1, max(1, (last - first) // 12)))
         panel.set_xticks(ticks, [f"{tick % 24}:00" if has_dates else f"{tick} h" for tick in ticks])
-    period = "The week" if week else "Hour by hour"
-    workers = plural(made.best.workers, "worker")
-    panel.head(f"{period} with {workers}: 95% wait up to {duration(top)} in the worst hour", WIDTH - 1)
+    hour = "the worst hour of the week" if week else "the worst hour"
+    workers = plural(result.best.workers, "worker")
+    panel.head(f"With {workers}, the p95 wait is {duration(top)} in {hour}", WIDTH - 1)

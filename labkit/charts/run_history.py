@@ -87,7 +87,7 @@ class RunHistory:
         self._stopped = [(name, at) for at, name, one in ended if one.kind is Kind.STOPPED]
         # When, and why; while the broker is down all connections break
         self.lost_connections = [
-            (name, at, one.reason or "for an unknown reason")
+            (name, at, one.reason or "reason unknown")
             for at, name, one in ended
             if one.kind is Kind.DISCONNECTED
             and not any(start - 1 < at < stop + 1 for start, stop in self.downtimes)
@@ -192,7 +192,7 @@ class RunHistory:
         ]
         found += [(at, f"{called(name)} stopped", "") for name, at in self.left]
         found += [
-            (at, f"{called(name)} lost the connection", f" ({why})")
+            (at, f"{called(name)} lost its connection", f" ({why})")
             for name, at, why in self.lost_connections
         ]
         return sorted(found)

@@ -15,7 +15,7 @@ from labkit.words import listed, plural
 KEPT = Style("kept", GREEN)
 LOST = Style("lost", VERMILLION, "//")
 QUEUE_GONE = Style("queue lost, with all its messages", STONE, "xx")
-REFUSED = Style("this RabbitMQ refuses this kind of queue", PALE, "..")
+REFUSED = Style("this broker doesn't allow this kind of queue", PALE, "..")
 
 
 def survival(
@@ -41,11 +41,13 @@ def survival(
         )
     if not isinstance(matrix, SurvivalMatrix):
         raise UsageError(
-            f"A survival chart cannot be drawn of {type(matrix).__name__}.",
+            f"Expected the result of a survival experiment, got {type(matrix).__name__}.",
             do="Pass the result of survival.survivors(), Survival.restart() or Survival.kill().",
         )
     if not matrix:
-        return empty_chart("Nothing to compare yet", "No message was published before the broker went down.")
+        return empty_chart(
+            "There is nothing to compare yet", "No message was published before the broker went down."
+        )
     rows, columns = _headings(matrix)
     predicted = predicted or {}
     chart = Chart(_title(matrix), _sentence(matrix) + _predictions(matrix, predicted))
@@ -68,7 +70,7 @@ def survival(
         if (row, column) in predicted:
             right = predicted[row, column] == result.outcome
             look: dict[str, Any] = {} if right else {"color": ALARM, "weight": "bold"}
-            verdict = "✔ as you predicted" if right else f"✘ you: {predicted[row, column]}"
+            verdict = "✔ as you predicted" if right else f"✘ you said: {predicted[row, column]}"
             panel.write(left, middle + 0.27, verdict, **look)
     return chart
 
@@ -143,7 +145,7 @@ def _sentence(matrix: SurvivalMatrix) -> str:
             for column, result in results.items()
         ]
         if all(result.refused for result in results.values()):
-            sentences.append(f"{row.capitalize()}: refused by this RabbitMQ.")
+            sentences.append(f"{row.capitalize()}: this broker doesn't allow it.")
         elif all(result.kept is None for result in results.values()):
             sentences.append(f"{row.capitalize()}: the queue was gone, along with all its messages.")
         else:
@@ -155,4 +157,4 @@ def _predictions(matrix: SurvivalMatrix, predicted: Mapping[tuple[str, str], str
     """Return how many predictions were right, if there are any."""
     known = [cell for cell in predicted if cell in matrix]
     right = sum(predicted[cell] == matrix[cell].outcome for cell in known)
-    return f" {right} of {plural(len(known), 'prediction')} came true." if known else ""
+    return f" You got {right} of {plural(len(known), 'prediction')} right." if known else ""

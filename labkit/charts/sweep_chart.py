@@ -25,15 +25,15 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
     names = [_prefetch(result) for result in long]
     if not names or names != [_prefetch(result) for result in tiny]:
         raise UsageError(
-            "The two comparisons were not made with the same prefetches.",
-            do="Give both the same list, for example [Strategy(prefetch=1), Strategy()].",
+            "The two comparisons don't use the same prefetch counts.",
+            do="Run both with the same strategies, such as [Strategy(prefetch=1), Strategy()].",
         )
     best_long = _best(long, lambda one: one.makespan)
     best_tiny = _best(tiny, lambda one: -one.throughput)
     title = f"Long tasks are fastest with {_in_words(best_long, names)}"
     title += f"; tiny tasks are fastest with {_in_words(best_tiny, names)}"
     if best_long == best_tiny == names:
-        title = "The prefetch made no difference"
+        title = "The prefetch count made no difference"
     chart = Chart(title, _sentence(long, tiny))
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
@@ -52,7 +52,7 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
             if row == winner:
                 chosen = {"text": f"{label} (best)", "weight": "bold"}
             panel.label(value, row, **chosen)
-        panel.foot("One bar per prefetch")
+        panel.foot("One bar per prefetch count")
     if ideal:
         left.axvline(ideal, color=INK, linestyle="--", linewidth=1.6)
         left.foot(f"Dashed line: the ideal, {_time(ideal)}", WIDTH / 2 - 1.2)
@@ -77,7 +77,7 @@ def _best(results: Comparison, cost: Callable[[Result], float]) -> list[str]:
 
 def _in_words(names: Sequence[str], every: Sequence[str]) -> str:
     if len(names) == len(every):
-        return "any prefetch"
+        return "any prefetch count"
     numbers = [name for name in names if name != "no limit"]
     parts = [f"prefetch {listed(numbers, 'or')}"] if numbers else []
     return listed(parts + ["no limit"] * ("no limit" in names), "or")
@@ -87,7 +87,7 @@ def _sentence(long: Comparison, tiny: Comparison) -> str:
     times = listed([f"{_time(one.makespan)} with {_setting(one)}" for one in long])
     rates = listed([f"{one.throughput:,.0f} with {_setting(one)}" for one in tiny])
     ideal = f"; the ideal is {_time(long[0].bound)}" if long[0].bound else ""
-    return f"The long, uneven tasks took {times}{ideal}. Tiny tasks per second: {rates}."
+    return f"The long, uneven tasks took {times}{ideal}. The number of tiny tasks finished per second was {rates}."
 
 
 def _time(value: float) -> str:

@@ -350,7 +350,7 @@ class TimelineRows:
             if one.code:
                 texts = [one.code_and_reason, code, str(one.code)]
             elif one.what == "consumer":
-                texts = ["cancelled"]
+                texts = ["canceled"]
             else:
                 texts = [one.reason, one.reason.partition(" (")[0], "closed"]
             yield one.name, one.time, 0.08, texts, {**alarm, "zorder": 5}

@@ -38,7 +38,7 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
     if names := list(dict.fromkeys(name for name, *_ in history.lost_connections)):
         if len(names) > 1:
             return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
-        return _clauses(f"{called(names[0])} lost the connection", _repeats(history))
+        return _clauses(f"{called(names[0])} lost its connection", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
         if after := _redelivered(span for span in history.spans if span.delivered >= at):
@@ -121,15 +121,37 @@ def _title_without_trouble(history: RunHistory, brief: bool) -> str:
     records = [history.records[name] for name in history.workers]
     if not counts.done and all(record.evidence is Evidence.DELIVERIES for record in records):
         received = plural(sum(record.delivered for record in records), "task")
-        return f"{workers} received {received} with automatic acks, so the outcome is unknown"
-    verb = done_or_acknowledged(history.records.values()).replace("done", "processed")
-    tasks = plural(counts.done, "task") if counts.done else "no tasks"
-    headline = f"{workers} {verb} {tasks} in {seconds(history.end)}"
-    if brief:
-        headline = f"{tasks} in {seconds(history.end)}"
+        return f"{workers} received {received} with auto-ack, so the outcome is unknown"
+    headline = _work_done(history, brief)
     if failed := sum(span.how == "failed" for span in history.spans):
         return f"{headline}; {plural(failed, 'attempt')} failed"
     return _clauses(headline, elsewhere or _idle(history))
+
+
+def _work_done(history: RunHistory, brief: bool) -> str:
+    """Return how many tasks were done in what time, by the workers that received any."""
+    done = history.ledger.counts().done
+    verb = done_or_acknowledged(history.records.values()).replace("done", "processed")
+    time = seconds(history.end)
+    active = _active_workers(history)
+    if not done:
+        return f"No task was {verb} in {time}"
+    if brief:
+        return f"{plural(done, 'task')} took {time}"
+    if done < len(active):
+        return f"{_tasks_were(done)} {verb} in {time}"
+    if len(active) == len(history.workers):
+        who = plural(len(active), "worker")
+    elif len(active) == 1:
+        who = called(active[0])
+    else:
+        who = f"{len(active):,} of {len(history.workers):,} workers"
+    return f"{who} {verb} {plural(done, 'task')} in {time}"
+
+
+def _active_workers(history: RunHistory) -> list[str]:
+    """Return the workers that received at least one task."""
+    return [name for name in history.workers if history.records[name].delivered]
 
 
 def _redelivered(spans: Iterable[Span]) -> str:
@@ -141,7 +163,7 @@ def _redelivered(spans: Iterable[Span]) -> str:
     if times.total() == len(times):
         return clause
     often = "twice" if times.total() == 2 else f"{times.total():,} times"
-    return f"{clause} {often}" if len(times) == 1 else f"{clause}, {often} in all"
+    return f"{clause} {often}" if len(times) == 1 else f"{clause}, {often} in total"
 
 
 def _repeats(history: RunHistory) -> str:
@@ -196,7 +218,7 @@ def _elsewhere(history: RunHistory) -> str:
 
 
 def _nothing_lost(history: RunHistory) -> str:
-    return f"no task {'is known to be' if history.any_foreign else 'was'} lost"
+    return f"no task {'is known to have been' if history.any_foreign else 'was'} lost"
 
 
 def _idle(history: RunHistory) -> str:
@@ -208,10 +230,11 @@ def _idle(history: RunHistory) -> str:
     if hidden or max(busy.values()) - least < IDLE_DIFFERENCE:
         return ""
     idle = [called(name) for name in busy if f"{busy[name]:.0%}" == f"{least:.0%}"]
-    if not least:
-        return f"{some(idle, 3)} got none"
+    active = _active_workers(history)
+    if unused := [called(name) for name in history.workers if name not in active]:
+        return f"{some(unused, 3)} received no tasks"
     if history.any_foreign:
-        return f"{some(idle, 3)} had no task {1 - least:.0%} of the time"
+        return f"{some(idle, 3)} held no tasks {1 - least:.0%} of the time"
     return f"{some(idle, 3)} {'was' if len(idle) == 1 else 'were'} idle {1 - least:.0%} of the time"
 
 
@@ -269,8 +292,8 @@ def _group_work(
     if evidence is Evidence.WORK:
         return f"{who} processed {tasks} and {was} busy {time}"
     if evidence is Evidence.ANSWERS:
-        return f"{who} acknowledged {tasks} and {was} holding work {time}"
-    return f"{who} received {tasks} with automatic acks"
+        return f"{who} acknowledged {tasks} and {was} holding tasks {time}"
+    return f"{who} received {tasks} with auto-ack"
 
 
 def _parallel_tasks(history: RunHistory) -> Iterator[str]:
@@ -282,7 +305,7 @@ def _parallel_tasks(history: RunHistory) -> Iterator[str]:
         known = f" and worked on at least {least} in parallel" if least > 1 else ""
         yield f"{called(record.name)} held up to {record.most_held:,} tasks at a time{known}."
     if several:
-        yield "The lab can't see exactly how many were in progress at the same time."
+        yield "The lab can't tell exactly how many tasks were in progress at the same time."
 
 
 def _trouble(history: RunHistory) -> Iterator[str]:
@@ -303,15 +326,15 @@ def _trouble(history: RunHistory) -> Iterator[str]:
         yield f"{some(pauses, MOST_NAMED)}."
     yield from _closures(history)
     for queue in history.ledger.circular_queues():
-        yield f"{queue} dead-letters into itself, so a task that is rejected there is redelivered."
+        yield f"The queue {queue} dead-letters into itself, so every task that is rejected there is redelivered."
 
 
 def _closures(history: RunHistory) -> Iterator[str]:
     """Yield what the broker closed, with its reason."""
     for closure in history.closures[:MOST_NAMED]:
-        yield f"At {seconds(closure.time)} {replace(closure, name=called(closure.name)).sentence}."
+        yield f"At {seconds(closure.time)}, {replace(closure, name=called(closure.name)).sentence}."
     if (more := len(history.closures) - MOST_NAMED) > 0:
-        yield f"It closed {more:,} more."
+        yield f"It closed {plural(more, 'more channel or connection', 'more channels or connections')}."
 
 
 def _outcomes(history: RunHistory) -> Iterator[str]:
@@ -323,10 +346,10 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
             span.how in ("back", "unanswered") and span.delivered < redelivered.get(span.task_id, 0.0)
             for span in spans
         )
-        caveat = "; the lab can't see whether the work had already been done" if unsure else ""
-        yield f"Redelivered: {_tasks(history, redelivered)}{caveat}."
+        caveat = ", and the lab can't tell whether the work had already been done" if unsure else ""
+        yield f"{_named_tasks_were(history, redelivered)} redelivered{caveat}."
     if history.lost:
-        yield f"Lost: {_tasks(history, history.lost)}."
+        yield f"{_named_tasks_were(history, history.lost)} lost."
     elif (history.crashes or history.downtimes) and not counts.handed_over:
         yield f"{_nothing_lost(history).capitalize()}."
     yield from unobserved(history)
@@ -355,12 +378,12 @@ def _done_twice(history: RunHistory) -> Iterator[str]:
 def unobserved(history: RunHistory) -> Iterator[str]:
     """Yield which tasks went to clients that the lab did not observe, a sentence each."""
     if task_ids := history.ledger.task_ids(Outcome.DONE_ELSEWHERE):
-        yield f"Acknowledged by other consumers: {_tasks(history, task_ids)}."
+        yield f"{_named_tasks_were(history, task_ids)} acknowledged by other consumers."
     if task_ids := history.ledger.task_ids(Outcome.HANDED_OVER):
-        yield f"Delivered, with an unknown outcome: {_tasks(history, task_ids)}."
+        yield f"{_named_tasks_were(history, task_ids)} delivered, but the outcome is unknown."
 
 
-def _tasks(history: RunHistory, task_ids: Iterable[str]) -> str:
-    """Return the names of tasks: "task 3", "tasks 4 and 6"."""
+def _named_tasks_were(history: RunHistory, task_ids: Iterable[str]) -> str:
+    """Return the start of a sentence: "Task 3 was", "Tasks 4 and 6 were"."""
     labels = sorted(map(history.ledger.label, task_ids), key=natural)
-    return f"{'task' if len(labels) == 1 else 'tasks'} {some(labels, MOST_TASKS)}"
+    return f"Task {labels[0]} was" if len(labels) == 1 else f"Tasks {some(labels, MOST_TASKS)} were"

@@ -43,8 +43,8 @@ class Closure:
     @property
     def sentence(self) -> str:
         """Return what happened, without a full stop."""
-        verb = "cancelled" if self.what == "consumer" else "closed"
-        return f"the broker {verb} the {self.what} of {self.name}: {self.code_and_reason}"
+        verb = "canceled" if self.what == "consumer" else "closed"
+        return f"the broker {verb} {self.name}'s {self.what}: {self.code_and_reason}"
 
     @classmethod
     def from_event(cls, event: Event) -> Closure:

@@ -175,7 +175,7 @@ class Ledger(EventLog):
 
     def outcome(self, task_id: str) -> Outcome:
         """Return where the task is now; KeyError if nothing was recorded of it."""
-        checks.text("The task's id", task_id)
+        checks.text("The task ID", task_id)
         return self.outcomes_of([task_id])[task_id]
 
     def outcomes(self) -> dict[str, Outcome]:

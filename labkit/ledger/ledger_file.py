@@ -88,7 +88,7 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
         nonlocal number, started_at, complete, file_format, gaps, depths
         count = 0
         for number, line in enumerate(lines, 1):  # noqa: B007 (the error has it)
-            _require(len(line) <= LONGEST_LINE, "it is too long")
+            _require(len(line) <= LONGEST_LINE, "the line is too long")
             entry = json.loads(line)
             if "\\ud" in line:
                 entry = _without_surrogates(entry)
@@ -102,7 +102,10 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
                 yield _finite(at), Kind[kind], task_id, worker, note, delivery
             elif "ledger" in entry:
                 file_format = entry["ledger"]
-                _require(file_format in range(1, FORMAT + 1), f"format {file_format} is not known")
+                _require(
+                    file_format in range(1, FORMAT + 1),
+                    f"this version of the lab can't read format {file_format}",
+                )
                 started_at = _finite(entry["started_at"])
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
@@ -120,9 +123,11 @@ def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
             f"{name} is damaged at line {number}: {error}.", do="Save the run again, or use another file."
         ) from error
     if started_at is None:
-        raise SavedRunError(f"{name} is not a saved run.", do="Name a file that was saved by the lab.")
+        raise SavedRunError(f"{name} is not a saved run.", do="Use a file that was saved by the lab.")
     if not complete:
-        raise SavedRunError(f"{name} ends too early: events are missing.", do="Save the run again.")
+        raise SavedRunError(
+            f"{name} is incomplete: some of its events are missing.", do="Save the run again."
+        )
     found.started_at = started_at
     found.gaps = tuple(gaps)
     found.depths = depths
@@ -142,10 +147,10 @@ def _without_surrogates(entry: Any) -> Any:
 
 def _task(entry: dict[str, Any]) -> Task | None:
     """Return the task of a line; None if the line has only its id."""
-    _require(isinstance(entry["task"], str), "a task without an id")
+    _require(isinstance(entry["task"], str), "a task has no ID")
     if "cost" not in entry:
         return None
-    _require(isinstance(entry["kind"], str), "a task without a kind")
+    _require(isinstance(entry["kind"], str), "a task has no kind")
     cost, delay = _finite(entry["cost"]), _finite(entry.get("delay", 0.0))
     return Task(
         entry["task"],
@@ -198,7 +203,7 @@ def _whole(entry: dict[str, Any], name: str, least: int, most: int) -> int | Non
     if entry.get(name) is None:
         return None
     number = _field(entry, name, 0)
-    _require(least <= number <= most, f"the field {name!r} is not from {least} to {most}")
+    _require(least <= number <= most, f"the field {name!r} is not between {least} and {most}")
     return number
 
 
@@ -251,6 +256,7 @@ def write(path: str | Path, *parts: Iterable[str]) -> Path:
             draft.unlink(missing_ok=True)
     except (OSError, TypeError, ValueError) as error:
         raise SavedRunError(
-            f"{path} cannot be written: {error}.", do="Name a file in a directory in which you may write."
+            f"{path} cannot be written: {error}.",
+            do="Choose a folder that exists and that you have permission to write to.",
         ) from error
     return path

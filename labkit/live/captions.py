@@ -27,9 +27,9 @@ TROUBLE = {
     "crashed": "crashed",
     "connection lost": "disconnected unexpectedly",
     "disconnected": "disconnected",
-    "reconnecting": "reconnecting",
-    "paused": "paused",
-    "frozen": "frozen",
+    "reconnecting": "{be} reconnecting",
+    "paused": "{be} paused",
+    "frozen": "{be} frozen",
 }
 
 
@@ -51,7 +51,7 @@ def totals(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow]) ->
         sentences.append("RabbitMQ is down.")
     for status, words in TROUBLE.items():
         if names := [called(worker["name"]) for worker in workers if worker["status"] == status]:
-            sentences.append(f"{some(names, MAX_NAMED)} {words}.")
+            sentences.append(f"{some(names, MAX_NAMED)} {words.format(be=_agree('is', len(names)))}.")
     return " ".join(sentences)
 
 
@@ -72,7 +72,7 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
     counts = [(count, verb, words) for count, verb, words in counts if count]
     if len(counts) == 1:
         _, verb, words = counts[0]
-        subject = {1: "the task", 2: "both tasks"}.get(total, f"all {total:,} tasks")
+        subject = {1: "the only task", 2: "both tasks"}.get(total, f"all {total:,} tasks")
         sentence = f"{subject} {_agree(verb, total)} {words}"
     else:
         (count, verb, words), *others = counts
@@ -83,6 +83,8 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
         sentence += f" in {seconds(duration)}"
         if total > 1 and not cause:
             sentence += _shares(workers)
+    elif where.count(states.HANDED_OVER) == total:
+        sentence += ", so the outcome is unknown"
     sentence = f"{cause}{sentence}{_remarks(state, where)}."
     return sentence[0].upper() + sentence[1:]
 

@@ -7,12 +7,14 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
+from labkit import checks
 from labkit.clients.program import Program
 from labkit.clients.worker import Worker
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.notebook import note_intervention
 from labkit.tap import Tap
+from labkit.words import listed
 
 DELAY = 0.2  # seconds, each way
 BANDWIDTH = 500  # bytes a second, each way: about two small messages
@@ -94,12 +96,14 @@ def offered(lab: Lab, faults: Iterable[str] | None) -> list[str]:
             return list(FAULTS)
         return ["kill"] if int(lesson[1]) >= FIRST_LESSON_WITH_KILL else []
     if isinstance(faults, str) or not isinstance(faults, Iterable):
-        raise UsageError(f"faults is {faults!r}.", do="Use a list, such as faults=['kill'].")
+        raise checks.refused("faults", faults, "Use a list, such as faults=['kill'].")
     names = {fault.word.lower(): name for name, fault in FAULTS.items()} | {name: name for name in FAULTS}
     chosen = []
     for fault in faults:
         if str(fault).lower() not in names:
-            raise UsageError(f"There is no fault {fault!r}.", do=f"Use one of {', '.join(FAULTS)}.")
+            raise UsageError(
+                f"There is no fault named {fault!r}.", do=f"Use one of these: {', '.join(FAULTS)}."
+            )
         chosen.append(names[str(fault).lower()])
     return list(dict.fromkeys(chosen))
 
@@ -129,16 +133,15 @@ def inject(lab: Lab, fault: str, name: str) -> str:
     Raises UsageError for an unknown fault or target, or a fault that does not apply to it.
     """
     if fault not in FAULTS:
-        raise UsageError(f"There is no fault {fault!r}.", do=f"Use one of {', '.join(FAULTS)}.")
+        raise UsageError(f"There is no fault named {fault!r}.", do=f"Use one of these: {', '.join(FAULTS)}.")
     available = targets(lab)
     if name not in available:
-        what = f"No connection or program is called {name}."
-        raise UsageError(what, do=f"There are: {', '.join(available) or 'none'}.")
+        do = f"Use {listed(list(available), 'or')}." if available else "Start a worker or a program first."
+        raise UsageError(f"There is no connection or program named {name}.", do=do)
     chosen, target = FAULTS[fault], available[name]
     if not chosen.applies_to(target):
-        raise UsageError(
-            f"{name} {'does not go through a tap' if chosen.network else 'is not a process of the lab'}."
-        )
+        reason = "isn't connected through a tap" if chosen.network else "isn't a process that the lab started"
+        raise UsageError(f"“{chosen.word}” doesn't work on {name}, because it {reason}.")
     if chosen.network and target.tap is not None:
         chosen.network(target.tap, name)
     if chosen.process and target.program is not None:

@@ -107,5 +107,8 @@ def export(run: Run | str | Path | Runs, path: str | Path) -> Path:
     try:
         path.write_text(page, encoding="utf-8")
     except OSError as error:
-        raise SetupError(f"{path} cannot be written: {error}.", do="Choose another place.") from error
+        raise SetupError(
+            f"{path} cannot be written: {error}.",
+            do="Choose a folder that exists and that you have permission to write to.",
+        ) from error
     return path

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 from weakref import WeakKeyDictionary
 
+from labkit import checks
 from labkit.compare import Race
 from labkit.errors import UsageError
 from labkit.lab import Lab
@@ -74,9 +75,9 @@ class Watch:
     ) -> None:
         if not isinstance(lab, Lab):
             what = f"Expected a Lab, got {lab!r}."
-            raise UsageError(what, do="Give live.watch the lab, for example Lab('01').")
+            raise UsageError(what, do="Pass your lab, as in live.watch(lab).")
         if not 0 < fps <= 60:
-            raise UsageError(f"fps is {fps!r}.", do="Use 1 to 60 scenes per second.")
+            raise checks.refused("fps", fps, "Use 1 to 60 frames per second.")
         self.title = title
         self.frames = 0  # scenes that were drawn
         self.seconds = 0.0  # of processor time that drawing took
@@ -246,7 +247,7 @@ class Watch:
                 self._lab.follows_one_experiment -= 1
         try:
             if self.problem is not None:  # so that nobody takes it for the current state
-                caption = f"The picture stopped here: {self.problem!r}"
+                caption = f"The picture stopped updating because of an error: {self.problem!r}"
                 self.scene = {**self.scene, "caption": caption, "final": True, "running": False, "faults": {}}
                 self._screen.draw(self.scene, self.text)
             else:

@@ -358,7 +358,7 @@ class Picture:
             return ""
         counted = f"RabbitMQ last counted {sample.ready} ready, {sample.unacknowledged} unacked"
         if sample.leader:
-            counted += f"; leader {sample.leader}, online {' '.join(sample.online)}"
+            counted += f"; leader: {sample.leader}; online: {', '.join(sample.online)}"
         return counted
 
 

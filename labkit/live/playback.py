@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, overload
 
+from labkit import checks
 from labkit.errors import UsageError
 from labkit.live import display
 from labkit.live.film import Film
@@ -67,7 +68,7 @@ class Playback(PlayedRun):
     @speed.setter
     def speed(self, speed: float) -> None:
         if not isinstance(speed, (int, float)) or not SLOWEST <= speed <= FASTEST:
-            raise UsageError(f"speed is {speed!r}.", do=f"Use {SLOWEST:g} to {FASTEST:g}.")
+            raise checks.refused("speed", speed, f"Use a number from {SLOWEST:g} to {FASTEST:g}.")
         self._speed = float(speed)
         self._cue()
 
@@ -186,7 +187,8 @@ def playback(run: Run | str | Path | Runs, *, speed: float = 1.0) -> Playback | 
     if isinstance(run, Iterable) and not isinstance(run, str | bytes):
         if speed != 1:
             raise UsageError(
-                "A race has no speed setting.", do="Leave it out, and use the menu in the picture."
+                "The speed argument doesn't apply to a race.",
+                do="Leave it out, and use the speed menu below the picture.",
             )
         scene = Film().replace_take(*recorded_race(run))
         show(scene_text(scene), player_html([scene]))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from labkit import checks
 from labkit.compare import Race
 from labkit.compare.faults import JOIN, WORKER_FAULTS
 from labkit.errors import LabError, UsageError
@@ -29,12 +30,12 @@ def offered_in_race(faults: Iterable[str] | None) -> list[str]:
     if faults is None:
         return list(RACE_FAULTS)
     if isinstance(faults, str) or not isinstance(faults, Iterable):
-        raise UsageError(f"faults is {faults!r}.", do="Use a list, such as faults=['crash'].")
+        raise checks.refused("faults", faults, "Use a list, such as faults=['crash'].")
     names = [RACE_NAMES.get(str(fault), str(fault)) for fault in faults]
     for name in names:
         if name not in RACE_FAULTS:
             raise UsageError(
-                f"A race has no button for {name!r}.", do=f"Use one of {', '.join(RACE_FAULTS)}."
+                f"A race has no button for {name!r}.", do=f"Use one of these: {', '.join(RACE_FAULTS)}."
             )
     return list(dict.fromkeys(names))
 

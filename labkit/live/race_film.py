@@ -36,7 +36,7 @@ def as_runs(runs: Runs) -> list[Run]:
 
     Raises UsageError for anything else or for none at all, and SavedRunError for a file that is not a run.
     """
-    do = "Use a comparison, or a list of runs or of their files."
+    do = "Pass a comparison, a list of runs or a list of saved run files."
     if isinstance(runs, str) or not isinstance(runs, Iterable):
         raise UsageError(f"Expected several runs, got {brief(runs)}.", do=do)
     loaded = []

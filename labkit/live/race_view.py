@@ -88,7 +88,7 @@ class RaceView(Races):
         except Exception as error:  # a mistake in the picture must not end the race
             self.problem = error
             self._pending.clear()
-            self.clear(f"The picture stopped here: {error!r}")
+            self.clear(f"The picture stopped updating because of an error: {error!r}")
 
     def _draw_race(self, scene: Scene) -> None:
         self._view.lane_ledgers = self.ledgers

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Sequence
 
 from labkit.live.scene import Scene, Token, WorkerRow
-from labkit.words import called
+from labkit.words import called, plural
 
 WIDTH = 80  # characters
 MAX_LABELS = 8  # in a list of tasks
@@ -27,7 +27,7 @@ def scene_text(scene: Scene) -> str:
         _line(worker["name"], worker["status"], _work(worker, scene["final"])) for worker in scene["workers"]
     ]
     if scene["moreWorkers"]:
-        lines.append(f"and {scene['moreWorkers']} more")
+        lines.append(f"and {plural(scene['moreWorkers'], 'more worker')}")
     for group in scene["bins"]:
         labels = _labels(group["tokens"], group["count"])
         if group["beside"] is not None:

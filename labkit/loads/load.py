@@ -34,9 +34,9 @@ class Load:
     prefetch: int = 0
 
     @classmethod
-    def of(cls, worker: str, counted: object, prefetch: int = 0) -> Load:
+    def of(cls, worker: str, source: object, prefetch: int = 0) -> Load:
         """Return the counts of an object that has them as attributes, such as a channel."""
-        return cls(worker, **{count: getattr(counted, count) for count in ALL_COUNTS}, prefetch=prefetch)
+        return cls(worker, **{count: getattr(source, count) for count in ALL_COUNTS}, prefetch=prefetch)
 
     def __add__(self, other: Load) -> Load:
         sums = {count: getattr(self, count) + getattr(other, count) for count in ALL_COUNTS}
@@ -54,19 +54,24 @@ class RunningTotal:
     ``zero`` is what the broker had counted before, which is left out.
     """
 
-    def __init__(self, zero: Load) -> None:
+    def __init__(self, baseline: Load) -> None:
         self.present = True
         self._before = Load(
-            zero.worker, -zero.delivered, -zero.acknowledged, -zero.redelivered, automatic=-zero.automatic
+            baseline.worker,
+            -baseline.delivered,
+            -baseline.acknowledged,
+            -baseline.redelivered,
+            automatic=-baseline.automatic,
         )
-        self._now = Load(zero.worker)
+        self._now = Load(baseline.worker)
         self._updated_at = time.monotonic()
 
-    def update(self, now: Load, *, restarted: bool = False) -> None:
+    def update(self, counts: Load, *, restarted: bool = False) -> None:
         """Take the counts of now; they began again at zero if they are lower, or if the broker has ``restarted``."""
-        if restarted or now.delivered < self._now.delivered:
+        if restarted or counts.delivered < self._now.delivered:
             self._before += replace(self._now, unacknowledged=0, late=False)
-        self._now, self._updated_at = now, time.monotonic()
+        self._now = counts
+        self._updated_at = time.monotonic()
 
     @property
     def age(self) -> float:

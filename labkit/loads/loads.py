@@ -62,7 +62,7 @@ class Loads:
     def reconcile(self, ledger: Ledger) -> Reconciliation:
         """Compare the broker's final counts with what the ledger recorded."""
         if self.problem and not self.final:
-            return Reconciliation(False, f"The broker gave no counts to compare with: {self.problem}")
+            return Reconciliation(False, f"The broker reported no counts to compare with. {self.problem}")
         return reconcile(self.final, expected_loads(ledger), self.total, self.settled)
 
     def to_dict(self) -> dict[str, Any]:

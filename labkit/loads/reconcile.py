@@ -71,7 +71,7 @@ def reconcile(
         broker_load = final.get(name)
         if broker_load is None or broker_load.late:
             if ledger_load.delivered or ledger_load.acknowledged:
-                never = "the broker never showed it"
+                never = "the broker never reported this worker"
                 rows.append(Difference(name, "delivered", 0, ledger_load.delivered, never))
             continue
         for what in COUNTED:
@@ -85,21 +85,21 @@ def reconcile(
         return Reconciliation(True, _agreement(every, unknown_consumers))
     sentence = _disagreement(rows)
     if queues is not None and queues.agrees(every):
-        sentence += " Over all workers together the two agree."
+        sentence += " The totals across all workers do match."
     return Reconciliation(False, sentence, tuple(rows))
 
 
 def _reason(load: Load, what: str, more: bool, settled: bool) -> str:
     """Return why the broker counted more, or less, than the ledger."""
     if more and what == "acknowledged":
-        return "another client acknowledged under this name"
+        return "another client with the same name also sent acknowledgements"
     if more:
-        return "sent, but not read by the worker before it left"
+        return "the worker disconnected before reading everything that was sent to it"
     if what == "acknowledged" and load.automatic:
-        return "deliveries with automatic acknowledgement count no acks"
+        return "auto-ack deliveries aren't counted as acknowledgements"
     if load.stale:
-        return "its channel was closed before the broker's last count"
-    return "the broker did not count them" if settled else "the broker's statistics lag behind"
+        return "its channel closed before the broker's last update"
+    return "the broker's statistics never caught up" if settled else "the broker's statistics are lagging"
 
 
 def _disagreement(rows: list[Difference]) -> str:
@@ -109,24 +109,28 @@ def _disagreement(rows: list[Difference]) -> str:
         nouns = (f"{word} {noun}" for noun in _NOUNS[row.what])
         parts.append(f"{plural(abs(row.broker - row.ledger), *nouns)} for {row.worker} ({row.why})")
     hidden = len(rows) - MOST_DIFFERENCES
-    more = f"; and {hidden} more differences" if hidden > 0 else ""
-    return f"Compared with the ledger, the broker counted {'; '.join(parts)}{more}."
+    more = (
+        f" There {'is' if hidden == 1 else 'are'} {plural(hidden, 'more difference')}." if hidden > 0 else ""
+    )
+    return f"Compared with the lab's record, the broker counted {listed(parts)}.{more}"
 
 
 def _agreement(every: Load, unknown_consumers: list[Load]) -> str:
     if not every.delivered and not unknown_consumers:
-        return "Broker and ledger agree: nothing was delivered."
+        return "The broker's counts match the lab's record: nothing was delivered."
     parts = [plural(every.delivered, *_NOUNS["delivered"])]
     if every.delivered and every.automatic == every.delivered:
-        parts.append("all acknowledged automatically")
+        parts = [f"{parts[0]} with auto-ack"]
     else:
         parts.append(plural(every.acknowledged, *_NOUNS["acknowledged"]))
         if every.automatic:
-            parts.append(f"{every.automatic:,} acknowledged automatically")
+            parts.append(plural(every.automatic, "automatic acknowledgement"))
     if every.redelivered:
         parts.append(plural(every.redelivered, *_NOUNS["redelivered"]))
-    sentence = f"Broker and ledger agree: {listed(parts)}."
+    sentence = f"The broker's counts match the lab's record: {listed(parts)}."
     if unknown_consumers:
-        others = listed([f"{load.worker} {load.delivered:,}" for load in unknown_consumers])
-        sentence += f" Beside them the broker counted workers of other programs: {others}."
+        others = listed(
+            [f"{plural(load.delivered, 'message')} to {load.worker}" for load in unknown_consumers]
+        )
+        sentence += f" The broker also delivered {others}, which the lab didn't observe."
     return sentence

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
+from labkit.earlier_names import earlier_names
 from labkit.errors import BrokerError, LabError, ManagementError, QueueMissingError, WaitTimeoutError
 from labkit.ledger import Ledger
 from labkit.loads.common_prefix import common_prefix
@@ -34,6 +35,7 @@ MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have rest
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
 
 
+@earlier_names(more="extra_queues")
 class LoadSampler(threading.Thread):
     """Sample the loads of the workers on ``queues`` until ``stop()``, in a thread of its own."""
 
@@ -57,7 +59,7 @@ class LoadSampler(threading.Thread):
         super().__init__(name="load sampler", daemon=True)
         self.samples: list[Sample] = []
         self.problem = ""
-        self.more: Callable[[], Iterable[str]] = tuple  # returns further queues, before every sample
+        self.extra_queues: Callable[[], Iterable[str]] = tuple  # called before every sample
         self._management = management.copy()
         self._queues = list(queues)
         self._ledger = ledger
@@ -140,8 +142,8 @@ class LoadSampler(threading.Thread):
             self.join(timeout)
             if self.is_alive():
                 raise WaitTimeoutError(
-                    f"The load sampler did not end within {timeout:g} seconds.",
-                    do="The broker's management API hangs; restart the kernel if it goes on.",
+                    f"The load sampler did not stop within {timeout:g} s.",
+                    do="The broker's management API isn't responding. If this keeps happening, restart the kernel.",
                     limit=timeout,
                 )
         self._management.close()
@@ -158,19 +160,17 @@ class LoadSampler(threading.Thread):
             return DEFAULT_AGE
 
     def _read(self) -> Sample:
-        self._queues += set(self.more()).difference(self._queues)
+        self._queues += set(self.extra_queues()).difference(self._queues)
         self._read_channels()
         queues, api_depth = self._read_queues()
         for name, queue in queues.items():
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
             counted = Load("", queue.delivered, queue.acknowledged, queue.redelivered)
-            running = self._queue_totals.setdefault(name, RunningTotal(zero=counted))
+            running = self._queue_totals.setdefault(name, RunningTotal(counted))
             restarted = self._has_restarted(queue.leader, running.age)
             running.update(counted, restarted=restarted)
             fetched = Load("", queue.fetched)
-            self._fetch_totals.setdefault(name, RunningTotal(zero=fetched)).update(
-                fetched, restarted=restarted
-            )
+            self._fetch_totals.setdefault(name, RunningTotal(fetched)).update(fetched, restarted=restarted)
         # In a sample, a worker that has reconnected is there, even though an earlier channel of it is closed.
         connected = {running.load.worker for running in self._channel_totals.values() if running.present}
         loads = tuple(replace(load, stale=name not in connected) for name, load in self._by_worker().items())

@@ -153,7 +153,7 @@ def sentences(results: Sequence[Result]) -> Iterator[str]:
             yield f"{quoted(result.name)}: {caveat}"
     records = [record for result in results for record in result.run.ledger.worker_records().values()]
     if done_or_acknowledged(records) != Evidence.WORK.value:
-        yield "Where the lab can't see a worker's work, a task counts as finished when it is acknowledged."
+        yield "If the lab can't observe a worker directly, a task counts as finished once it is acknowledged."
     if short := max((result.too_short for result in results), default=0):
         yield (
             f"{short:,} of {plural(results[0].total, 'task')} took less than 10 ms, so these times say more about"
@@ -161,7 +161,7 @@ def sentences(results: Sequence[Result]) -> Iterator[str]:
         )
     speed_up = results[0].run.about.get("speed_up", 1)
     if isinstance(speed_up, int | float) and speed_up > 0 and speed_up != 1:
-        yield f"Everything ran at {speed_up:g} times the real speed, so multiply these times by {speed_up:g}."
+        yield f"The workload ran at {speed_up:g}× speed, so multiply these times by {speed_up:g} to get the real ones."
     notes = [about_text(results, "in_turn")] if len(results) > 1 else []
     for result in results:
         run_notes = result.run.about.get("notes")

@@ -103,12 +103,13 @@ class Comparison:
         for result in self.results:
             if result.name == which:
                 return result
-        raise KeyError(f"{which!r}; there are {', '.join(repr(one.name) for one in self.results)}")
+        names = ", ".join(repr(result.name) for result in self.results)
+        raise KeyError(f"There is no strategy named {which!r}. This comparison has {names or 'none'}.")
 
     def table(self, width: int = WIDTH) -> str:
         """Return the table as text with at most ``width`` characters a line, if one strategy fits into them."""
         rows = self.rows
-        heads = ["strategy", *(row.heading for row in rows)]
+        heads = ["Strategy", *(row.heading for row in rows)]
         tables: list[str] = []
         columns: list[list[str]] = []  # of the last table
         for position, result in enumerate(self.results):
@@ -130,7 +131,7 @@ class Comparison:
     def _repr_html_(self) -> str:
         rows = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in self.rows]
         cell = "padding:.2em .6em; vertical-align:bottom; white-space:nowrap; text-align:"
-        heads, css = ["strategy", *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
+        heads, css = ["Strategy", *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
         table = html_table(rows, heads, css="font-size:1em; margin:.3em 0", cell_css=css)
         meanings = "".join(
             f"<div><b>{html.escape(head)}</b>: {html.escape(text)}</div>"

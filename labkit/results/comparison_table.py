@@ -56,78 +56,78 @@ def rows(verdict: Verdict) -> list[Row]:
 def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     results = verdict.results
     yield _Metric(
-        "done",
+        "Done",
         lambda result: result.done,
         lambda result: f"{result.done:,} of {result.total:,}",
-        "tasks that were finished; for a worker whose work the lab can't see, tasks that were acknowledged",
+        "tasks that were finished (or acknowledged, if the lab can't observe the worker directly)",
     )
-    yield _count("lost", lambda result: result.lost)
+    yield _count("Lost", lambda result: result.lost)
     if verdict.focus == "safety" or any(result.stranded for result in results):
         yield _count(
-            "stranded",
+            "Stranded",
             lambda result: result.stranded,
             "tasks that were still in a queue, or unacknowledged at a worker, when the run ended",
         )
     if any(result.run.counts.handed_over for result in results):
         yield _count(
-            "unknown",
+            "Unknown",
             lambda result: result.run.counts.handed_over,
-            "tasks that left their queue without reaching a worker whose work the lab can see",
+            "tasks that left their queue, but that the lab never saw a worker process",
         )
     if verdict.focus == "order":
         yield _Metric(
-            "out of order",
+            "Out of order",
             lambda result: result.out_of_order if result.complete else None,
             lambda result: f"{result.out_of_order:,}",
-            "tasks that finished after a later task with the same key had finished",
+            "tasks that finished after a later task with the same key",
         )
     for group in _groups(verdict):
         yield from _wait_pair(f"wait, {group.name.removeprefix('the ')}", group.waits)
     if BURST_TIME in verdict.measures:
         yield _Metric(
-            "time per burst",
+            "Time per burst",
             lambda result: median(result.bursts) if result.bursts and result.complete else None,
             lambda result: time_range(result.bursts),
-            "from the first task of a burst until its last task was finished, for the fastest and slowest burst",
+            "the time from the start of a burst until its last task finished, for the fastest and the slowest burst",
         )
     yield _Metric(
-        "total time",
+        "Total time",
         lambda result: result.makespan if result.complete else None,
         lambda result: f"{result.makespan:.2f} s",
-        "from the first task until the last task was finished",
+        "the time from the start of the run until the last task finished",
         missing="incomplete",
     )
     if verdict.focus == "time" and any(result.bound_ratio for result in results):
         yield _Metric(
-            "over the ideal",
+            "Over the ideal",
             lambda result: None if result.bound_ratio is None else result.bound_ratio - 1,
             lambda result: f"{(result.bound_ratio or 1) - 1:.0%}",
-            "how much longer the run took than a calculated time that no schedule can beat",
+            "how much longer the run took than the calculated minimum, which no schedule can beat",
         )
     if not verdict.groups:
         yield from _wait_pair("wait", _all_waits)
     if len({result.workers for result in results}) > 1:
-        yield _count("workers", lambda result: result.workers)
+        yield _count("Workers", lambda result: result.workers)
     yield _Metric(
-        "tasks per worker",
+        "Tasks per worker",
         lambda result: max(result.tasks_per_worker.values(), default=None),
         _tasks_per_worker,
         "how many tasks each worker finished",
     )
     yield _Metric(
-        "load balance",
+        "Load balance",
         lambda result: result.spread,
         lambda result: f"{result.spread:.2f}",
-        "1 if all workers were equally busy, 0.5 if one of two did everything (Jain's fairness index)",
+        "Jain's fairness index, which is 1 if all workers were equally busy and 0.5 if one of two did all the work",
     )
-    yield _count("redelivered", lambda result: result.redelivered)
+    yield _count("Redelivered", lambda result: result.redelivered)
     yield _count(
-        "done twice",
+        "Done twice",
         lambda result: result.done_twice,
         "tasks that were finished or acknowledged more than once",
     )
     yield _Metric(
-        "throughput",
+        "Throughput",
         lambda result: result.throughput if result.complete else None,
         lambda result: f"{result.throughput:,.{0 if result.throughput >= 100 else 1}f}/s",
         "tasks finished per second",
@@ -146,15 +146,15 @@ def _groups(verdict: Verdict) -> list[Group]:
 
 
 def _wait_pair(heading: str, waits_of: Callable[[Result], Waits]) -> Iterator[_Metric]:
-    meaning = "of these tasks were started within this time after being published"
+    meaning = "of these tasks started within this time of being published"
     yield _Metric(
-        f"median {heading}",
+        f"Median {heading}",
         partial(_wait, waits_of, "median"),
         lambda result: time_text(waits_of(result).median),
         f"half {meaning}",
     )
     yield _Metric(
-        f"95% {heading}",
+        f"p95 {heading}",
         partial(_wait, waits_of, "p95"),
         lambda result: time_text(waits_of(result).p95),
         f"95% {meaning}",

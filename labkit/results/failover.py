@@ -50,7 +50,10 @@ class Failover:
         """Return the failover of a run; UsageError if fewer than two messages were confirmed."""
         confirmed = [event.time for event in run.ledger.events({Kind.CONFIRMED})]
         if len(confirmed) < 2:
-            raise UsageError("Nothing was confirmed in this run.", do="Publish with confirms.")
+            raise UsageError(
+                "There is no failover to measure, because fewer than two messages were confirmed in this run.",
+                do="Run the experiment again with publisher confirms.",
+            )
         terms, pauses = _leader_terms(run.loads.samples), list(pairwise(confirmed))
         changes = [term.since for term in terms[1:]]
         near = [pause for pause in pauses if any(pause[0] < at < pause[1] + SAMPLE_DELAY for at in changes)]

@@ -99,7 +99,7 @@ DUPLICATES = Count(
     "the number of duplicates",
     lambda result: result.done_twice,
     "processed {} twice",
-    if_none="processed no task twice",
+    if_none="had no duplicates",
 )
 
 

@@ -15,6 +15,7 @@ from labkit.loads import Loads
 from labkit.words import plain, plural
 
 MAX_PROBLEMS_SHOWN = 3
+_OUTCOME_TEXTS = {Outcome.HANDED_OVER: "handed over (outcome unknown)", Outcome.UNKNOWN: "unaccounted for"}
 
 
 @dataclass
@@ -48,13 +49,15 @@ class Run:
             about = json.dumps({"run": self.name, "about": self.about, "loads": self.loads.to_dict()})
         except (TypeError, ValueError) as error:
             why = f"This run cannot be saved: {error}."
-            raise SavedRunError(why, do="Keep only strings and numbers in run.about.") from error
+            raise SavedRunError(
+                why, do="Store only values that JSON supports in run.about, such as strings and numbers."
+            ) from error
         return ledger_file.write(path, [about], ledger_file.to_lines(self.ledger))
 
     @classmethod
     def load(cls, path: str | Path) -> Run:
         """Read what ``save`` wrote; SavedRunError if the file is something else or damaged."""
-        do = "Name a file that Run.save() wrote."
+        do = "Use a file that was written by Run.save()."
         try:
             with ledger_file.open_file(path) as file:
                 lines = ledger_file.read_lines(file)
@@ -91,7 +94,12 @@ def warning(counts: Counts) -> str:
     return f"Warning: {plain('; '.join(shown))}."
 
 
+def outcome_text(outcome: Outcome) -> str:
+    """Return an outcome in words that need no explanation."""
+    return _OUTCOME_TEXTS.get(outcome, outcome.value)
+
+
 def other_outcomes(counts: Counts) -> list[str]:
     """Return how many tasks have each outcome but "done", if there are any: "2 lost"."""
     others = ((outcome, count) for outcome, count in counts.by_outcome() if outcome is not Outcome.DONE)
-    return [f"{count:,} {outcome.value}" for outcome, count in others if count]
+    return [f"{count:,} {outcome_text(outcome)}" for outcome, count in others if count]

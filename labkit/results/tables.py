@@ -13,7 +13,7 @@ from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
 from labkit.results.task_history import passport, task_history
-from labkit.words import plural
+from labkit.words import plural, some
 
 __all__ = ["Cell", "DeliveryTable", "passport", "task_history", "who_had_what"]
 
@@ -34,24 +34,29 @@ _STYLES = {
     "done": ("✔", "done", "#009E73", "solid"),
     "redone": ("↻", "redelivered and done", "#0072B2", "solid"),
     "done twice": ("✔✔", "done a second time", "#CC79A7", "double"),
-    "not acked": ("✔↩", "done, never acknowledged: went back to the queue", "#CC79A7", "dotted"),
-    "requeued": ("↩", "went back to the queue", "#E69F00", "dotted"),
+    "not acked": ("✔↩", "done, but requeued because it was never acknowledged", "#CC79A7", "dotted"),
+    "requeued": ("↩", "requeued", "#E69F00", "dotted"),
     "lost": ("✘", "lost", "#D55E00", "dashed"),
-    "handed over": ("⇥", "handed over, fate unknown", "#8A8A8A", "dotted"),
+    "handed over": ("⇥", "handed over, outcome unknown", "#8A8A8A", "dotted"),
     "elsewhere": ("✔⇥", "done elsewhere", "#56B4E9", "solid"),
     "open": ("…", "not done yet", "#8A8A8A", "dotted"),
     "failed": ("!", "failed", "#8A8A8A", "dashed"),
     # Never delivered:
-    "returned": ("✕", "returned: no queue takes it", "#D55E00", "dashed"),
+    "returned": ("✕", "returned as unroutable", "#D55E00", "dashed"),
     "dead-lettered": ("⚑", "dead-lettered", "#8A8A8A", "dashed"),
-    "unknown": ("?", "not known", "#8A8A8A", "dotted"),
+    "unknown": ("?", "unaccounted for", "#8A8A8A", "dotted"),
     "never published": ("∅", "never published", "#D55E00", "dotted"),
     # Of a foreign worker:
     "acked": ("✔", "acknowledged", "#009E73", "solid"),
     "reacked": ("↻", "redelivered and acknowledged", "#0072B2", "solid"),
     "acked twice": ("✔✔", "acknowledged a second time", "#CC79A7", "double"),
-    "held": ("…", "held, no answer yet", "#8A8A8A", "dotted"),
-    "unanswered": ("…↩", "held without an answer until it left: went back to the queue", "#E69F00", "dotted"),
+    "held": ("…", "held, not acknowledged yet", "#8A8A8A", "dotted"),
+    "unanswered": (
+        "…↩",
+        "requeued because the worker disconnected without acknowledging it",
+        "#E69F00",
+        "dotted",
+    ),
     "rejected": ("!", "rejected", "#8A8A8A", "dashed"),
 }
 
@@ -130,7 +135,7 @@ def who_had_what(run: Run | Ledger) -> DeliveryTable:
     ledger = run.ledger if isinstance(run, Run) else run
     if not isinstance(ledger, Ledger):
         raise UsageError(
-            f"Expected a run, got {run!r}.", do="Give the table what lab.finish() or lab.run() returned."
+            f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
     outcomes, deliveries, workers = ledger.outcomes(), ledger.deliveries(), ledger.workers
     rows: dict[str, list[Cell]] = {name: [] for name in workers}
@@ -183,9 +188,10 @@ def _sentence(ledger: Ledger) -> str:
     counts, done = ledger.counts(), done_or_acknowledged(ledger.worker_records().values())
     parts = [f"{counts.done:,} {'known to be ' * bool(counts.handed_over)}{done}", *other_outcomes(counts)]
     text = f"{plural(counts.total, 'task')}: {', '.join(parts)}."
-    named = [(outcome.value.capitalize(), ledger.task_ids(outcome)) for outcome in _FINAL]
-    for name, task_ids in (*named, (f"{done.capitalize()} more than once", ledger.done_twice())):
+    named = [(outcome.value, ledger.task_ids(outcome)) for outcome in _FINAL]
+    for what, task_ids in (*named, (f"{done} more than once", ledger.done_twice())):
         if task_ids:
-            labels = ", ".join(ledger.label(task_id) for task_id in task_ids[:MOST_CELLS])
-            text += f" {name}: {labels}{' …' if len(task_ids) > MOST_CELLS else '.'}"
+            labels = some([ledger.label(task_id) for task_id in task_ids], MOST_CELLS)
+            subject = f"Task {labels} was" if len(task_ids) == 1 else f"Tasks {labels} were"
+            text += f" {subject} {what}."
     return f"{text} {warning(counts)}".rstrip()

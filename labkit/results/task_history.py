@@ -10,40 +10,46 @@ from dataclasses import dataclass
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
 from labkit.ledger.task_states import DISCONNECTS
-from labkit.results.run import Run
+from labkit.results.run import Run, outcome_text
 from labkit.results.table_text import html_table
-from labkit.words import seconds
+from labkit.words import listed, seconds
 
 _EVENT_TEXT = {
     Kind.PUBLISHED: "published",
-    Kind.CONFIRMED: "confirmed: the broker has it",
+    Kind.CONFIRMED: "confirmed by the broker",
     Kind.NACKED: "refused by the broker",
-    Kind.RETURNED: "returned: no queue takes it",
+    Kind.RETURNED: "returned to the producer as unroutable",
     Kind.DELIVERED: "delivered to {worker}",
-    Kind.REDELIVERED: "delivered to {worker}, marked as redelivered",
-    Kind.STARTED: "{worker} begins",
-    Kind.FINISHED: "{worker} is done",
-    Kind.FAILED: "{worker} cannot do it",
-    Kind.ACKNOWLEDGED: "{worker} acknowledges it: the broker forgets it",
+    Kind.REDELIVERED: "redelivered to {worker}",
+    Kind.STARTED: "{worker} starts processing it",
+    Kind.FINISHED: "{worker} finishes it",
+    Kind.FAILED: "{worker} fails to process it",
+    Kind.ACKNOWLEDGED: "{worker} acknowledges it",
     Kind.REQUEUED: "{worker} requeues it",
-    Kind.REJECTED: "{worker} rejects it: gone",
+    Kind.REJECTED: "{worker} rejects it",
     Kind.DEAD_LETTERED: "dead-lettered",
-    Kind.DELAYED: "{worker} puts it into a queue to wait for its next attempt",
+    Kind.DELAYED: "{worker} moves it to a retry queue",
     Kind.DUE: "its delay is over, so {worker} moves it to its task queue",
-    Kind.RETRIED: "{worker} publishes it again, so it isn't done after all",
-    Kind.REPLAYED: "published again from the queue of parked tasks",
-    Kind.LOST: "lost: neither the broker nor a worker has it",
-    Kind.HANDED_OVER: "handed over to a client whose work the lab cannot see",
+    Kind.RETRIED: "{worker} republishes it for a retry, so it isn't done after all",
+    Kind.REPLAYED: "republished from the queue of parked tasks",
+    Kind.LOST: "lost: neither the broker nor any worker has it",
+    Kind.HANDED_OVER: "handed over to a client that the lab can't observe, so its outcome is unknown",
     Kind.DONE_ELSEWHERE: "acknowledged by a client that the lab did not observe",
-    Kind.IGNORED: "the broker had closed the channel before it read that: the task goes back to the queue",
-    Kind.VANISHED: "gone from its queue without a delivery",
+    Kind.IGNORED: "requeued, because the broker closed the channel before it read the acknowledgement",
+    Kind.VANISHED: "removed from its queue without being delivered",
     Kind.UNPUBLISHED: "never published",
+}
+# What follows from a worker's answer, unless it comes too late.
+_CONSEQUENCES = {
+    Kind.ACKNOWLEDGED: ", so the broker deletes it",
+    Kind.REJECTED: ", so the broker discards it",
+    Kind.DEAD_LETTERED: ", so it is dead-lettered",
 }
 _ANSWERS = {Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED, Kind.DELAYED}
 _DISCONNECT_TEXT = {
     Kind.CRASHED: "{worker} crashes",
-    Kind.STOPPED: "{worker} leaves",
-    Kind.DISCONNECTED: "{worker} has lost the connection",
+    Kind.STOPPED: "{worker} stops",
+    Kind.DISCONNECTED: "{worker} loses its connection",
 }
 FIRST_LINES, LAST_LINES = 30, 6  # of a long history, whose other lines are left out on a page
 STYLE = """
@@ -76,7 +82,7 @@ class TaskHistory:
 
     def __repr__(self) -> str:
         lines = [f"{one.at:8.3f} s  {one.what}{f' ({one.note})' if one.note else ''}" for one in self.entries]
-        return "\n".join([self.title, *lines, f"Now: {self.outcome.value}."])
+        return "\n".join([self.title, *lines, f"Status: {outcome_text(self.outcome)}."])
 
     def _repr_html_(self) -> str:
         return f"<style>{STYLE}</style>{self.markup()}"
@@ -89,7 +95,7 @@ class TaskHistory:
             rows[FIRST_LINES:-LAST_LINES] = [("", "", f"… {hidden:,} more lines …")]
         return (
             f'<div class="lk-task-history"><b>{html.escape(self.title)}</b>'
-            f"{html_table(rows)}Now: <b>{self.outcome.value}</b>.</div>"
+            f"{html_table(rows)}Status: <b>{outcome_text(self.outcome)}</b>.</div>"
         )
 
 
@@ -107,7 +113,7 @@ def task_history(run: Run | Ledger, task: str) -> TaskHistory:
     ledger = run.ledger if isinstance(run, Run) else run
     if not isinstance(ledger, Ledger):
         raise UsageError(
-            f"Expected a run, got {run!r}.", do="Give the history what lab.finish() or lab.run() returned."
+            f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
     task_id = _find(ledger, task)
     return task_histories(ledger, [task_id])[task_id]
@@ -143,12 +149,13 @@ def _find(ledger: Ledger, task: str) -> str:
     label = str(task).removeprefix("#")  # the lab puts it before the numbers of other programs' messages
     found = [each for each in task_ids if ledger.label(each).removeprefix("#") == label]
     if not found:
-        labels = ", ".join(ledger.label(each) for each in task_ids[:8])
-        raise UsageError(f"There is no task {task!r} in this run.", do=f"It has, for example: {labels}.")
+        labels = listed([ledger.label(task_id) for task_id in task_ids[:8]], "or")
+        do = f"Use one of its tasks, such as {labels}." if labels else "Use a run that has tasks."
+        raise UsageError(f"There is no task {task!r} in this run.", do=do)
     if len(found) > 1:
-        ids = ", ".join(map(repr, found[:8]))
+        ids = listed([repr(task_id) for task_id in found[:8]], "or")
         raise UsageError(
-            f"{len(found)} tasks of this run are called {task!r}.", do=f"Give the whole id: {ids}."
+            f"{len(found)} tasks in this run have the label {task!r}.", do=f"Use the full ID, such as {ids}."
         )
     return found[0]
 
@@ -191,10 +198,10 @@ def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event
 def _state_after_disconnect(held: list[Delivery], outcome: Outcome) -> str:
     """Return what happened to a task whose worker has disconnected."""
     if outcome is Outcome.DONE:
-        return "the task was done before"
+        return "the task was already done"
     if outcome is Outcome.IN_FLIGHT:
-        return "the task was delivered a second time, and is still held"
-    return f"the task goes {'with it' if all(one.acked_early for one in held) else 'back to the queue'}"
+        return "another delivery of the task is still in flight"
+    return "the task is lost" if all(one.acked_early for one in held) else "the task goes back to the queue"
 
 
 def _event_text(event: Event, worker: WorkerRecord | None, held: list[Delivery]) -> str:
@@ -204,11 +211,11 @@ def _event_text(event: Event, worker: WorkerRecord | None, held: list[Delivery])
     if worker is None:
         return text
     if kind in (Kind.DELIVERED, Kind.REDELIVERED):
-        return f"{text} and forgotten by the broker" if worker.auto_ack else text
+        return f"{text} with auto-ack, so the broker deletes it immediately" if worker.auto_ack else text
     if kind is Kind.REQUEUED and note.startswith("the broker"):
-        return f"it goes back to the queue from {name}"
-    if kind in _ANSWERS and not held:
-        return f"{text}, which comes too late to count"
+        return f"taken back from {name} and requeued"
     if kind is Kind.DEAD_LETTERED:
-        return f"{name} gives it up: {text}"
-    return text
+        text = f"{name} gives up on it"
+    if kind in _ANSWERS and not held:
+        return f"{text}, but too late to count"
+    return text + _CONSEQUENCES.get(kind, "")

@@ -45,7 +45,7 @@ def task_popups(pictured: Sequence[tuple[Ledger, Mapping[str, Sequence[Spot]]]])
     found = " ".join(each for ledger, spots in pictured for each in _popups(ledger, spots))
     return (
         f'<div class="lk-task-histories"><style>{_RULES}{STYLE}</style>'
-        f"<span>Click on a task to see its whole history.</span> {found}</div>"
+        f"<span>Click a task to see its history.</span> {found}</div>"
     )
 
 

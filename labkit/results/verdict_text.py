@@ -35,7 +35,7 @@ def text(verdict: Verdict) -> str:
 def _findings(verdict: Verdict) -> Iterator[str]:
     """Yield the findings, the most important one first: missing tasks always come before speed."""
     if not any(result.total for result in verdict.results):
-        yield "Nothing was compared"
+        yield "There were no tasks to compare"
         return
     if verdict.incomplete:
         yield from _losses(verdict)
@@ -135,9 +135,10 @@ def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> 
         if 0 < len(others) <= MAX_LISTED:
             yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in others])
     elif 1 < len(behind) <= MAX_LISTED:
-        yield "It was " + listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
+        values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
+        yield f"By comparison, it was {values}"
     else:
-        yield f"The longer wait was with {quoted(worst.name)}"
+        yield f"That's compared with {quoted(worst.name)}"
 
 
 def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:

@@ -14,7 +14,7 @@ const TASK_STATES = {
   work: "in progress",
   unacked: "done but not acknowledged",
   done: "finished",
-  handed: "handed over",
+  handed: "delivered with auto-ack, outcome unknown",
   lost: "lost",
   rejected: "rejected",
   dead: "dead-lettered",
