@@ -39,7 +39,7 @@ WAITING = 3  # tasks that wait in the queue throughout
 @pytest.fixture(scope="module")
 def session(broker, tmp_path_factory):
     """A lab with a queue in which tasks wait: none of them may get lost."""
-    with Lab("bad-input", broker=broker, progress=False, say=lambda _: None) as lab:
+    with Lab("bad-input", broker=broker, progress=False, on_progress=lambda _: None) as lab:
         queue = lab.queue("q")
         lab.publish(queue, tasks.equal(WAITING))
         lab.begin()

@@ -319,7 +319,7 @@ def announcement(workload, **settings):
     """Return what is printed before a comparison, which then fails because there is no lab."""
     said, no_lab = [], SimpleNamespace(seconds_per_dot=0.1)
     with contextlib.suppress(AttributeError):
-        compare(no_lab, [Strategy(), Strategy(prefetch=1)], workload, say=said.append, **settings)
+        compare(no_lab, [Strategy(), Strategy(prefetch=1)], workload, on_progress=said.append, **settings)
     return said
 
 

@@ -179,7 +179,7 @@ def test_the_error_of_one_lane_ends_the_race(lab):
 
     before = threading.active_count()
     with pytest.raises(Exception, match="x-max-length") as caught:
-        lab.compare(["prefetch", Refused()], tasks.equal(4), speeds=[STUCK], say=lambda _: None)
+        lab.compare(["prefetch", Refused()], tasks.equal(4), speeds=[STUCK], on_progress=lambda _: None)
     assert not isinstance(caught.value, CancelledError | WaitTimeoutError)
     assert lab.management.queues() == []
     until(lambda: threading.active_count() <= before, "the workers to stop")

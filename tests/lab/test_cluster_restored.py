@@ -12,7 +12,7 @@ from labkit.brokers.private_broker import CLUSTER
 
 LESSON = """
 from labkit.lab import Lab
-lab = Lab("visitor", nodes=3, progress=False, say=lambda _: None)
+lab = Lab("visitor", nodes=3, progress=False, on_progress=lambda _: None)
 lab.queue("orders", type="quorum")
 lab.broker.kill("b", say=lambda _: None)
 assert lab.broker.up() == ("a", "c")

@@ -18,7 +18,7 @@ from labkit import live, tasks
 from labkit.compare import Strategy
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
-lab = Lab("interrupted", seconds_per_dot=0.05, progress=False, say=lambda text: None)
+lab = Lab("interrupted", seconds_per_dot=0.05, progress=False, on_progress=lambda text: None)
 
 def left():
     'Return the threads, processes and connections that exist now.'

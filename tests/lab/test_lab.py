@@ -369,7 +369,7 @@ def test_a_notebooks_connection_stays_open_between_cells_because_it_has_no_heart
 
 
 def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(broker):
-    with Lab("cell", broker=broker, progress=False, say=lambda _: None) as lab, lab.channel() as channel:
+    with Lab("cell", broker=broker, progress=False, on_progress=lambda _: None) as lab, lab.channel() as channel:
         name, never = lab.name("mine"), lab.name("never-declared")
         channel.queue_declare(name, durable=True, arguments={"x-queue-type": "classic"})
     with brokers.connect(broker.parameters("test")) as connection, pytest.raises(ChannelClosedByBroker):

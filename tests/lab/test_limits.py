@@ -45,7 +45,7 @@ def test_another_version_is_started_beside_the_labs_broker_and_deleted_afterward
     if other is None:
         pytest.skip("Docker has no image of another version.")
     said = []
-    counts = delivery_limits.matrix(lab, versions=[other], say=said.append)
+    counts = delivery_limits.matrix(lab, versions=[other], on_progress=said.append)
     assert counts[delivery_limits.REJECT, other] == 2 and other in said[0]
     assert stale_resources.owner() not in docker("compose", "ls", "--all", "--quiet")
 

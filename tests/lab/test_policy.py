@@ -37,7 +37,7 @@ def test_a_policy_gives_a_queue_a_dead_letter_exchange_while_messages_are_in_it(
 
 def test_close_deletes_policies_exchanges_and_queues_in_a_virtual_host_that_stays(lab, monkeypatch):
     monkeypatch.setenv("LABKIT_VHOST", lab.vhost("given"))
-    with Lab("policies", broker=lab.broker, progress=False, say=lambda _: None) as guest:
+    with Lab("policies", broker=lab.broker, progress=False, on_progress=lambda _: None) as guest:
         guest.policy("p", guest.queue("q"), {"max-length": 5})
         with guest.channel() as channel:
             channel.exchange_declare(guest.name("x"), durable=True)
@@ -62,7 +62,7 @@ def limited(broker):
 
 
 def test_a_user_without_the_policymaker_tag_is_refused_policies_and_nothing_else(limited):
-    with Lab("limited", broker=limited, progress=False, say=lambda _: None) as lab:
+    with Lab("limited", broker=limited, progress=False, on_progress=lambda _: None) as lab:
         queue = lab.queue("without policies")
         with pytest.raises(AccessRefusedError, match="policymaker"):
             lab.policy("p", queue, {"max-length": 5})

@@ -392,7 +392,7 @@ def test_programs_end_with_the_experiment_even_if_they_ignore_sigterm(lab_to_clo
 
 KERNEL = """
 from labkit.lab import Lab
-lab = Lab("killed-programs", progress=False, say=lambda text: None)
+lab = Lab("killed-programs", progress=False, on_progress=lambda text: None)
 queue = lab.queue("q")
 started = lab.processes(1, queue) + lab.program({file!r}, arguments=[queue], consumers=queue)
 started[0].freeze()
@@ -411,7 +411,7 @@ def test_no_program_outlives_the_kernel(broker, script, then):
             kernel.process.kill()
         until(lambda: all(map(dead, pids)), "their end")
         kernel.end()
-    with Lab("killed-programs", broker=broker, progress=False, say=lambda text: None):
+    with Lab("killed-programs", broker=broker, progress=False, on_progress=lambda text: None):
         pass  # deletes its queues
 
 

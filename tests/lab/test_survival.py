@@ -34,7 +34,7 @@ def restarted(broker):
     """A lab on a broker that it does not own, and that is restarted while workers do tasks."""
     theirs = RemoteBroker(broker.amqp_url, broker.management_url)
     said = []
-    with Lab("test-restart", broker=theirs, seconds_per_dot=0.03, progress=False, say=said.append) as lab:
+    with Lab("test-restart", broker=theirs, seconds_per_dot=0.03, progress=False, on_progress=said.append) as lab:
         survival = Survival(lab, count=20, shared=True)
         queue = lab.queue("ride")
         lab.workers(3, queue, prefetch=1)
@@ -59,7 +59,7 @@ def restarted(broker):
 @pytest.fixture(scope="module")
 def killed(broker, restarted):
     """What queues of every kind kept after a SIGKILL to the lab's own broker."""
-    with Lab("test-kill", broker=broker, progress=False, say=lambda text: None) as lab:
+    with Lab("test-kill", broker=broker, progress=False, on_progress=lambda text: None) as lab:
         return Survival(lab, count=20).kill()
 
 

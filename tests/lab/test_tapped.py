@@ -23,7 +23,7 @@ from labkit.setup.ports import port_free
 @pytest.fixture
 def lab_to_close(broker):
     """A lab of the test's own."""
-    with Lab("tapped-closed", broker=broker, progress=False, say=lambda _: None) as lab:
+    with Lab("tapped-closed", broker=broker, progress=False, on_progress=lambda _: None) as lab:
         yield lab
 
 

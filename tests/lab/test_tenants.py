@@ -17,7 +17,7 @@ def tenants(broker):
 
 @pytest.fixture
 def lab(broker):
-    with Lab("tenants", broker=broker, progress=False, say=lambda text: None) as lab:
+    with Lab("tenants", broker=broker, progress=False, on_progress=lambda text: None) as lab:
         if "administrator" not in lab.management.get("whoami")["tags"]:
             pytest.skip("Here we may make no users.")
         yield lab

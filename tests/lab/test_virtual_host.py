@@ -16,7 +16,7 @@ from labkit.lab import Lab
 
 
 def open_lab(lesson, broker, **settings):
-    return Lab(lesson, broker=broker, progress=False, say=lambda _: None, **settings)
+    return Lab(lesson, broker=broker, progress=False, on_progress=lambda _: None, **settings)
 
 
 @pytest.fixture(autouse=True)

@@ -26,7 +26,7 @@ def test_after_the_storm_the_ledger_is_right(broker, seed, capsys):
 def outlast(storm, broker, capsys):
     """Run the storm on the broker and check the result; print the storm if it fails."""
     threads = set(threading.enumerate())
-    lab = Lab("storm", broker=broker, seconds_per_dot=DOT, progress=False, say=lambda _: None)
+    lab = Lab("storm", broker=broker, seconds_per_dot=DOT, progress=False, on_progress=lambda _: None)
     try:
         run, queue = storm.blow(lab)
         check(storm, lab, run, queue)
