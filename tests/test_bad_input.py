@@ -105,7 +105,7 @@ BY_THE_LAB = {
     "a queue with a name too long": (lambda b: b.lab.queue("ü" * 130), UsageError, "255"),
     "arguments that are a list": (lambda b: b.lab.queue("a", arguments=[1]), UsageError, "arguments"),
     "arguments AMQP cannot carry": (
-        lambda b: b.lab.queue("a", arguments={"x": object()}), UsageError, "AMQP cannot carry",
+        lambda b: b.lab.queue("a", arguments={"x": object()}), UsageError, "AMQP can't encode",
     ),
     "arguments RabbitMQ refuses": (
         lambda b: b.lab.queue("a", arguments={"x-max-length": -1}), BrokerError, "x-max-length",
@@ -120,9 +120,9 @@ BY_THE_LAB = {
     "workers whose name is a number": (lambda b: b.lab.workers(1, b.queue, names=[1]), UsageError, "name"),
     "workers without a speed": (lambda b: b.lab.workers(1, b.queue, speed=None), UsageError, "speed"),
     "workers with a fractional priority": (lambda b: b.lab.workers(1, b.queue, priority=1.5), UsageError, "priority"),
-    "workers with a negative distance": (lambda b: b.lab.workers(1, b.queue, distance=-1), UsageError, "distance"),
+    "workers with a negative latency": (lambda b: b.lab.workers(1, b.queue, latency=-1), UsageError, "latency"),
     "workers without a queue": (lambda b: b.lab.workers(1, None), UsageError, "queue"),
-    "workers with a timeout of 0": (lambda b: b.lab.workers(1, b.queue, timeout=0), WaitTimeoutError, "to consume"),
+    "workers with a timeout of 0": (lambda b: b.lab.workers(1, b.queue, timeout=0), WaitTimeoutError, "to subscribe"),
     "workers with a timeout in a string": (lambda b: b.lab.workers(1, b.queue, timeout="5"), UsageError, "timeout"),
     "a wait without a condition": (lambda b: b.lab.wait("done", "it"), UsageError, "condition"),
     "a finish with a timeout of NaN": (lambda b: b.lab.finish(timeout=math.nan), UsageError, "timeout"),
@@ -134,9 +134,9 @@ BY_THE_LAB = {
     "a workload of strings": (lambda b: b.lab.publish(b.queue, "abc"), UsageError, "'a'"),
     "a task without a queue": (lambda b: b.lab.publish(None, tasks.equal(1)), UsageError, "queue"),
     "a string for a body": (lambda b: b.lab.publish(b.queue, [Task("1", "text")]), UsageError, "body"),
-    "a task without an id": (lambda b: b.lab.publish(b.queue, [Task(None, b"")]), UsageError, "id"),
+    "a task without an id": (lambda b: b.lab.publish(b.queue, [Task(None, b"")]), UsageError, "ID"),
     "a task id that is too long": (lambda b: b.lab.publish(b.queue, [Task(LONG, b"")]), UsageError, "255"),
-    "an id used twice": (lambda b: b.lab.publish(b.queue, [Task("1", b""), Task("1", b"")]), UsageError, "same id"),
+    "an id used twice": (lambda b: b.lab.publish(b.queue, [Task("1", b""), Task("1", b"")]), UsageError, "same ID"),
     "a negative delay": (lambda b: b.lab.publish(b.queue, [Task("1", b"", delay=-1)]), UsageError, "delay"),
     "a missing exchange": (
         lambda b: b.lab.publish(b.queue, tasks.equal(1), exchange="nowhere"), QueueMissingError, "nowhere",
@@ -218,14 +218,14 @@ AT_ONCE = {
     "a port that is no number": (["worker", "--metrics-port", "http"], {}, 2, "'http' is not a port"),
     "a negative number of lines": (["broker", "logs", "--lines", "-3"], {}, 2, "--lines"),
     "too many tasks": (["compare", "--workload", "equal:count=99999999999"], {}, 1, "count"),
-    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 1, "cannot be made"),
+    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 1, "can't be created"),
     "an unknown broker to test with": (["test", "--brokers", "node,newest"], {}, 2, "newest"),
-    "the home of an unknown user": (["broker", "status"], {"LABKIT_HOME": "~nobody-of-this-name/x"}, 1, "cannot write"),
-    "a file instead of a home": (["broker", "status"], {"LABKIT_HOME": __file__}, 1, "cannot write"),
+    "the home of an unknown user": (["broker", "status"], {"LABKIT_HOME": "~nobody-of-this-name/x"}, 1, "can't write"),
+    "a file instead of a home": (["broker", "status"], {"LABKIT_HOME": __file__}, 1, "can't write"),
     "a port that only looks like a number": (["broker", "start"], {"LABKIT_AMQP_PORT": "²"}, 1, "not a port"),
     "a port too high": (["broker", "start"], {"LABKIT_MANAGEMENT_PORT": "99999"}, 1, "not a port"),
     **{
-        f"an address with {name}": (["send", "hello"], {"LABKIT_AMQP_URL": url}, 1, "no machine of this name")
+        f"an address with {name}": (["send", "hello"], {"LABKIT_AMQP_URL": url}, 1, "can't be resolved")
         for name, url in NAMES.items()
     },
 }  # fmt: skip
@@ -234,11 +234,11 @@ BY_THE_BROKER = {
     "a worker on RabbitMQ's own queue": (["worker", "--queue", "amq.mine"], {}, 1, "reserved"),
     "too many workers to compare": (["compare", "--workers", "100000000000"], {}, 1, "1000"),
     **{
-        f"an address with {name}": (["send", "hello"], {"LABKIT_AMQP_URL": url}, 1, "pika does not understand")
+        f"an address with {name}": (["send", "hello"], {"LABKIT_AMQP_URL": url}, 1, "pika can't parse")
         for name, url in BAD.items()
     },
     "a broken escape in the password": (
-        ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:gu%zz@{}/"}, 1, "refuses the user",
+        ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:gu%zz@{}/"}, 1, "refused the login",
     ),
     "a virtual host too long": (
         ["send", "hello"], {"LABKIT_AMQP_URL": "amqp://guest:guest@{}/" + LONG}, 1, "Check the",

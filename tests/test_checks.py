@@ -48,7 +48,7 @@ def test_a_value_is_returned_unchanged_or_refused_with_its_name(check):
             assert check("size", value) is value
         except UsageError as error:
             assert error.field == "size"
-            assert error.what.startswith("size is ")
+            assert error.what.startswith("size can't be ")
             error.what.encode()  # can be printed anywhere
             assert error.do.endswith(".")
             assert len(error.what) < 400
@@ -93,9 +93,9 @@ def test_the_remedy_names_the_limits():
         (lambda: checks.whole("n", 9, 1, 5), "Use a whole number from 1 to 5."),
         (lambda: checks.whole("n", 0, 1), "Use a whole number of at least 1."),
         (lambda: checks.whole("n", 1.5), "Use a whole number."),
-        (lambda: checks.number("n", -1, unit="dots"), "Use 0 or more dots."),
-        (lambda: checks.number("n", 0, above=0), "Use more than 0."),
-        (lambda: checks.number("n", 9, most=5), "Use 0 to 5."),
+        (lambda: checks.number("n", -1, unit="dots"), "Use a value of at least 0 dots."),
+        (lambda: checks.number("n", 0, above=0), "Use a number greater than 0."),
+        (lambda: checks.number("n", 9, most=5), "Use a number from 0 to 5."),
     ]
     for refuse, do in cases:
         with pytest.raises(UsageError) as caught:

@@ -99,7 +99,7 @@ class Experiment:
     def measure_taps(self) -> None:
         """Read the broker's metrics for clients behind taps, if a tap asks for that."""
         if any(tap.loads for tap in self._taps):
-            self._prepare_sampler().more = self._taps.measured_queues
+            self._prepare_sampler().extra_queues = self._taps.measured_queues
             self._start_sampler()
 
     # --- who takes part ---------------------------------------------------------------------

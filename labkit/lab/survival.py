@@ -6,8 +6,8 @@ Fill some queues, ``count`` their messages, restart the broker, and ask for the 
     lab.restart_broker()
     charts.survival(survival.survivors(lab, before))
 
-``Survival`` does all of that for every kind of queue and message. Where the lab cannot restart the broker, the result
-is a recorded one, and says so.
+``Survival`` does all of this for every kind of queue and message. If the lab can't restart the broker, you get a
+prerecorded result that is labeled as such.
 """
 
 from __future__ import annotations
@@ -67,11 +67,13 @@ IDLE_INTERVAL = 0.1  # seconds in which an idle publisher serves its connection
 REQUEUE_TIMEOUT = 5.0  # seconds for the broker to put back the messages that were only looked at
 RETRY_INTERVAL = 0.3  # seconds between two attempts to read a queue
 
+#: The arguments to ``Lab.queue`` for each kind of queue.
 QUEUES: dict[str, dict[str, Any]] = {
     "non-durable classic": {"durable": False, "type": "classic"},
     "durable classic": {"durable": True, "type": "classic"},
     "quorum": {"durable": True, "type": "quorum"},
 }
+#: The delivery mode for each kind of message.
 MESSAGES = {"transient": pika.DeliveryMode.Transient, "persistent": pika.DeliveryMode.Persistent}
 
 
@@ -104,7 +106,7 @@ KILL = {
 def combinations(
     lab: Lab, *, durable: Iterable[bool], delivery_mode: Iterable[int]
 ) -> dict[str, tuple[bool, int]]:
-    """Begin a new experiment, and return every combination of the two settings, each under a queue name of its own.
+    """Begin a new experiment, and return every combination of the two settings, each under its own queue name.
 
     Non-durable queues are left out, with a printed note, if this RabbitMQ refuses them, as 4.3 does by default.
     """
@@ -176,7 +178,7 @@ def _count_by_kind(lab: Lab, queue: str) -> Counter[str] | None:
 def survivors(lab: Lab, before: Census) -> SurvivalMatrix:
     """Count the same queues again, and return what is left of each kind of message in each kind of queue.
 
-    If the broker wasn't restarted because the lab can't restart it, the result is a recorded one.
+    If the broker wasn't restarted because the lab can't restart it, the result is prerecorded.
     """
     restarted = bool(before.ledger.downtimes())
     recorded = not restarted and not lab.broker.can_restart
@@ -206,8 +208,8 @@ def survivors(lab: Lab, before: Census) -> SurvivalMatrix:
 def survivors_of_kill(lab: Lab, producers: Iterable[Producer]) -> SurvivalMatrix:
     """Stop producers that were publishing when the broker went down, and return how many of their messages are left.
 
-    Each producer needs a queue of its own, which this empties. For a producer that uses confirms, only the confirmed
-    messages count. If the broker wasn't killed because the lab can't kill it, the result is a recorded one.
+    Each producer needs its own queue, which this call empties. For a producer that uses confirms, only the confirmed
+    messages count. If the broker wasn't killed because the lab can't kill it, the result is prerecorded.
     """
     went_down = bool(lab.ledger.downtimes())
     recorded = not went_down and not lab.broker.can_restart

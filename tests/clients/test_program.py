@@ -79,9 +79,9 @@ def test_waiting_for_a_text_ends_when_it_is_printed_or_the_program_ends(start):
     one = start("import time; print('ready'); time.sleep(0.2); print('task 3'); time.sleep(0.2)")
     one.wait_for("task 3")
     assert one.output.endswith("task 3\n")
-    with pytest.raises(ProgramError, match="has ended"):
+    with pytest.raises(ProgramError, match="has exited"):
         one.wait_for("task 4")
-    with pytest.raises(WaitTimeoutError, match="'task 4'.\nIt printed last:\nready"):
+    with pytest.raises(WaitTimeoutError, match="'task 4'.\nIts last output was:\nready"):
         start(WAITS).wait_for("task 4", timeout=0.1)
 
 
@@ -269,7 +269,7 @@ def test_a_program_that_was_frozen_from_outside_has_the_state_frozen(start):
 def test_an_ended_program_cannot_be_frozen_or_thawed(start, act):
     one = start("print('bye')", False)
     one.wait(60)
-    with pytest.raises(ProgramError, match="one has ended") as error:
+    with pytest.raises(ProgramError, match="one has exited") as error:
         getattr(one, act)()
     assert (error.value.name, error.value.exit_code, error.value.output) == ("one", 0, "bye\n")
 
@@ -300,7 +300,7 @@ def test_a_file_that_the_system_cannot_start_raises_an_error(tmp_path):
     broken.write_bytes(b"\x00\x01")
     broken.chmod(0o755)
     threads = threading.active_count()
-    with pytest.raises(ProgramError, match="cannot be started"):
+    with pytest.raises(ProgramError, match="couldn't be started"):
         Program("broken", [str(broken)], dict(os.environ))
     until(lambda: threading.active_count() == threads, "the reader's end")
 
@@ -363,17 +363,17 @@ def test_a_command_is_a_file_or_a_list(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("command", "arguments", "said"),
     [
-        ("there-is-none.py", (), "There is no file 'there-is-none.py'"),
-        ("node worker.js", (), "There is no file 'node worker.js'"),
-        ("", (), "There is no file ''"),
-        (["there-is-none"], (), "There is no command 'there-is-none'"),
-        ([], (), r"command is \[\]"),
-        (7, (), "command is 7"),
-        (b"ls", (), "command is b'ls'"),
-        ([sys.executable, None], (), "A word of the command is None"),
-        ([sys.executable, "a\0b"], (), "A word of the command is"),
-        ([sys.executable], "-V", "arguments is '-V'"),
-        ([sys.executable], 5, "arguments is 5"),
+        ("there-is-none.py", (), "There is no file named 'there-is-none.py'"),
+        ("node worker.js", (), "There is no file named 'node worker.js'"),
+        ("", (), "There is no file named ''"),
+        (["there-is-none"], (), "The command 'there-is-none' wasn't found"),
+        ([], (), r"command can't be \[\]"),
+        (7, (), "command can't be 7"),
+        (b"ls", (), "command can't be b'ls'"),
+        ([sys.executable, None], (), "An argument of the command can't be None"),
+        ([sys.executable, "a\0b"], (), "An argument of the command can't be"),
+        ([sys.executable], "-V", "arguments can't be '-V'"),
+        ([sys.executable], 5, "arguments can't be 5"),
     ],
 )
 def test_an_invalid_command_is_refused_with_advice(command, arguments, said):
@@ -417,6 +417,6 @@ def test_a_program_started_from_a_notebook_prints_no_color_codes(monkeypatch):
 def test_a_file_that_cannot_be_run_is_not_reported_as_missing(tmp_path):
     file = tmp_path / "jobs.csv"
     file.write_text("1,2\n")
-    with pytest.raises(UsageError, match=r"jobs\.csv cannot be run") as error:
+    with pytest.raises(UsageError, match=r"jobs\.csv can't be run") as error:
         command_line(file, ())
     assert "executable" in error.value.do

@@ -46,7 +46,7 @@ def test_an_executable_can_be_named_without_its_extension(install):
 
 def test_a_file_that_windows_cannot_start_is_refused(install):
     (script,) = install("bin/worker.sh")
-    with pytest.raises(UsageError, match="cannot be run"):
+    with pytest.raises(UsageError, match="can't be run"):
         command_line(script, [])
 
 

@@ -200,7 +200,7 @@ def test_consumer_tags_are_distinct_and_fit_amqp(name):
 
 @pytest.mark.parametrize("queue", [[], ["a", "a"], ["a", ""], ["a", 5], [["a"]], {"a"}, b"a", None])
 def test_invalid_queues_are_refused(queue):
-    with pytest.raises(UsageError, match="queue is"):
+    with pytest.raises(UsageError, match="queue can't be"):
         Worker(NOWHERE, queue, name="ada")
 
 

@@ -391,7 +391,7 @@ def test_stopping_times_out_while_a_worker_is_still_at_its_task(lab):
     (worker,) = lab.workers(1, queue, loads=False)
     lab.publish(queue, tasks.equal(1, cost=200))
     lab.wait(lambda: worker.state == "working", "it to work")
-    with pytest.raises(WaitTimeoutError, match=rf"{worker.name} is still at work after 0\.05 s") as raised:
+    with pytest.raises(WaitTimeoutError, match=rf"{worker.name} is still busy after 0\.05 s") as raised:
         worker.stop(0.05)
     assert raised.value.limit == 0.05
     worker.speed = 1000

@@ -213,7 +213,7 @@ def test_with_latency_each_window_of_prefetched_tasks_costs_a_round_trip(lab):
         ([Strategy()], [1], {"speed_up": 0}),
         ([Strategy()], [1], {"seconds_per_dot": -1}),
         ([Strategy()], [1], {"latency": -1}),
-        ([Strategy()], [1], {"distance": -1}),
+        ([Strategy()], [1], {"latency": -1}),
     ],
 )
 def test_invalid_settings_are_refused_before_anything_runs(strategies, workload, settings):
@@ -326,7 +326,9 @@ def announcement(workload, **settings):
 def test_a_long_comparison_is_announced_with_the_speed_up_that_makes_it_short():
     hours = tasks.bursts(800, size=100, pause=3600.0, cost=20)
     (said,) = announcement(hours)
-    assert said == "This takes about 14.1 h (2 runs). With a speed-up of 100 it takes about 8.4 min."
+    assert (
+        said == "This will take about 14.1 h (2 runs). With a speed-up of 100, it would take about 8.4 min."
+    )
     (shorter,) = announcement(hours, speed_up=100)
     assert "8.4 min" in shorter and "speed-up" not in shorter, "tasks stay long enough to be measured"
     assert announcement(tasks.equal(10)) == []

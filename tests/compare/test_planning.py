@@ -46,7 +46,7 @@ class Broken(Strategy):
         (
             "priority-queue,queue_type=quorum",
             {"broker": NEW, "workload": [tasks.timed(1, priority=1), tasks.timed(1, priority=2)]},
-            "only two priorities",
+            "only two priority levels",
         ),
         ("queue-per-worker,hashing=exchange", {"broker": OLD}, "needs the consistent-hash exchange"),
         ("polling,prefetch=5", {}, "doesn't apply to basic_get"),
@@ -56,14 +56,14 @@ class Broken(Strategy):
         ("reserved-workers,reserved_for=video", {}, "'video', which no task has"),
         ("reserved-workers", {"workload": ALIKE}, "all alike"),
         ("priority-queue", {"workload": ALIKE}, "all alike"),
-        ("queue-per-customer", {"workload": ALIKE}, "no such key"),
-        ("queue-per-worker", {"workload": ALIKE}, "no such key"),
+        ("queue-per-customer", {"workload": ALIKE}, "don't have a key"),
+        ("queue-per-worker", {"workload": ALIKE}, "don't have a key"),
         (
             "queue-per-customer",
             {"workload": [tasks.timed(1, key=str(number)) for number in range(65)]},
             "needs 65 queues",
         ),
-        (NoConsumer(), {}, "from which no worker consumes"),
+        (NoConsumer(), {}, "no worker consumes from it"),
         (UnknownQueue(), {}, "'typo', which it doesn't declare"),
         (IgnoredPriority(), {}, "would ignore"),
         (Broken(), {}, "failed with AttributeError"),
@@ -83,7 +83,7 @@ def test_an_impossible_combination_is_refused_by_name(strategy, options, reason)
     [
         ({"strategies": ["priority-que"]}, "Did you mean 'priority-queue'"),
         ({"strategies": ["polling,intervall=1"]}, "Did you mean 'interval'"),
-        ({"scenario": "floods"}, "Use one of uneven, slow-worker"),
+        ({"scenario": "floods"}, "Use one of these: uneven, slow-worker"),
         ({"faults": [Fault("crash", "worker-9")]}, "worker-9"),
         ({"faults": [Fault("crash")]}, "Name the worker"),
         ({"faults": ["crash"]}, "faults"),
@@ -104,10 +104,10 @@ def test_an_invalid_setting_is_refused(options, message):
     ("options", "reason"),
     [
         ({"workload": [tasks.arithmetic("sum", 1, 10**6)]}, "CPU-bound"),
-        ({"workload": [0.05] * 10}, "tasks of 5 ms"),
+        ({"workload": [0.05] * 10}, "so short (5 ms)"),
         ({"workload": [10] * 10, "workers": 40}, "80 workers"),
         ({"workload": [0.2] * 10, "workers": 20}, "2,000 tasks per second"),
-        ({"workload": [10] * 10, "in_turn": True}, "you asked for that"),
+        ({"workload": [10] * 10, "in_turn": True}, "you chose that option"),
     ],
 )
 def test_strategies_that_would_disturb_each_other_run_in_turn_unless_they_are_made_to_race(options, reason):
@@ -134,7 +134,7 @@ def test_the_estimate_follows_each_strategy_s_queues(scenario, seconds):
 def test_a_changed_scenario_is_described_as_it_really_runs():
     assert plan_comparison(scenario="crash").description == SCENARIOS["crash"].description
     changed = plan_comparison(scenario="crash", workers=2, speed_up=2)
-    assert changed.description == "40 tasks of 200 ms arrive at once for 2 workers."
+    assert changed.description == "2 workers process 40 tasks of 200 ms each, published all at once."
     assert changed.faults == (Fault("crash", "worker-1", after=0.7),)
 
 

@@ -118,7 +118,7 @@ def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):
     faults = [Fault("crash", "worker-1", after=FOREVER)]
     results = lab.compare(["round-robin", "prefetch"], tasks.equal(2), faults=faults, loads=False)
     assert [result.run.about["faults"] for result in results] == [[], []]
-    assert "came too late" in results.text
+    assert "had already finished before this scheduled fault" in results.text
 
 
 def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):
@@ -156,7 +156,7 @@ def test_in_turn_one_strategy_ends_before_the_next_begins_and_the_verdict_says_w
     referee.start(lab, ["round-robin", "prefetch"], tasks.equal(4, cost=0))
     results = referee.results()
     assert referee.calls == ["race begins", "1 begins", "1 ends", "2 begins", "2 ends", "race ends"]
-    assert "one after another because tasks without any work" in results.text
+    assert "ran one after another because the tasks involve so little work" in results.text
 
 
 @pytest.mark.parametrize("in_turn", [False, True])

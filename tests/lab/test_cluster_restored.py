@@ -14,7 +14,7 @@ LESSON = """
 from labkit.lab import Lab
 lab = Lab("visitor", nodes=3, progress=False, on_progress=lambda _: None)
 lab.queue("orders", type="quorum")
-lab.broker.kill("b", say=lambda _: None)
+lab.broker.kill("b", on_progress=lambda _: None)
 assert lab.broker.up() == ("a", "c")
 """
 CLOSED = """

@@ -157,7 +157,7 @@ def test_a_long_task_and_a_killed_worker_are_not_mistakes(lab, write_worker):
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(1, cost=3000))
     ada.wait_for("started")
-    with pytest.raises(WaitTimeoutError, match="1 is in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
         lab.finish(timeout=6)
     ada.kill()
     assert lab.finish().counts.waiting == 1
@@ -171,7 +171,7 @@ def test_a_lesson_can_demonstrate_a_mistake(lab, write_worker, file, diagnose):
     (ada,) = lab.program(file, consumers="tasks", diagnose=diagnose)
     lab.publish("tasks", tasks.equal(2, cost=0))
     until(lambda: ada.output.count("returned") == 2, "both callbacks to return")
-    with pytest.raises(WaitTimeoutError, match="2 are in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 2 in flight"):
         lab.finish(timeout=0.5)
     assert ada.state == "running"
 

@@ -115,7 +115,7 @@ def test_in_a_shared_virtual_host_only_the_labs_own_exchange_is_replaced_and_del
         with lab.channel() as channel:
             channel.exchange_declare("theirs")
         queues = [lab.queue("mine")]
-        with pytest.raises(UsageError, match="already an exchange 'theirs'"):
+        with pytest.raises(UsageError, match="An exchange named 'theirs' already exists"):
             lab.hash_exchange("theirs", queues, [])
         lab.hash_exchange("ours", queues, [])
         lab.delete_queues()
@@ -136,5 +136,5 @@ def test_a_broker_without_the_plugin_is_reported(lab, monkeypatch):
     overview = replace(lab.management.overview(), exchange_types=("direct",))
     monkeypatch.setattr(Management, "overview", lambda _: overview)
     assert not lab.has_hash_exchange
-    with pytest.raises(UsageError, match="no consistent-hash exchange"):
+    with pytest.raises(UsageError, match="doesn't have the consistent-hash exchange"):
         lab.hash_exchange("by-key", [lab.queue("jobs")], ["key"])

@@ -145,7 +145,7 @@ def test_a_second_interrupt_does_not_cut_the_cleanup_short(lab):
 def test_queue_names_that_cannot_be_sent_are_refused(lab):
     for ask in (lab.depth, lab.queue, lambda name: lab.workers(1, name), lambda name: lab.publish(name, [])):
         for name in ("\udc80", "", None, {}):
-            with pytest.raises(UsageError, match="name of the queue"):
+            with pytest.raises(UsageError, match="queue name"):
                 ask(name)
     queue = lab.queue("fine")  # and the lab still works
     lab.workers(1, queue)
@@ -162,6 +162,6 @@ def test_a_queue_that_exists_but_cannot_be_read_is_not_reported_as_missing(lab, 
         raise QueueMissingError("The broker says: NOT_FOUND - anything.")
 
     monkeypatch.setattr(lab, "channel", refuse)
-    with pytest.raises(WaitTimeoutError, match="could not be read"):
+    with pytest.raises(WaitTimeoutError, match="trying to read the queue"):
         survival.fetch(lab, queue, timeout=0.5)
     assert survival.fetch(lab, queue + "-never-declared", timeout=0.5) is None

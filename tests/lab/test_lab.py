@@ -369,7 +369,10 @@ def test_a_notebooks_connection_stays_open_between_cells_because_it_has_no_heart
 
 
 def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(broker):
-    with Lab("cell", broker=broker, progress=False, on_progress=lambda _: None) as lab, lab.channel() as channel:
+    with (
+        Lab("cell", broker=broker, progress=False, on_progress=lambda _: None) as lab,
+        lab.channel() as channel,
+    ):
         name, never = lab.name("mine"), lab.name("never-declared")
         channel.queue_declare(name, durable=True, arguments={"x-queue-type": "classic"})
     with brokers.connect(broker.parameters("test")) as connection, pytest.raises(ChannelClosedByBroker):
@@ -446,7 +449,7 @@ def test_a_timeout_error_says_what_was_waited_for(lab):
     queue = lab.queue("slow")
     lab.workers(1, queue)
     lab.publish(queue, tasks.equal(1, 10_000))
-    with pytest.raises(WaitTimeoutError, match="1 is in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
         lab.finish(timeout=0.3)
 
 
@@ -470,7 +473,7 @@ def test_a_timeout_error_says_what_was_waited_for(lab):
         ({"names": "Ada"}, "names"),
         ({"priority": range(10**9)}, "priorities"),
         ({"latency": -1}, "latency"),
-        ({"distance": {}}, "distance"),
+        ({"latency": {}}, "latency"),
     ],
 )
 def test_invalid_settings_are_refused_by_name_and_start_no_worker(lab, settings, name):

@@ -51,5 +51,5 @@ def test_a_misspelled_setting_is_refused_with_a_suggestion(shared_lab, call, typ
 
 
 def test_a_setting_that_resembles_none_gets_the_list_of_settings():
-    with pytest.raises(UsageError, match="Strategy has no setting 'xyz'.\nUse one of prefetch, ack, "):
+    with pytest.raises(UsageError, match="Strategy has no setting 'xyz'.\nUse one of these: prefetch, ack, "):
         Strategy(xyz=1)

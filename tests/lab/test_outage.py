@@ -58,7 +58,7 @@ def test_the_broker_is_not_killed_before_it_has_persisted_new_queues(lab, monkey
 
 def test_a_blocked_publisher_raises_an_error_instead_of_hanging(lab):
     queue = lab.queue("alarm")
-    with low_memory(lab), pytest.raises(ResourceAlarmError, match="blocks"):
+    with low_memory(lab), pytest.raises(ResourceAlarmError, match="is blocking publishers"):
         name = "blocked"
         producer = Producer(
             lab.parameters(name, blocked_connection_timeout=1),

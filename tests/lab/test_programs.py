@@ -59,7 +59,7 @@ def no_process_left(lab):
 @pytest.fixture
 def lab_to_close(broker):
     with Lab(
-        "programs-closed", broker=broker, seconds_per_dot=0.03, progress=False, say=lambda _: None
+        "programs-closed", broker=broker, seconds_per_dot=0.03, progress=False, on_progress=lambda _: None
     ) as lab:
         yield lab
 
@@ -126,9 +126,9 @@ def test_a_frozen_process_holds_its_task_until_it_is_thawed(lab):
     lab.wait(lambda: "Received" in one.output, "it to be in a task")
     one.freeze()
     assert lab.programs["process-1"].state == "frozen"
-    with pytest.raises(WaitTimeoutError, match="2 tasks wait") as error:
+    with pytest.raises(WaitTimeoutError, match="2 tasks still waiting") as error:
         lab.finish(timeout=3)
-    assert "process-1 frozen" in error.value.do
+    assert "process-1 is frozen" in error.value.do
     one.thaw()
     assert lab.finish(timeout=TIMEOUT).counts.done_elsewhere == 2
 
@@ -277,7 +277,7 @@ def test_a_start_that_takes_a_while_shows_what_it_waits_for(lab, monkeypatch, ca
     monkeypatch.setattr(lab, "progress", True)
     monkeypatch.setattr(progress, "PLAIN_INTERVAL", 0.1)
     lab.program(WAITS)
-    assert "The program is starting" in capfd.readouterr().err
+    assert "Starting the program" in capfd.readouterr().err
 
 
 def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, monkeypatch):
@@ -289,7 +289,7 @@ def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, m
 
     monkeypatch.setattr(program_launcher.Programs, "_await_consumers", once_it_has_printed)
     file = script("import time\nprint('sleeps', flush=True)\ntime.sleep(1000)")
-    with pytest.raises(WaitTimeoutError, match="shows 0 consumers on .*, not 1") as error:
+    with pytest.raises(WaitTimeoutError, match="reports 0 consumers on .* instead of 1") as error:
         lab.program(file, consumers=lab.queue("q"), timeout=1.5)
     assert error.value.limit == 1.5 and "sleeps" in error.value.do
     assert lab.programs == {}
@@ -335,22 +335,22 @@ def test_default_names_continue_the_numbers_of_earlier_programs(lab, script):
 
 
 INVALID = [
-    ({"n": 0}, "n is 0"),
-    ({"n": program_launcher.MAX_PROGRAMS + 1}, "n is 51"),
-    ({"n": True}, "n is True"),
-    ({"n": 2, "names": ["a"]}, "names is"),
-    ({"n": 2, "names": "ab"}, "names is 'ab'"),
-    ({"n": 2, "names": ["a", "a"]}, "'a' is taken twice"),
-    ({"names": ["worker-1"]}, "'worker-1' is taken twice"),
-    ({"names": [""]}, "A name is ''"),
-    ({"timeout": -1}, "timeout is -1"),
+    ({"count": 0}, "count can't be 0"),
+    ({"count": program_launcher.MAX_PROGRAMS + 1}, "count can't be 51"),
+    ({"count": True}, "count can't be True"),
+    ({"count": 2, "names": ["a"]}, "names can't be"),
+    ({"count": 2, "names": "ab"}, "names can't be 'ab'"),
+    ({"count": 2, "names": ["a", "a"]}, "'a' is used twice"),
+    ({"names": ["worker-1"]}, "'worker-1' is used twice"),
+    ({"names": [""]}, "A name can't be ''"),
+    ({"timeout": -1}, "timeout can't be -1"),
 ]
 INVALID_FOR_PROCESSES = [
-    ({"ack": "sometimes"}, "ack is 'sometimes'"),
-    ({"prefetch": 0}, "prefetch is 0"),
-    ({"seconds_per_dot": -1}, "seconds_per_dot is -1"),
-    ({"speed": 0}, "speed is 0"),
-    ({"on_error": "panic"}, "on_error is 'panic'"),
+    ({"ack": "sometimes"}, "ack can't be 'sometimes'"),
+    ({"prefetch": 0}, "prefetch can't be 0"),
+    ({"seconds_per_dot": -1}, "seconds_per_dot can't be -1"),
+    ({"speed": 0}, "speed can't be 0"),
+    ({"on_error": "panic"}, "on_error can't be 'panic'"),
 ]
 
 
@@ -358,11 +358,11 @@ def test_invalid_settings_are_refused_by_name_before_anything_is_started(lab):
     queue = lab.queue("q")
     lab.workers(1, queue)
 
-    def processes(n=1, **settings):
-        lab.processes(n, queue, **settings)
+    def processes(count=1, **settings):
+        lab.processes(count, queue, **settings)
 
-    def program(n=1, **settings):
-        lab.program([sys.executable], n, **settings)
+    def program(count=1, **settings):
+        lab.program([sys.executable], count, **settings)
 
     cases = [(start, *case) for start in (processes, program) for case in INVALID]
     for start, settings, said in cases + [(processes, *case) for case in INVALID_FOR_PROCESSES]:

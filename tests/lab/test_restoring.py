@@ -24,13 +24,13 @@ class FoundCluster:
     def up(self) -> tuple[str, ...]:
         return self._up
 
-    def start(self, *nodes: str, say: object) -> None:
+    def start(self, *nodes: str, on_progress: object) -> None:
         self.done.append(f"start {' '.join(nodes)}")
 
-    def stop(self, say: object) -> None:
+    def stop(self, on_progress: object) -> None:
         self.done.append("stop")
 
-    def delete(self, say: object) -> None:
+    def delete(self, on_progress: object) -> None:
         self.done.append("delete")
 
 

@@ -115,7 +115,7 @@ def test_a_task_history_lists_every_step_of_a_task(lab):
         assert words in said, said
     second = [entry for entry in life.entries if entry.what == "delivered to Ada"][1]
     assert "x-attempt: 1" in second.note and "x-death: expired 1 from" in second.note
-    assert "Now: done." in repr(life) and "<table" in life._repr_html_()
+    assert "Status: done." in repr(life) and "<table" in life._repr_html_()
 
 
 def test_a_task_history_names_the_worker_that_crashed_with_the_task(lab):
@@ -125,7 +125,7 @@ def test_a_task_history_names_the_worker_that_crashed_with_the_task(lab):
     run = lab.run(tasks.equal(1, cost=2), queue)
     said = [entry.what for entry in tables.task_history(run, "1").entries]
     assert any(line.startswith("Ada ") and "back to the queue" in line for line in said)
-    assert "delivered to Ben, marked as redelivered" in said
+    assert "redelivered to Ben" in said
     with pytest.raises(UsageError, match="no task '7'"):
         tables.task_history(run, "7")
 
@@ -157,5 +157,5 @@ def test_an_experiment_is_not_finished_while_a_worker_waits_for_the_confirm_of_a
     lab.workers(1, queue, handlers={"dots": Flaky(task_1="never")}, retries=lab.retries(queue), loads=False)
     lab.publish(queue, tasks.equal(1))
     until(lambda: withheld, "the broker's confirm to be withheld")
-    with pytest.raises(WaitTimeoutError, match="1 is in flight"):
+    with pytest.raises(WaitTimeoutError, match="and 1 in flight"):
         lab.finish(timeout=2)

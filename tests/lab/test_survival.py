@@ -34,7 +34,9 @@ def restarted(broker):
     """A lab on a broker that it does not own, and that is restarted while workers do tasks."""
     theirs = RemoteBroker(broker.amqp_url, broker.management_url)
     said = []
-    with Lab("test-restart", broker=theirs, seconds_per_dot=0.03, progress=False, on_progress=said.append) as lab:
+    with Lab(
+        "test-restart", broker=theirs, seconds_per_dot=0.03, progress=False, on_progress=said.append
+    ) as lab:
         survival = Survival(lab, count=20, shared=True)
         queue = lab.queue("ride")
         lab.workers(3, queue, prefetch=1)
@@ -43,7 +45,7 @@ def restarted(broker):
 
         def restart_when_asked():  # by its owner, as soon as the lab waits for it
             until(lambda: any("Waiting" in line for line in said), "the lab to ask for a restart")
-            broker.restart(say=said.append)
+            broker.restart(on_progress=said.append)
 
         with ThreadPoolExecutor() as pool:
             restarting = pool.submit(restart_when_asked)
@@ -123,7 +125,7 @@ def test_the_recorded_results_agree_with_the_measured_ones(restarted, killed):
 def test_the_ledger_records_when_the_broker_was_down(restarted):
     [(down, up)] = restarted.run.ledger.downtimes()
     assert up - down > 0.5
-    assert any("somebody else's" in line for line in restarted.said)
+    assert any("doesn't control this broker" in line for line in restarted.said)
 
 
 def test_every_worker_reconnects_after_the_broker_has_restarted(restarted):
@@ -176,7 +178,7 @@ def test_a_lesson_can_start_again_after_its_broker_was_killed(broker):
     queue = left.queue("left", type="quorum")
     left.workers(2, queue)
     left.publish(queue, tasks.equal(500, 50), rate=100, wait=False)
-    broker.kill(say=lambda text: None)
+    broker.kill(on_progress=lambda text: None)
     assert not broker.running()
     with Lab("test-left", **quiet) as lab:  # starts the broker
         assert not any(worker.is_alive() for worker in left.active)

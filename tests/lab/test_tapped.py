@@ -211,7 +211,7 @@ def test_a_program_behind_the_tap_also_takes_part_in_the_next_run(lab):
 
 def test_a_tap_on_the_brokers_own_port_is_refused_and_says_how_to_move_the_broker(lab):
     port = lab.parameters("").port
-    with pytest.raises(PortTakenError, match="the lab's own broker's") as error:
+    with pytest.raises(PortTakenError, match="in use by the lab's own broker") as error:
         lab.tap(port=port)
     free = re.search(r"LABKIT_AMQP_PORT=(\d+)", error.value.do)
     assert free and port_free(int(free[1]))
