@@ -87,8 +87,8 @@ def reveal_eight(
     described = {case: lesson_07.ANSWERS.get(answer, "nothing") for case, answer in replies.items()}
     prediction.reveal(
         described,
-        "Only the four orders with the correct queue name were stored. The others were unroutable, which the shop"
-        " can only find out with mandatory.",
+        "Only the four orders with the correct queue name were stored. The others were unroutable, and only the"
+        " mandatory flag reveals that.",
     )
     claims: Claims = {
         "four orders are in the queue": (lab.depth("orders")[0], 4),
