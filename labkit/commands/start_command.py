@@ -19,14 +19,19 @@ from labkit.setup.progress import say, say_if_possible, waiting
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
 
 
-def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the arguments of ``labkit start``."""
+def add_server_arguments(parser: argparse.ArgumentParser) -> None:
+    """Declare the arguments that ``serve`` reads."""
     parser.add_argument(
         "--no-browser", action="store_true", help="print the URL instead of opening a browser"
     )
     port = f"the port for JupyterLab (default: the first free port, starting at {FIRST_PORT})"
     arguments.add_option(parser, "--port N", port, arguments.port)
     parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Declare the arguments of ``labkit start``."""
+    add_server_arguments(parser)
     parser.add_argument(
         "--present",
         nargs="?",
