@@ -62,7 +62,7 @@ def school(tmp_path_factory):
         fingerprint = program.wait_for("^  ([0-9A-F]{2}(:[0-9A-F]{2}){31})$")[1]
         codes = dict(program.wait_for(r"^ +(\S+) +([a-z]{8})$").groups() for _ in range(3))
         failed = program.wait_for("JupyterLab didn't start for (.*?)\\. ", STARTED)[1]
-        program.wait_for("all others are ready")
+        program.wait_for("Any other servers are ready")
         family = psutil.Process(program.process.pid).children(recursive=True)
         yield SimpleNamespace(
             address=f"https://127.0.0.1:{port}",
