@@ -95,7 +95,9 @@ def _environment() -> Iterator[Diagnosis]:
 def _packages() -> Iterator[Diagnosis]:
     absent = bootstrap.missing([bootstrap.REQUIREMENTS])
     if absent:
-        yield Diagnosis(f"missing or the wrong version: {', '.join(absent)}", INSTALL_ADVICE, failed=True)
+        # Environment markers would make the line unreadable.
+        packages = dict.fromkeys(requirement.partition(";")[0].strip() for requirement in absent)
+        yield Diagnosis(f"missing or the wrong version: {', '.join(packages)}", INSTALL_ADVICE, failed=True)
     else:
         yield Diagnosis("every package that the lab needs is installed")
 

@@ -217,7 +217,7 @@ def test_a_docker_engine_that_is_not_running_is_reported_as_such(tmp_path, monke
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/no-engine.sock")
     with pytest.raises(EngineError) as caught:
         ComposeBroker(root=tmp_path).require_engine()
-    assert "not run" in caught.value.what or "not installed" in caught.value.what
+    assert "isn't running" in caught.value.what or "not installed" in caught.value.what
 
 
 def test_compose_yaml_has_the_configuration_of_a_private_node():

@@ -69,7 +69,7 @@ def test_an_unknown_host_is_reported(monkeypatch):
         (b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", PortTakenError, "a web server"),
         (b"220 mail.example ESMTP\r\n", PortTakenError, "another program"),
         (b"\x15\x03\x03\x00\x02\x02\x46", BrokerDownError, "TLS"),  # a fatal alert: protocol version
-        (None, BrokerDownError, "does not answer"),
+        (None, BrokerDownError, "isn't responding"),
     ],
     ids=["web", "mail", "TLS", "silent"],
 )
@@ -205,7 +205,7 @@ def test_a_remote_broker_is_used_but_not_started_or_stopped(broker, closed_port)
     assert broker.running()
     down = RemoteBroker(f"amqp://127.0.0.1:{closed_port}/")
     assert not down.running()
-    with pytest.raises(NotOurBrokerError, match="cannot start"):
+    with pytest.raises(NotOurBrokerError, match="can't start"):
         down.start(timeout=0.2)
 
 
@@ -215,7 +215,7 @@ def test_a_restart_to_a_taken_port_is_refused_before_the_stop(broker, monkeypatc
     uptime, where = broker.uptime(), broker.address()
     with socket.create_server(("127.0.0.1", 0)) as other:
         monkeypatch.setenv("LABKIT_AMQP_PORT", str(other.getsockname()[1]))
-        with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is taken"):
+        with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT requests port .* in use"):
             broker.restart()
     assert (broker.running(), broker.address()) == (True, where)
     assert broker.uptime() >= uptime, "it was stopped"

@@ -188,12 +188,12 @@ def docker(tmp_path, monkeypatch):
     [
         (
             "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?",
-            "not run",
+            "isn't running",
         ),
         (
             "error during connect: this error may indicate that the docker daemon is not running: "
             'Get "http://%2F%2F.%2Fpipe%2Fdocker_engine/v1.24/version": open //./pipe/docker_engine: no such file',
-            "not run",
+            "isn't running",
         ),
         (
             "permission denied while trying to connect to the Docker daemon socket at unix:///var/run/docker.sock: "

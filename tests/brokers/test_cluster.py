@@ -106,7 +106,7 @@ def test_the_benchmark_measures_the_cluster(cluster, monkeypatch, kills):
     if not kills:
         monkeypatch.setattr(cluster_bench, "failovers", lambda *_: [])
     monkeypatch.setattr("labkit.lab.lab.restore_at_exit", lambda *_: None)
-    section = report.run(cluster, quick=True, only=["cluster"], on_progress=quiet)["cluster"]
+    section = report.run(cluster, quick=True, only=["cluster"])["cluster"]
     assert [result.unit for result in section.found[:6]] == ["confirmed/s"] * 6
     if kills:
         values = {result.name: result.value for result in section.found}

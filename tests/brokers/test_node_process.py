@@ -93,7 +93,7 @@ def test_other_brokers_leave_the_ports_of_a_killed_node_alone(node, tmp_path):
 
 
 def test_waiting_for_a_restart_ends_at_the_time_limit(node):
-    with pytest.raises(WaitTimeoutError, match="was not restarted within 1 s"):
+    with pytest.raises(WaitTimeoutError, match="wasn't restarted within 1 s"):
         node.wait_for_restart(timeout=1)
 
 
@@ -275,10 +275,10 @@ def test_a_requested_port_that_is_taken_is_refused(tmp_path, monkeypatch):
         port = other.getsockname()[1]
         monkeypatch.setenv("LABKIT_AMQP_PORT", str(port))
         node = PrivateBroker(root=tmp_path)
-        with pytest.raises(PortTakenError, match=f"Port {port} of LABKIT_AMQP_PORT is taken"):
+        with pytest.raises(PortTakenError, match=f"LABKIT_AMQP_PORT requests port {port}, which is in use"):
             node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_MANAGEMENT_PORT", str(port))
-    with pytest.raises(PortTakenError, match=f"Port {port} of LABKIT_MANAGEMENT_PORT is asked for twice"):
+    with pytest.raises(PortTakenError, match=f"LABKIT_MANAGEMENT_PORT requests port {port}, but so does"):
         node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_AMQP_PORT", "amqp")
     with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is not a port"):

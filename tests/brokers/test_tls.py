@@ -91,7 +91,7 @@ def test_programs_that_the_lab_starts_connect_over_tls_with_pika_and_kombu(broke
 def test_the_error_for_an_untrusted_certificate_names_labkit_ca(broker, encrypted, monkeypatch):
     monkeypatch.delenv("LABKIT_CA", raising=False)
     remote = over_tls(broker, encrypted)
-    with pytest.raises(BrokerDownError, match="certificate.*refused") as caught:
+    with pytest.raises(BrokerDownError, match="certificate.*rejected") as caught:
         brokers.connect(remote.parameters("test"))
     assert caught.value.setting == "LABKIT_CA"
     with management.of(remote) as api, pytest.raises(ManagementError, match="cannot be trusted") as refused:

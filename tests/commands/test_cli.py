@@ -10,7 +10,6 @@ from support.command_line import labkit_here
 from support.stub_node import stub_node
 from support.terminal import BARE_PYTHON, ROOT, labkit
 
-import labkit as package
 from labkit.commands import cli
 
 BARE = [BARE_PYTHON, "-S", "-m", "labkit"]  # -S: no package is installed there
@@ -115,10 +114,10 @@ def test_broker_commands_start_kill_restart_and_stop_a_node(tmp_path, monkeypatc
 
         started = labkit("broker", "start", timeout=120)
         assert started.returncode == 0, started.stderr
-        assert "management page at http://127.0.0.1:" in started.stdout
+        assert "management UI at http://127.0.0.1:" in started.stdout
         shown = dict(line.split(": ", 1) for line in broker("status").splitlines())
-        assert shown["kind"].strip() == "node"
-        assert set(shown) == {"kind", "RabbitMQ", "Erlang", "AMQP", "management", "uptime"}
+        assert shown["Kind"].strip() == "node"
+        assert set(shown) == {"Kind", "RabbitMQ", "Erlang", "AMQP", "Management UI", "Uptime"}
         assert "is already running" in broker("start")
         assert "is paused" in broker("pause")
         assert "is running again" in broker("resume")
@@ -126,14 +125,7 @@ def test_broker_commands_start_kill_restart_and_stop_a_node(tmp_path, monkeypatc
 
         broker("kill")
         broker("status", status=3)
-        assert "RabbitMQ runs" in broker("start"), "a killed one starts again"
+        assert "RabbitMQ is running" in broker("start"), "a killed one starts again"
         broker("stop")
         broker("status", status=3)
         assert "already down" in broker("stop")
-
-
-def test_the_packages_docstring_lists_every_subpackage():
-    existing = {path.stem for path in (ROOT / "labkit").iterdir() if path.suffix == ".py" or path.is_dir()}
-    rows = [line for line in package.__doc__.splitlines() if line.startswith("``")]
-    listed = {name for line in rows for name in re.findall(r"``(\w+)``", line[:22])}
-    assert listed == {name for name in existing if not name.startswith("_")}

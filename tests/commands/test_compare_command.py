@@ -87,7 +87,7 @@ def test_the_command_races_a_strategy_from_a_file_and_saves_the_results(broker, 
     assert "2 keys from `customer`" in output
     assert "run at the same time" in output
     assert "6 of 6 6 of 6" in output
-    assert "tasks per worker 3/3 1/5" in output
+    assert "Tasks per worker 3/3 1/5" in output
     names = {path.name for path in results.iterdir()}
     assert {"1-no-prefetch-limit.jsonl", "comparison.csv", "comparison.png", "timeline.png"} <= names
     assert {path.stem for path in results.glob("*.png")} == {path.stem for path in results.glob("*.svg")}
@@ -214,7 +214,7 @@ def test_every_kind_of_fault_can_be_written_as_an_option(what, number, milliseco
 @pytest.mark.parametrize(
     ("answer", "said"),
     [
-        (None, ["takes about 2.5 h (2 runs)", "--yes", "--speed-up"]),  # not in a terminal
+        (None, ["will take about 2.5 h (2 runs)", "--yes", "--speed-up"]),  # not in a terminal
         ("", ["wasn't started", "--yes", "--speed-up"]),
         ("y", [NEEDS_BROKER]),
     ],
@@ -233,15 +233,15 @@ def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch
     ("options", "said"),
     [
         (["--workload", "huge"], "alternating"),
-        (["--workload", "missing.csv"], "missing.csv cannot be read"),
+        (["--workload", "missing.csv"], "missing.csv can't be read"),
         (["--workload", "equal:size=3"], "count, cost"),
         (["--workload", "equal:count=many"], "count=5"),
         (["--workload", "equal:count=0"], "from 1 to"),
         (["--workers", "two"], "must be a whole number"),
         (["--workers", "1,3"], "--speeds 1,1,2"),
         (["--workers", "0"], "from 1 to"),
-        (["--workers", "3", "--speeds", "1,2"], "one for each of 3"),
-        (["--speeds", "1,-1"], "more than 0"),
+        (["--workers", "3", "--speeds", "1,2"], "one speed per worker"),
+        (["--speeds", "1,-1"], "greater than 0"),
         (["--speeds", "fast"], "1,1,1,0.5"),
         (["--strategy", "prefetch=0.5"], "65535"),
         (["--strategy", "priority-queu"], "Did you mean 'priority-queue'?"),

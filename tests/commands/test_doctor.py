@@ -8,11 +8,12 @@ from support.checkouts import small_checkout
 from support.servers import free_port, server
 from support.terminal import BARE_PYTHON, labkit
 
+from labkit import __version__
 from labkit.brokers import remote_broker
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import broker_command, cli, doctor_command
 
-CHECKS = ["Python", "environment", "packages", "Docker", "RabbitMQ", "broker", "management_API"]
+CHECKS = ["labkit", "Python", "environment", "packages", "Docker", "RabbitMQ", "broker", "management_API"]
 CHECKS += ["ports", "kernel", "disk", "memory"]
 
 
@@ -30,6 +31,7 @@ def test_every_check_passes_on_a_complete_machine(broker):
     found = findings(answer.stdout)
     assert list(found) == CHECKS
     assert not answer.stderr
+    assert found["labkit"] == [("ok", __version__)]
     assert broker.address() in found["broker"][0][1]
     assert broker.management_url in found["management_API"][0][1]
     assert found["kernel"] == [("ok", "the Python kernel starts and responds")]
@@ -37,13 +39,13 @@ def test_every_check_passes_on_a_complete_machine(broker):
 
 def test_before_the_installation_it_reports_what_is_missing_and_how_to_install_it(tmp_path):
     checkout = small_checkout(tmp_path / "checkout")
-    (checkout / "requirements.txt").write_text("not-there-at-all==1.0\n")
+    (checkout / "requirements.txt").write_text('not-there-at-all==1.0; python_version >= "3"\n')
     answer = labkit("doctor", python=BARE_PYTHON, cwd=checkout, LABKIT_BROKER=None, LABKIT_HOME=None)
     assert answer.returncode == 1
     found = findings(answer.stdout)
     assert list(found) == CHECKS
     assert found["environment"] == [("FAIL", "There is no .venv.")]
-    assert "not-there-at-all==1.0" in found["packages"][0][1]
+    assert found["packages"][0][1].endswith(": not-there-at-all==1.0")
     assert re.search(r"→ Run `\S+ -m labkit`", answer.stdout)
     assert "Traceback" not in answer.stdout + answer.stderr
     assert not (checkout / ".venv").exists(), "a doctor installs nothing"

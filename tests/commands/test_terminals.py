@@ -255,7 +255,11 @@ def test_an_interrupted_send_reports_how_many_messages_it_has_sent(queue, depth,
         program.wait_for("Sent 'x'")
         program.process.send_signal(number)
         assert program.end() == 128 + number
-        sent = int(re.search(r"Sent ([\d,]+) of 2,147,483,648 messages", program.output)[1].replace(",", ""))
+        sent = int(
+            re.search(r"confirmed only ([\d,]+) of 2,147,483,648 messages", program.output)[1].replace(
+                ",", ""
+            )
+        )
         assert "Traceback" not in program.output
     until(lambda: depth() in (sent, sent + 1), "as many messages in the queue as were reported")
 

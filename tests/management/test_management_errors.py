@@ -20,7 +20,7 @@ def management_at(server, timeout=5.0):
     return Management(server.url, "guest", "guest", timeout=timeout)
 
 
-NOT_RABBITMQ, NO_METRICS = "not RabbitMQ's management API", "collect no metrics"
+NOT_RABBITMQ, NO_METRICS = "not RabbitMQ's management API", "not to collect metrics"
 DISABLED = b'{"error": "bad_request", "reason": "Stats in management UI are disabled on this node"}'
 
 

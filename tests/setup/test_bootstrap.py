@@ -235,7 +235,7 @@ def test_two_first_starts_at_the_same_time_create_one_environment(checkout):
 def test_a_failed_update_leaves_the_environment_unchanged(ready, no_index):
     wanted = (ready / "requirements.txt").read_text()
     (ready / "requirements.txt").write_text("tabulate==0.8.8\n")
-    assert "package index does not answer" in failed(set_up(ready, **no_index, PIP_NO_CACHE_DIR="1"))
+    assert "package index isn't responding" in failed(set_up(ready, **no_index, PIP_NO_CACHE_DIR="1"))
     (ready / "requirements.txt").write_text(wanted)
     assert set_up(ready).stdout.startswith("labkit ")
 
@@ -307,12 +307,12 @@ def small_disk(tmp_path):
 
 def test_a_disk_that_is_nearly_full_is_reported(small_disk):
     said = failed(set_up(small_checkout(small_disk / "checkout", uv=False)))
-    assert "nearly full" in said and "Free 1 GB" in said
+    assert "nearly full" in said and "at least 1 GB is free" in said
 
 
 def test_a_read_only_checkout_is_reported(small_disk):
     checkout = small_checkout(small_disk / "checkout", uv=False)
     subprocess.run(["mount", "-o", "remount,ro", small_disk], check=True)
-    assert "cannot be written" in failed(
+    assert "isn't writable" in failed(
         set_up(checkout, "from labkit.setup import bootstrap; bootstrap.ROOM_NEEDED = 0")
     )

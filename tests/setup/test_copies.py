@@ -71,7 +71,7 @@ def test_a_copy_that_was_run_but_not_changed_is_updated(copies, mine, original, 
     update(original)
     copies.refresh()
     assert sources(mine) == ["second version"]
-    assert "Updated in mine/" in (said := capsys.readouterr().out) and "03" in said
+    assert "Updated the lessons in mine/" in (said := capsys.readouterr().out) and "03" in said
     (kept,) = mine.parent.glob("03_acknowledgement-*.ipynb")
     assert nbformat.read(kept, as_version=4).cells[0].outputs, "they have the learner's answers"
     assert kept.name in said
@@ -89,7 +89,7 @@ def test_a_changed_copy_is_kept_and_the_newer_lesson_is_announced(copies, mine, 
         copies.refresh()
         assert sources(mine) == ["my own", "work"]
         said = capsys.readouterr().out
-        assert "newer version of 03" in said and "labkit reset 03" in said
+        assert "newer version of lesson 03" in said and "labkit reset 03" in said
     copies.reset("03")
     copies.refresh()
     assert sources(mine) == ["second version"]
@@ -106,7 +106,7 @@ def test_a_copy_that_is_no_valid_notebook_is_kept(copies, mine, original, capsys
     mine.write_text("{")
     update(original)
     copies.refresh()
-    assert mine.read_text() == "{" and "newer version of 03" in capsys.readouterr().out
+    assert mine.read_text() == "{" and "newer version of lesson 03" in capsys.readouterr().out
 
 
 def test_other_files_of_the_learner_are_kept(copies, mine, original):

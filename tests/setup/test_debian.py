@@ -122,7 +122,7 @@ def test_the_error_for_a_failed_download_has_its_reason_and_alternatives(apt):
 
 def test_a_system_without_the_package_of_rabbitmq_is_reported(apt):
     (apt / "apt-cache").write_text("#!/bin/sh\n")
-    with pytest.raises(SetupError, match="no package rabbitmq-server"):
+    with pytest.raises(SetupError, match="can't find the package rabbitmq-server"):
         debian.unpack_rabbitmq()
-    with pytest.raises(BrokerNotInstalledError, match="no package rabbitmq-server"):
+    with pytest.raises(BrokerNotInstalledError, match="can't find the package rabbitmq-server"):
         provide_rabbitmq.provide()

@@ -97,7 +97,7 @@ def test_data_that_no_available_rabbitmq_can_read_is_left_alone(machine, channel
     channel.answers = False
     with pytest.raises(BrokerNotInstalledError, match=r"needs RabbitMQ 3\.10") as caught:
         arguments.install_rabbitmq()
-    assert f"move {node} away" in caught.value.do
+    assert f"move {node}." in caught.value.do
     assert node_version.data_version(node) == (3, 10, 8)
 
 
@@ -118,7 +118,7 @@ def test_windows_users_get_commands_to_paste(channel, monkeypatch, has_chocolate
     )
     with pytest.raises(BrokerNotInstalledError) as caught:
         arguments.install_rabbitmq()
-    commands = [line.strip() for line in caught.value.do.splitlines() if " install " in line]
+    commands = [line.strip() for line in caught.value.do.splitlines() if line.startswith(" " * 6)]
     assert commands[-1].endswith("install rabbitmq --yes")
     assert commands[0].startswith("choco" if has_chocolatey else "winget")
     assert channel.requests == []

@@ -124,5 +124,5 @@ class Prefix:
                 )
         except subprocess.SubprocessError as error:
             raise SetupError(
-                f"`{' '.join(command)}` failed.", do=f"See {log}, or delete {self.folder} and start again."
+                f"`{' '.join(command)}` failed.", do=f"See {log}, or delete {self.folder} and try again."
             ) from error
