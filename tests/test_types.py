@@ -24,6 +24,7 @@ WRONG = {  # code, and what mypy has to say about it
     "charts.pie(run)": "has no attribute",
     "lab.hire(3)": '"Lab" has no attribute "hire"',
     "lab.finish(title='x')": 'Unexpected keyword argument "title" for "finish" of "Lab"',
+    "lab.workers(1, 'q', prefech=1)": 'Unexpected keyword argument "prefech" for "workers" of "Lab"',
     "(ada,) = lab.workers(1, 'q')\nada.dance()": '"Worker" has no attribute "dance"',
     "run.loads.final['Ada'].eaten": '"Load" has no attribute "eaten"',
     "[each.hue for each in run.ledger.spans()]": 'has no attribute "hue"',

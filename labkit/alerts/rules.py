@@ -16,7 +16,6 @@ from dataclasses import dataclass
 from labkit import checks
 from labkit.alerts.metrics_snapshot import Snapshot
 from labkit.alerts.queue_activity import ACKNOWLEDGED, CHANNEL, QUEUE, REDELIVERED
-from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.management.prometheus import GLOBAL
 
@@ -67,7 +66,6 @@ def _peaks(snapshots: Sequence[Snapshot], over: float, queue: str) -> tuple[Snap
     return max(earlier, key=ready), max(recent, key=ready)
 
 
-@earlier_names(of_queues="per_queue")
 @dataclass(frozen=True)
 class Rule:
     """An alert rule, in both Python and PromQL.

@@ -11,7 +11,6 @@ from labkit import checks
 from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
 from labkit.alerts.rules import RULES, WHOLE_BROKER, Rule
 from labkit.brokers import Broker
-from labkit.earlier_names import earlier_arguments, earlier_names
 from labkit.errors import LabError, WaitTimeoutError
 from labkit.words import listed
 
@@ -187,7 +186,6 @@ class Watcher(threading.Thread):
         self.stop()
 
 
-@earlier_names(true="started", unseen="metric_delay", silent="alert_delay")
 @dataclass(frozen=True)
 class Detection:
     """How long it took to detect a failure. Times are in seconds on the watcher's clock.
@@ -207,7 +205,6 @@ class Detection:
     raised: float
 
     @classmethod
-    @earlier_arguments(true="started")
     def of(cls, failure: str, alert: str, started: float, watcher: Watcher, timeout: float = 30) -> Detection:
         """Wait for the watcher to raise the alert, and return how long the detection took.
 

@@ -13,7 +13,6 @@ from statistics import median
 from typing import TypeVar
 
 from labkit import tasks
-from labkit.earlier_names import earlier_names
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger
@@ -69,7 +68,6 @@ class Workers:
     processes: bool = False
 
 
-@earlier_names(by_way="by_setting")
 @dataclass
 class Rates:
     """The throughput measured with each setting.

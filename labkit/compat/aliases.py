@@ -67,8 +67,9 @@ def alias_arguments(owner: type | ModuleType, name: str, targets: Mapping[str, s
 
     @functools.wraps(function)
     def call(*args: Any, **options: Any) -> Any:
-        if options:
-            options = {targets.get(keyword, keyword): value for keyword, value in options.items()}
+        # If both names are given, the old one wins: `dataclasses.replace` also passes each field's current value.
+        for old_name in [keyword for keyword in options if keyword in targets]:
+            options[targets[old_name]] = options.pop(old_name)
         return function(*args, **options)
 
     vars(call)["earlier_arguments"] = {**getattr(function, "earlier_arguments", {}), **targets}
@@ -87,20 +88,22 @@ def adds_to(target: type) -> Callable[[Class], Class]:
     return copy_members
 
 
-def replaces(cls: type, name: str, *removed_arguments: str) -> Callable[[Callable[..., Any]], None]:
-    """Decorate a function that stands in for a method, in order to accept arguments that the method has lost.
+def replaces(
+    owner: type | ModuleType, name: str, *removed_arguments: str
+) -> Callable[[Callable[..., Any]], None]:
+    """Decorate a function that stands in for a method or function of ``owner``, to accept arguments it has lost.
 
-    The function gets today's method as its first argument. The signature and docstring stay those of today's method.
+    The stand-in gets the original as its first argument. The original's signature and docstring are kept.
     """
 
     def replace(adapter: Callable[..., Any]) -> None:
-        method = getattr(cls, name)
+        method = getattr(owner, name)
 
         @functools.wraps(method)
         def call(*args: Any, **options: Any) -> Any:
             return adapter(method, *args, **options)
 
         vars(call)["removed_arguments"] = removed_arguments
-        setattr(cls, name, call)
+        setattr(owner, name, call)
 
     return replace

@@ -193,11 +193,3 @@ def _change(metric: str, watched: Watched) -> str:
     if metric not in GAUGES:
         return f"+{after - before}" if after > before else ""
     return f"{before} → {after}" if before and before != after else f"{after}"
-
-
-def Figures(watched: Sequence[Watched]) -> pd.DataFrame:
-    """Return the ``metrics_table``, with the ``rows`` that earlier releases had: the cells by failure and metric."""
-    table = metrics_table(watched)
-    rows = {row.failure.name: {metric: _change(metric, row) or "0" for metric in METRICS} for row in watched}
-    object.__setattr__(table, "rows", rows)  # pandas would mistake a plain assignment for a new column
-    return table

@@ -13,13 +13,6 @@ from labkit.exercises.exercise import Function, NotAttempted, Wrong, expect
 from labkit.exercises.harness import Trial
 from labkit.exercises.lesson_03b import emails_to
 from labkit.exercises.refused_copy import expect_confirmed_copies
-from labkit.exercises.released_06 import mails as mails
-from labkit.exercises.released_06 import now as now
-from labkit.exercises.released_06 import own_delay as own_delay
-from labkit.exercises.released_06 import report as report
-from labkit.exercises.released_06 import restart_whenever_it_ends as restart_whenever_it_ends
-from labkit.exercises.released_06 import three_jobs as three_jobs
-from labkit.exercises.released_06 import why_parked as why_parked
 from labkit.exercises.retry_runs import consume, start_times
 from labkit.exercises.supervisor import restart_after_crashes, start_over
 from labkit.exercises.texts import Texts

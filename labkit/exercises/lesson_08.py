@@ -9,7 +9,7 @@ from labkit import tasks
 from labkit.alerts import Snapshot, Watcher
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
-from labkit.exercises.failures import BROKEN, Figures, always_fail, failures, metrics_table, watch
+from labkit.exercises.failures import BROKEN, always_fail, failures, metrics_table, watch
 from labkit.exercises.failures import Failure as Failure
 from labkit.exercises.failures import Watched as Watched
 from labkit.exercises.incident import Incident
@@ -21,7 +21,7 @@ from labkit.results.run import Run
 from labkit.tasks.handlers import HANDLERS
 from labkit.words import plural
 
-__all__ = ["Figures", "failures", "metrics_table", "prometheus", "watch"]  # the notebook finds them here
+__all__ = ["failures", "metrics_table", "prometheus", "watch"]  # the notebook finds them here
 
 SNAPSHOT_TIMEOUT = 20.0  # seconds until the broker's metrics must show a situation
 incident = Incident()

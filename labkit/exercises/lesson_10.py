@@ -12,7 +12,6 @@ from pathlib import Path
 
 import trustme
 
-from labkit.compat.exercises import with_closures_raised_once
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.texts import Texts
@@ -184,8 +183,3 @@ def three_users(lab: Lab, vhost: str, names: Sequence[str], chosen: str) -> Call
         return full | {name.rpartition(".")[2] for name in full}
 
     return found
-
-
-# Only this lesson's first notebook uses these names, and only that notebook relies on how pika behaved before 1.5.
-ears = with_closures_raised_once(show_bytes)
-told = with_closures_raised_once(show_results)

@@ -168,13 +168,6 @@ CAUSES = {
         " went to the same worker (lesson 05).",
     ),
 }
-EARLIER_CAUSES = {
-    "round and round": "requeue loop",
-    "no answer": "missing reject",
-    "the pill": "double ack",
-    "another name": "wrong queue name",
-    "one has it all": "no prefetch limit",
-}
 
 
 class OnCallIncident(Exercise):
@@ -298,7 +291,6 @@ def start(lab: Lab, cause: str = "") -> OnCallIncident:
 
     ``cause`` is one of ``CAUSES`` (default: at random); UsageError for another one.
     """
-    cause = EARLIER_CAUSES.get(cause, cause)
     if cause and cause not in CAUSES:
         raise checks.refused("cause", cause, f"Leave it out, or choose from {listed(list(CAUSES), 'or')}.")
     incident = OnCallIncident(lab, CAUSES[cause or random.choice(list(CAUSES))])

@@ -140,26 +140,6 @@ class Shop:
             "email": _count_by_order(self.emails),
         }
 
-    @property
-    def mails(self) -> list[EmailMessage]:
-        """Return the emails as a mailbox that hides repeated Message-IDs shows them. Released notebooks use this."""
-        seen: set[str] = set()
-        shown = []
-        for email in list(self.emails):
-            message_id = email["Message-ID"]
-            if message_id in seen:
-                continue
-            if message_id:
-                seen.add(message_id)
-            shown.append(email)
-        return shown
-
-    @property
-    def effects(self) -> Effects:
-        """Return ``counts`` with ``mails`` under "mail", in place of the emails. Released notebooks use this."""
-        counts = self.counts
-        return {"picture": counts["picture"], "sale": counts["sale"], "mail": _count_by_order(self.mails)}
-
     def _sales(self) -> list[tuple[Any, ...]]:
         with contextlib.closing(sqlite3.connect(self.folder / "books.db", timeout=10)) as books:
             try:

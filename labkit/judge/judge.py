@@ -11,7 +11,6 @@ from typing import Any
 
 from labkit import brokers, checks
 from labkit.brokers import Broker
-from labkit.earlier_names import earlier_arguments
 from labkit.judge.framework_command import framework_of, worker_command
 from labkit.judge.judgement import Finding, Judgement
 from labkit.judge.program_arguments import WorkerCommand, program_name, split_command
@@ -27,7 +26,6 @@ from labkit.setup.progress import say, waiting
 ARGUMENTS = "{name} {queue}"  # a program's arguments by default
 
 
-@earlier_arguments(say="on_progress")
 @checks.known_settings()
 def judge(
     command: str | Path | Sequence[object],

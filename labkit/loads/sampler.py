@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
-from labkit.earlier_names import earlier_names
 from labkit.errors import BrokerError, LabError, ManagementError, QueueMissingError, WaitTimeoutError
 from labkit.ledger import Ledger
 from labkit.loads.common_prefix import common_prefix
@@ -35,7 +34,6 @@ MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have rest
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
 
 
-@earlier_names(more="extra_queues")
 class LoadSampler(threading.Thread):
     """Sample the loads of the workers on ``queues`` until ``stop()``, in a thread of its own."""
 

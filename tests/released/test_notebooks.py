@@ -14,7 +14,7 @@ from support import kernels
 from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
-from labkit.compat.exercises import _raise_closures_once
+from labkit.compat.lesson_10 import _raise_closures_once
 from labkit.exercises import lesson_10
 
 

@@ -1,5 +1,6 @@
 """labkit.compat gives modules, classes and functions their old names, and the rest of the package doesn't use them."""
 
+import dataclasses
 import importlib
 import inspect
 import pkgutil
@@ -13,8 +14,10 @@ from support.releases import ROOT
 
 from labkit import Strategy
 from labkit.compat import aliases, renamed
+from labkit.errors import UsageError
 from labkit.judge import Verdict
 from labkit.ledger import Kind, Ledger
+from labkit.playground import Settings
 
 
 class Thing:
@@ -60,6 +63,17 @@ def test_a_ledger_answers_to_its_old_names():
     assert ledger.hold() > 0
     ledger.let_go()
     assert Verdict.UNKNOWN is Verdict.NOT_SHOWN
+
+
+def test_dataclasses_replace_accepts_the_old_name_of_a_field():
+    assert dataclasses.replace(Settings(), crew="processes").worker_kind == "processes"
+
+
+def test_workers_accept_their_old_arguments(lab):
+    queue = lab.queue("old")
+    assert len(lab.workers(1, queue, name="ignored", distance=None)) == 1
+    with pytest.raises(UsageError, match="latency"):
+        lab.workers(1, queue, distance=-1)
 
 
 def test_a_moved_module_can_be_imported():
