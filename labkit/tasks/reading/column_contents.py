@@ -53,31 +53,56 @@ def guess_columns(sample: pd.DataFrame, unknown: list[str], moment: str, took: s
     """
     filled = [str(name) for name in sample if not is_empty(sample[name])]
     unknown = [name for name in unknown if name in filled and not is_attribute(name)]
-    dates = [name for name in unknown if holds(sample[name]) in ("day", "moment")]
-    if not moment and len(dates) == 1:
-        moment = dates[0]
+    if not moment and (moment := _only_date_column(sample, unknown)):
         unknown.remove(moment)
     has_header = not all(map(UNNAMED.fullmatch, filled))
-    candidates = [
-        name for name in unknown if has_times(sample[name]) and not _is_count(name, sample[name], has_header)
-    ]
-    known = bool(moment) + bool(took)
     # Beside a key and a duration, unsorted numbers are more likely a size or a count of retries than arrivals.
-    if took and len(filled) > 2:
-        candidates = [name for name in candidates if _is_sorted(sample[name])]
-    if known + len(candidates) == 2 and (candidates == unknown or not has_header):
-        moment = moment or candidates.pop(0)
-        if not took and not has_dates(sample[candidates[0]]):
-            took = candidates[0]
-        return moment, took
-    if took or known + len(candidates) != 1:
-        return moment, took
-    # Under the header "time", 09:00:03 is a time of day.
-    if moment and bare_name(moment) == "time" and not has_dates(sample[moment]) and not holds(sample[moment]):
-        return "", moment
-    if candidates and not has_dates(sample[candidates[0]]):
-        return "", candidates[0]
+    must_be_sorted = bool(took) and len(filled) > 2
+    candidates = _time_columns(sample, unknown, has_header, must_be_sorted)
+    return _assign(sample, candidates, moment, took, has_others=has_header and candidates != unknown)
+
+
+def _only_date_column(sample: pd.DataFrame, names: list[str]) -> str:
+    """Return the column with dates if there is exactly one, and otherwise ""."""
+    dates = [name for name in names if holds(sample[name]) in ("day", "moment")]
+    return dates[0] if len(dates) == 1 else ""
+
+
+def _time_columns(
+    sample: pd.DataFrame, names: list[str], has_header: bool, must_be_sorted: bool
+) -> list[str]:
+    """Return the columns whose values could be points in time or durations."""
+    candidates = [
+        name for name in names if has_times(sample[name]) and not _is_count(name, sample[name], has_header)
+    ]
+    if must_be_sorted:
+        return [name for name in candidates if _is_sorted(sample[name])]
+    return candidates
+
+
+def _assign(
+    sample: pd.DataFrame, candidates: list[str], moment: str, took: str, has_others: bool
+) -> tuple[str, str]:
+    """Complete ``moment`` and ``took`` from the candidates, if these leave no choice.
+
+    ``has_others`` is True if the header names further columns whose purpose is unknown.
+    """
+    count = bool(moment) + bool(took) + len(candidates)
+    if count == 2 and not has_others:
+        if not took and not has_dates(sample[candidates[-1]]):
+            took = candidates[-1]
+        return moment or candidates[0], took
+    if count == 1 and not took:
+        if moment and is_length_called_time(moment, sample[moment]):
+            return "", moment
+        if candidates and not has_dates(sample[candidates[0]]):
+            return "", candidates[0]
     return moment, took
+
+
+def is_length_called_time(name: str, column: pd.Series) -> bool:
+    """Return True if the header is "time" and the values are neither dates nor times of day, such as 09:00:03."""
+    return bare_name(name) == "time" and not has_dates(column) and not holds(column)
 
 
 def may_hold_arrivals(name: str, column: pd.Series) -> bool:

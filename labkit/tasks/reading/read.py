@@ -18,7 +18,8 @@ from labkit.errors import UsageError
 from labkit.tasks.reading import saved_run
 from labkit.tasks.reading.arrivals import Arrivals, find_arrivals
 from labkit.tasks.reading.attributes import Attributes, find_attribute_columns, read_attributes
-from labkit.tasks.reading.columns import Chosen, Columns, find_columns
+from labkit.tasks.reading.column_search import find_columns
+from labkit.tasks.reading.columns import Chosen, Columns
 from labkit.tasks.reading.durations import Durations, find_durations, no_duration_column
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
