@@ -1,9 +1,11 @@
-"""Find the prefetch and the number of workers that your own workload needs.
+"""Find the prefetch count and the number of workers that your workload needs.
 
-FILE has a row for each task, with the time at which it arrived and how long it took: a CSV, Excel or JSON export of
-a database, of logs or monitoring, the answer of Flower's /api/tasks, a Celery worker's log, or a run that
-`labkit tap` saved. With durations alone, all tasks arrive at once. A model of RabbitMQ's dispatch replays all tasks
-with each setting. Then real workers do the busiest part on your broker, to check the model.
+FILE needs one row per task, with the task's arrival time and duration. It can be a CSV, Excel or JSON export from a
+database, a log store or a monitoring system, the response from Flower's /api/tasks, a Celery worker's log, or a run
+saved by `labkit tap`. If the file has only durations, all tasks arrive at once.
+
+The command simulates how RabbitMQ would dispatch your tasks with each setting. It then checks the result by replaying
+the busiest part on your broker, with real workers.
 """
 
 from __future__ import annotations
@@ -25,6 +27,7 @@ from labkit.commands.reading_options import (
 )
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
+from labkit.words import listed
 
 if TYPE_CHECKING:
     from labkit.plan import Plan
@@ -36,28 +39,33 @@ SAVED_FILES = ("plan.csv", "plan.png", "plan.ipynb")  # that --save writes
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit plan``."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    parser.add_argument("file", type=Path, metavar="FILE", help="the tasks")
-    question = parser.add_argument_group("what to find out")
+    parser.add_argument("file", type=Path, metavar="FILE", help="the file of tasks")
+    question = parser.add_argument_group("what to simulate")
     question.add_argument(
-        "--wait", metavar="TARGET", help='find the smallest number of workers that meets it: "95%% < 30s"'
+        "--wait", metavar="TARGET", help='find the fewest workers that meet a target such as "95%% < 30s"'
     )
-    question.add_argument("--workers", metavar="N,…", help="try these numbers: 4, or 2,4,8, or 2-10")
+    question.add_argument(
+        "--workers", metavar="N,…", help="the numbers of workers to try, such as 4 or 2,4,8 or 2-10"
+    )
     add_speeds(question, "the speed of each of your workers")
     question.add_argument(
-        "--prefetch", default="1,10,none", metavar="P,…", help="try these (default: 1,10,none)"
+        "--prefetch",
+        default="1,10,none",
+        metavar="P,…",
+        help="the prefetch counts to try (default: 1,10,none)",
     )
     question.add_argument(
         "--redelivered",
         default="0",
         metavar="SHARE",
-        help="share of deliveries that fail and are repeated: 2%%",
+        help="the share of deliveries that fail and are repeated, such as 2%%",
     )
     add_reading(parser)
     parser.add_argument(
-        "--save", type=Path, metavar="DIR", help=f"write {', '.join(SAVED_FILES)} to this directory"
+        "--save", type=Path, metavar="DIR", help=f"write {listed(SAVED_FILES)} to this folder"
     )
     parser.add_argument("--json", action="store_true", help="print only the rows of plan.csv, as JSON")
-    parser.add_argument("--no-check", action="store_true", help="do not check the answer on a broker")
+    parser.add_argument("--no-check", action="store_true", help="don't check the result on a real broker")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -88,7 +96,7 @@ def run(args: argparse.Namespace) -> int:
         say("\n" + result.render("command line"))
         if result.knows_waits and not (args.wait or args.workers or args.speeds):
             say(
-                'Say how long tasks may wait with --wait "95% < 30s", or how many workers you have with --workers.'
+                'To set your own target, use --wait "95% < 30s". To try specific numbers of workers, use --workers.'
             )
     if args.save:
         paths = save(result, args.save, args.file, reading)
@@ -107,12 +115,14 @@ def _check_on_broker(result: Plan) -> None:
     try:
         with (
             arguments.broker_meanwhile(install=False) as broker,
-            Lab("plan", broker=broker, progress=False, say=bootstrap.say) as lab,
+            Lab("plan", broker=broker, progress=False, on_progress=bootstrap.say) as lab,
         ):
-            bootstrap.say(f"\nReal workers do the busiest part now, for about {CHECK_SECONDS:.0f} s …")
+            bootstrap.say(
+                f"\nChecking the result with real workers, which takes about {CHECK_SECONDS:.0f} s…"
+            )
             bootstrap.say(str(check(result, lab, seconds=CHECK_SECONDS)))
     except LabError as error:
-        bootstrap.say(f"Not checked on a broker: {error.what}")
+        bootstrap.say(f"Couldn't check the result on a broker. {error.what}")
 
 
 def save(result: Plan, directory: Path, source: Path, reading: dict[str, str]) -> list[Path]:
@@ -143,8 +153,8 @@ result"""
         charts.plan(result).savefig(picture)
         notebook.write_text(json.dumps(content, indent=1), encoding="utf-8")
     except OSError as error:
-        what = f"{directory} cannot be written: {error.strerror}."
-        raise UsageError(what, do="Name another directory.") from error
+        what = f"Can't write to {directory}: {error.strerror}."
+        raise UsageError(what, do="Choose another folder.") from error
     return paths
 
 
@@ -161,7 +171,10 @@ def _numbers(text: str | None) -> list[int] | None:
             found += range(int(first), min(int(last), MAX_WORKERS + 1) + 1) if dash else [int(first)]
         return found
     except ValueError as error:
-        raise UsageError(f"--workers is {text!r}.", do="Give numbers: 4, or 2,4,8, or 2-10.") from error
+        raise UsageError(
+            f"{text!r} is not a valid value for --workers.",
+            do="Use a number (4), a list (2,4,8) or a range (2-10).",
+        ) from error
 
 
 def _prefetch(text: str) -> int | None:
@@ -170,7 +183,10 @@ def _prefetch(text: str) -> int | None:
     try:
         return int(text)
     except ValueError as error:
-        raise UsageError(f"--prefetch has {text!r}.", do="Give numbers, or none: 1,10,none.") from error
+        raise UsageError(
+            f"{text!r} is not a valid value for --prefetch.",
+            do="Use whole numbers or 'none', as in 1,10,none.",
+        ) from error
 
 
 def _share(text: str) -> float:
@@ -178,4 +194,6 @@ def _share(text: str) -> float:
     try:
         return float(text.rstrip("% ")) / 100 if "%" in text else float(text)
     except ValueError as error:
-        raise UsageError(f"--redelivered is {text!r}.", do="Give a share, for example 2%.") from error
+        raise UsageError(
+            f"{text!r} is not a valid value for --redelivered.", do="Use a percentage, such as 2%."
+        ) from error

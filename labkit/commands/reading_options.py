@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = {
-    "arrival": "when a task joined the queue",
+    "arrival": "when a task entered the queue",
     "took": "how long the work took",
     "start": "when the work began",
     "end": "when the work ended",
@@ -31,23 +31,31 @@ READING_OPTIONS = (
 
 def add_reading(parser: argparse.ArgumentParser) -> None:
     """Declare the options that say how to read a file."""
-    reading = parser.add_argument_group("how to read a file of tasks, if the lab can't tell")
+    reading = parser.add_argument_group("how to read a file of tasks (detected automatically by default)")
     for name, explanation in COLUMNS.items():
-        reading.add_argument(f"--{name}", default="", metavar="COLUMN", help=explanation)
+        reading.add_argument(
+            f"--{name}", default="", metavar="COLUMN", help=f"the column that says {explanation}"
+        )
     for option, name, explanation in (
         ("--key", "key", "the customer or account that a task belongs to"),
         ("--class", "task_class", "a task's class, such as short or long"),
-        ("--priority", "priority", "a task's priority: numbers, or words such as high and low"),
+        ("--priority", "priority", "a task's priority, as numbers or as words such as high and low"),
     ):
         reading.add_argument(
-            option, dest=name, default="", metavar="COLUMN", help=f"{explanation} (none: ignore it)"
+            option,
+            dest=name,
+            default="",
+            metavar="COLUMN",
+            help=f"the column with {explanation}; 'none' ignores it",
         )
-    units = "the unit of plain numbers (s, ms, us, ns, min or h), or of 1:23 (m:ss or h:mm)"
+    units = "the unit of plain numbers (s, ms, us, ns, min or h), or the format of values like 1:23 (m:ss or h:mm)"
     reading.add_argument("--unit", default="", metavar="U", help=units)
     orders = ("day-first", "month-first", "year-first")
-    reading.add_argument("--dates", default="", choices=orders, help="how to read 01/02/2026")
+    reading.add_argument("--dates", default="", choices=orders, help="how to read dates like 01/02/2026")
     reading.add_argument("--decimal", default="", choices=("point", "comma"), help="the decimal separator")
-    reading.add_argument("--sheet", metavar="NAME", help="which sheet of a workbook (default: the longest)")
+    reading.add_argument(
+        "--sheet", metavar="NAME", help="the sheet to read from a workbook (default: the longest)"
+    )
 
 
 def parse_reading(args: argparse.Namespace) -> dict[str, str]:
@@ -67,7 +75,7 @@ def read_workload(path: str | Path, args: argparse.Namespace) -> RecordedWorkloa
 
 def add_speeds(parser: argparse._ActionsContainer, what: str) -> None:
     """Declare ``--speeds``; ``what`` is its help text."""
-    parser.add_argument("--speeds", metavar="X,…", help=f"{what}: 1,1,1,0.5")
+    parser.add_argument("--speeds", metavar="X,…", help=f"{what}, such as 1,1,1,0.5")
 
 
 def parse_speeds(text: str | None) -> list[float] | None:
@@ -76,5 +84,6 @@ def parse_speeds(text: str | None) -> list[float] | None:
         return None if text is None else [float(part) for part in text.split(",")]
     except ValueError as error:
         raise UsageError(
-            f"--speeds is {text!r}.", do="Give one number for each worker, with commas: 1,1,1,0.5."
+            f"{text!r} is not a valid value for --speeds.",
+            do="Use one number per worker, separated by commas, as in 1,1,1,0.5.",
         ) from error

@@ -1,8 +1,14 @@
-"""Find the prefetch and the number of workers for a recorded workload, with a model of RabbitMQ's dispatch.
+"""Find the prefetch count and the number of workers that a recorded workload needs.
 
->>> from labkit import tasks
->>> from labkit.plan import plan
->>> plan(tasks.read("jobs.csv"), wait="95% < 30s")  # doctest: +SKIP
+``plan`` simulates how RabbitMQ would dispatch the workload with each setting, so it doesn't need a broker. ``check``
+then verifies the result with real workers.
+
+Example:
+    >>> from labkit import tasks
+    >>> from labkit.plan import plan
+    >>> workload = tasks.read([{"arrived": second, "runtime": 2.5} for second in range(100)])
+    >>> plan(workload, wait="95% < 1s").best.workers
+    3
 """
 
 from labkit.plan.broker_check import Checked, check, waited

@@ -19,7 +19,7 @@ from labkit.plan.plan import Plan
 from labkit.plan.worker_counts import up_to
 from labkit.results.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
-from labkit.words import duration
+from labkit.words import duration, plural
 
 MIN_TASK_TIME = 0.02  # seconds of a sped-up task; for shorter ones the broker's own time matters
 SHORTER_SHARE = 0.05  # of the tasks that may be shorter than that
@@ -37,11 +37,27 @@ class HasExperiments(HasWorkers, Protocol):
 
 @dataclass(frozen=True)
 class Checked:
-    """Waiting times in the busiest part, on the broker and in the model, in seconds of the workload as it was.
+    """The waiting times that ``check`` measured on a real broker, next to the model's.
 
-    On a busy computer tasks take longer than planned, and are published late. The model replays them as they were in
-    this very run, so that only the dispatch is compared. ``planned_median`` and ``planned_95`` are without that.
-    ``all_95`` is the plan's result for all tasks, most of which wait less than those in the busiest part.
+    Times are in seconds, scaled back to the workload's original speed. On a busy computer, tasks take longer than
+    planned and are published late. The model is therefore given the timings from this very run, so that only the
+    dispatch is compared.
+
+    Attributes:
+        workers: The number of workers.
+        prefetch: The prefetch count, or None for no limit.
+        tasks: The number of tasks that were replayed.
+        all_tasks: The number of tasks in the whole workload.
+        speed_up: How many times as fast as the recording the replay ran.
+        longer: How much longer the tasks took than planned, where 0.6 means 60%.
+        all_95: The plan's 95th-percentile wait for the whole workload. Most tasks wait less than the replayed ones.
+        planned_median: The model's median wait for the replayed tasks, had they run exactly as planned.
+        planned_95: The corresponding 95th percentile.
+        model_median: The model's median wait for the replayed tasks, as they actually ran.
+        model_95: The corresponding 95th percentile.
+        broker_median: The median wait that was measured on the broker.
+        broker_95: The corresponding 95th percentile.
+        knows_waits: False if these times are only delays on top of an unknown wait.
     """
 
     workers: int
@@ -50,7 +66,7 @@ class Checked:
     # The defaults are for programs from an earlier release, which had no ``all_tasks`` and ``all_95``.
     all_tasks: int = 0
     speed_up: float = 0.0
-    longer: float = 0.0  # by which share the tasks took longer than planned: 0.6 is 60 %
+    longer: float = 0.0
     all_95: float = 0.0
     planned_median: float = 0.0
     planned_95: float = 0.0
@@ -58,46 +74,61 @@ class Checked:
     model_95: float = 0.0
     broker_median: float = 0.0
     broker_95: float = 0.0
-    # If False, the times are only delays on top of an unknown wait.
     knows_waits: bool = True
 
     @property
     def shown(self) -> bool:
-        """False if the computer was too busy for the run to say anything about the plan."""
+        """False if the check is inconclusive because the computer was too busy."""
         return self.longer <= MAX_LONGER
 
     def __str__(self) -> str:
-        busy = f"the tasks took {self.longer * 100:.0f}% longer than planned, because this computer is busy"
+        slowdown = f"this computer is busy, so the tasks took {self.longer * 100:.0f}% longer than planned"
         if not self.shown:
-            return f"Not shown: {busy}. Try again when it has less to do."
-        part = self.tasks < self.all_tasks
-        which = f"the busiest part, {self.tasks:,} of {self.all_tasks:,}" if part else f"all {self.tasks:,}"
-        text = (
-            f"Checked on your broker with {which} tasks, {self.speed_up:.3g} times as fast: 95% wait up to"
-            f" {duration(self.broker_95)}{' there' * part}, half up to {duration(self.broker_median)}."
-            f" Calculated for the tasks as they ran, it is {duration(self.model_95)} and {duration(self.model_median)}."
-        )
+            return f"The check is inconclusive: {slowdown}. Try again when it has less to do."
+        is_part = self.tasks < self.all_tasks
+        if is_part:
+            replayed = f"the busiest part ({self.tasks:,} of {self.all_tasks:,} tasks)"
+        else:
+            replayed = f"the whole workload ({plural(self.tasks, 'task')})"
+        sentences = [f"Replayed {replayed} on your broker at {self.speed_up:.3g}× speed."]
         if not self.knows_waits:
-            return (
-                f"Checked on your broker with {which} tasks: 95% start at most {duration(self.broker_95)} later than in"
-                f" the file, and the model says {duration(self.model_95)}. The real waiting times are unknown."
+            sentences.append(
+                f"95% of the tasks started at most {duration(self.broker_95)} later than in the file, and the model"
+                f" predicts {duration(self.model_95)}. The real waiting times are unknown."
             )
+            return " ".join(sentences)
+        sentences.append(
+            f"Scaled back to real time, the median wait was {duration(self.broker_median)} and the 95th percentile"
+            f" was {duration(self.broker_95)}. For the same run, the model predicts {duration(self.model_median)}"
+            f" and {duration(self.model_95)}."
+        )
         if self.longer > NOTICEABLY_LONGER:
-            planned = f"{duration(self.planned_95)} and {duration(self.planned_median)}"
-            text += f" Without delays it would be {planned}: {busy}."
-        return text + f" Of all tasks, 95% wait up to {duration(self.all_95)}." * part
+            planned = f"{duration(self.planned_median)} and {duration(self.planned_95)}"
+            sentences.append(f"Note that {slowdown}. Otherwise, the model would predict {planned}.")
+        if is_part:
+            sentences.append(f"Across the whole workload, the 95th percentile is {duration(self.all_95)}.")
+        return " ".join(sentences)
 
 
 def check(plan: Plan, lab: HasExperiments, *, seconds: float = 15.0) -> Checked:
-    """Replay the busiest part of the workload with the plan's best setting, which takes about ``seconds``.
+    """Verify a plan on a real broker, by replaying the busiest part of the workload with the best setting.
 
-    UsageError if the setting has more workers than one process can run.
+    Args:
+        plan: The result of ``plan``.
+        lab: The ``Lab`` to run the workers in. Its current experiment is ended first.
+        seconds: Roughly how long the replay should take. The tasks are sped up to fit.
+
+    Returns:
+        The measured waiting times and the model's. Print the result to get a summary.
+
+    Raises:
+        UsageError: If the best setting has more than 50 workers, which is too many for one process.
     """
     best = plan.best
     if best.workers > MAX_WORKERS:
         raise UsageError(
             f"{best.workers:,} workers are too many to run on this machine.",
-            do=f"Check a plan with at most {MAX_WORKERS}; the model is the same.",
+            do=f"Check a plan with at most {MAX_WORKERS} workers instead. It uses the same model.",
         )
     part, speeds = busiest_part(plan, seconds), plan.speeds_of(best.workers)
     lab.begin()  # no worker of an earlier experiment may take part
@@ -157,7 +188,7 @@ def busiest_part(plan: Plan, seconds: float) -> RecordedWorkload:
 
 
 def waited(run: Run) -> list[float]:
-    """Return the seconds that each task of a run waited between publishing and the start of the work."""
+    """Return how long each task in a run waited between being published and being started, in seconds."""
     published, started = _published(run), dict[str, float]()
     for span in run.ledger.spans():
         started.setdefault(span.task_id, span.started)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 from labkit import checks
 from labkit.errors import UsageError
@@ -20,15 +21,46 @@ BATCH_WORKERS = (1, 2, 4, 8, 16)  # tried by default if all tasks arrive at once
 
 
 class Plan(TriedSettings):
-    """The settings that were tried on a workload, with the best one in words; a table in a notebook."""
+    """The simulated waiting times for each number of workers and each prefetch count.
 
-    title = property(report.title)
-    text = property(report.sentence)
-    notes = property(report.notes)
-    to_csv = report.to_csv
+    ``plan`` returns one. Print it, or display it in a notebook, to see a table of all settings followed by the
+    answer. ``labkit.charts.plan`` draws it.
+
+    Attributes:
+        workload: The workload that was simulated.
+        numbers: The numbers of workers that the table shows.
+        prefetches: The prefetch counts that were compared. None stands for no limit.
+        speeds: The workers' speeds, which are repeated if there are more workers than speeds.
+        target: The target for waiting times, or None.
+        redelivered: The fraction of deliveries that fail and are repeated.
+    """
+
+    @property
+    def title(self) -> str:
+        """The answer in one line, including anything that it assumes about the file."""
+        return report.title(self)
+
+    @property
+    def text(self) -> str:
+        """The title, followed by the results that support it."""
+        return report.sentence(self)
+
+    @property
+    def notes(self) -> list[str]:
+        """Warnings about the file and the consumer timeout, and a note if more workers wouldn't help."""
+        return report.notes(self)
+
+    def to_csv(self, path: str | Path) -> Path:
+        """Write one row per setting to a CSV file, with times in seconds, and return the file's path."""
+        return report.to_csv(self, path)
 
     def render(self, interface: Interface = "python") -> str:
-        """Return the table, the answer and the notes, with advice for someone who uses this interface."""
+        """Return the table, the answer and the notes as plain text.
+
+        Args:
+            interface: How to phrase advice about reading the file. "python" names arguments of ``tasks.read``,
+                "command line" names options, and "upload" only suggests changes to the file.
+        """
         return "\n".join([report.table(self), "", self.text, *report.notes(self, interface)])
 
     def __str__(self) -> str:
@@ -51,23 +83,41 @@ def plan(
     wait: str | Target | None = None,
     redelivered: float = 0.0,
 ) -> Plan:
-    """Compute waiting times for numbers of workers and prefetches, and return the best and all others.
+    """Simulate a workload with different numbers of workers and prefetch counts, and find the best setting.
 
-    ``workers`` is one number or several. By default there is one for each of the ``speeds``. Without these, it is the
-    smallest number with which the tasks wait no longer than ``wait`` allows, such as ``"95% < 30s"`` (default: 95 %
-    wait no longer than an average task takes). If all tasks arrive at once, the default is to compare the total time
-    with 1 to 16 workers. ``redelivered`` is the share of deliveries that are done again because a worker failed.
+    Args:
+        workload: The result of ``labkit.tasks.read``.
+        workers: The number of workers to try, or several numbers. If you leave it out, ``plan`` searches for the
+            smallest number that meets ``wait``. If you pass ``speeds`` without ``wait``, there is one worker per
+            speed. If all tasks arrive at once and you pass none of the three, it compares 1 to 16 workers.
+        prefetch: The prefetch counts to compare. None stands for no limit.
+        speeds: The speed of each worker, where 1 is the speed in the recording.
+        wait: The target for waiting times, such as "95% < 30s". When ``plan`` searches without a target, 95% of the
+            tasks must wait less than an average task takes.
+        redelivered: The fraction of deliveries, from 0 to 0.99, that are repeated because a worker failed.
 
-    The workload's ``caveats`` qualify the title and appear in the notes. If the file has start times but no arrivals,
-    the result's ``knows_waits`` is False, and it reports the load instead of waiting times.
+    Returns:
+        The results for all settings. The workload's ``caveats`` are reflected in its title and its notes. If the file
+        has start times but no arrival times, its ``knows_waits`` is False, and it reports the load instead of waits.
+
+    Raises:
+        UsageError: If an argument is invalid, or every task has a duration of 0.
+
+    Example:
+        >>> from labkit import tasks
+        >>> result = plan(tasks.read([5, 1, 5, 1]), workers=2, prefetch=[1, None])
+        >>> result.best.prefetch
+        1
+        >>> [setting.burst_longest for setting in result.settings]
+        [6.0, 10.0]
     """
     if not isinstance(workload, RecordedWorkload):
-        raise checks.refused("workload", workload, "Give what tasks.read(FILE) returned.")
+        raise checks.refused("workload", workload, "Pass the result of tasks.read(FILE).")
     checks.number("redelivered", redelivered, most=0.99)
     if not workload.seconds.any():
         raise UsageError(
-            f"Every task takes no time at all ({workload.understood or 'all durations are 0'}).",
-            do="Use a column that measures the work, in a unit that is fine enough.",
+            f"Every task has a duration of 0. {workload.understood}".rstrip(". ") + ".",
+            do="Use a column that measures the work, with enough precision to show short tasks.",
         )
     target = Target.parse(wait) if isinstance(wait, str) else wait
     if workers is None and speeds is None and target is None and not workload.arrivals[-1]:
@@ -84,7 +134,9 @@ def plan(
         [len(result.speeds)] if workers is None else [workers] if isinstance(workers, int) else list(workers)
     )
     if not numbers:
-        raise UsageError("No number of workers was given.", do="Give one, or several: [2, 4, 8].")
+        raise UsageError(
+            "The list of worker counts is empty.", do="Pass a number, or a list such as [2, 4, 8]."
+        )
     result.numbers = sorted({checks.whole("The number of workers", one, 1, MAX_WORKERS) for one in numbers})
     return result
 

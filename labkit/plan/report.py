@@ -57,11 +57,14 @@ def _decision(tried: TriedSettings) -> str:
     settings = [tried.setting(number, best.prefetch) for number in numbers]
     if tried.is_batch:
         first, *others = (duration(tried.cost(setting)) for setting in settings)
-        text = f"With {limit}, all tasks are done in {first} with {plural(numbers[0], 'worker')}"
+        text = f"All tasks are done in {first} with {plural(numbers[0], 'worker')}"
     else:
         first, *others = (duration(setting.waited_95) for setting in settings)
         text = f"95% of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
-    return listed([text, *(f"{wait} with {one:,}" for wait, one in zip(others, numbers[1:], strict=True))])
+    text = listed(
+        [text, *(f"{wait} with {count:,}" for wait, count in zip(others, numbers[1:], strict=True))]
+    )
+    return f"{text} ({limit})" if tried.is_batch else text
 
 
 def _compared(tried: TriedSettings, best: Setting) -> str:
@@ -74,15 +77,15 @@ def _compared(tried: TriedSettings, best: Setting) -> str:
     elif least or tried.trusts_arrivals:
         text = _waits("95% of the tasks", least)
     else:
-        return f"busy {share(best.busy)} of the time"
+        return f"utilization is {share(best.busy)}"
     others = [one for one in tried.settings if one.workers == best.workers]
     worst = max(others, key=tried.cost)
     most, limit = tried.cost(worst), prefetch_limit(worst.prefetch)
     if most <= SIMILAR * least:
         return f"{text}; the prefetch makes no difference" if len(others) > 1 else text
-    return f"{text}, " + (
-        f"{most / least:.1f} times as long with {limit}" if least else f"up to {duration(most)} with {limit}"
-    )
+    if least:
+        return f"{text}, or {most / least:.1f} times as long with {limit}"
+    return f"{text}, but they wait up to {duration(most)} with {limit}"
 
 
 def _waits(tasks: str, seconds: float) -> str:
@@ -102,9 +105,9 @@ def sentence(tried: TriedSettings) -> str:
             others.setdefault(min(numbers), []).append(prefetch_limit(one))
     for number, limits in others.items():
         if number == best.workers:
-            parts.append(f"That also holds with {listed(limits, 'or')}.")
+            parts.append(f"The same is true with {listed(limits, 'or')}.")
         else:
-            parts.append(f"With {listed(limits, 'or')} you need {plural(number, 'worker')}.")
+            parts.append(f"With {listed(limits, 'or')}, you need {plural(number, 'worker')}.")
     if tried.target or not tried.is_batch:
         parts.append(_waits_and_load(tried))
     if tried.by_burst and not tried.is_batch:
@@ -122,11 +125,11 @@ def _waits_and_load(tried: TriedSettings) -> str:
     if not best.waited_95 and not tried.trusts_arrivals:
         return f"The {busy}"
     if not best.waited_longest:
-        return f"No task waits; the {busy}"
+        return f"No task has to wait, and the {busy}"
     waits = [_waits("95%", best.waited_95), f"the longest wait is {duration(best.waited_longest)}"]
     if best.waited_95:
         waits.insert(0, _waits("Half of the tasks", best.waited_median))
-    return f"{', '.join(waits[:-1])}, and {waits[-1]}; the {busy}"
+    return f"{', '.join(waits[:-1])}, and {waits[-1]}. The {busy}"
 
 
 def _without_arrivals(tried: TriedSettings) -> list[str]:
@@ -144,7 +147,7 @@ def _without_arrivals(tried: TriedSettings) -> list[str]:
     overlap = f"up to {peak:,} tasks ran at the same time" if peak > 1 else "the tasks ran one at a time"
     period = duration(float(ends[-1] - starts[0]))
     sentences = [
-        f"The work adds up to {duration(float(workload.seconds.sum()))} within {period}, and {overlap}."
+        f"The work adds up to {duration(float(workload.seconds.sum()))} over a period of {period}, and {overlap}."
     ]
     best = tried.best
     target = tried.target
@@ -193,7 +196,7 @@ def _recorded_waits(tried: TriedSettings) -> list[str]:
         return []
     longest = duration(float(np.nanmax(waits)))
     median = duration(float(np.nanmedian(waits)))
-    return [f"As recorded in the file, the tasks waited up to {longest} (median: {median})."]
+    return [f"In the recording itself, the median wait was {median} and the longest was {longest}."]
 
 
 def _useless_workers(tried: TriedSettings) -> list[str]:
@@ -203,20 +206,23 @@ def _useless_workers(tried: TriedSettings) -> list[str]:
     more = tried.setting(min(2 * best.workers, MAX_WORKERS), best.prefetch)
     reason = ""
     if not cost:
-        reason = "hardly any task waits" if best.waited_longest else "no task waits"
+        reason = "hardly any task has to wait" if best.waited_longest else "no task has to wait"
     elif cost <= SIMILAR * tried.cost(more) and tried.is_batch:
-        reason = "the longest task decides the total time"
+        reason = "the longest task determines the total time"
     elif cost <= SIMILAR * tried.cost(more) and tried.by_burst:
         reason = "a burst takes as long as its longest task"
     elif cost <= SIMILAR * tried.cost(more) and tried.redelivered:
-        reason = "only redelivered tasks still wait"
+        reason = "only redelivered tasks still have to wait"
     if reason:
-        return [f"More workers would change nothing: {reason}."]
+        return [f"Adding workers wouldn't help, because {reason}."]
     if best.prefetch != 1 and (best.prefetch or len(tried.workload)) * best.workers >= tried.longest_queue(
         best
     ):
         limit = prefetch_limit(best.prefetch)
-        return [f"Workers started while tasks wait change nothing: with {limit} the others hold these tasks."]
+        return [
+            f"Starting more workers during a backlog wouldn't help: with {limit}, the existing workers already"
+            " hold all the waiting tasks."
+        ]
     return []
 
 
@@ -226,11 +232,11 @@ def _too_long_held(tried: TriedSettings, setting: Setting) -> str:
     safe = math.floor((SAFE_TO_HOLD * slowest - seconds.max()) / (seconds.mean() or 1.0)) + 1
     advice = f"Use a prefetch of at most {min(safe, 65_535):,}."
     if safe < 1:
-        advice = f"Set its consumer_timeout to more than {duration(seconds.max() / slowest)}."
+        advice = f"Set RabbitMQ's consumer_timeout to more than {duration(seconds.max() / slowest)}."
     return (
-        f"With {prefetch_limit(setting.prefetch)} a worker may hold a task for {duration(setting.held)}. RabbitMQ"
-        f" closes its channel and redelivers its tasks after {duration(ACK_TIMEOUT)} without an acknowledgement."
-        f" {advice}"
+        f"With {prefetch_limit(setting.prefetch)}, a worker may hold a task for {duration(setting.held)}. If a task"
+        f" isn't acknowledged within {ACK_TIMEOUT / 60:g} minutes, RabbitMQ closes the worker's channel and redelivers"
+        f" its tasks. {advice}"
     )
 
 
@@ -272,13 +278,13 @@ def table(tried: TriedSettings, form: str = "simple") -> str:
     from tabulate import tabulate
 
     wait = "wait" if tried.knows_waits else "added delay"
-    head = ["workers", "prefetch", f"{wait}: median", "95%", "longest", "busy"]
+    head = ["Workers", "Prefetch", f"Median {wait}", "p95", "Longest", "Busy"]
     has_bursts = tried.by_burst and not tried.is_batch
     target = tried.target if tried.knows_waits else None
     if has_bursts:
-        head += ["burst: median", "longest"]
+        head += ["Median burst", "Longest burst"]
     if tried.is_batch:
-        head.append("total time")
+        head.append("Total time")
     if target:
         head.append(f"{target.share * 100:g}% < {duration(target.seconds)}")
     lines = []

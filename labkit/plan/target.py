@@ -12,14 +12,27 @@ UNITS = {"": 1.0, "ms": 0.001, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h"
 
 @dataclass(frozen=True)
 class Target:
-    """At least ``share`` of the tasks (0 to 1) wait less than ``seconds``."""
+    """A target for waiting times, such as "95% of the tasks wait less than 30 seconds".
+
+    Attributes:
+        share: The fraction of the tasks, from 0 to 1, that must start in time.
+        seconds: The time that those tasks' waits must stay below, in seconds.
+    """
 
     share: float
     seconds: float
 
     @classmethod
     def parse(cls, text: str) -> Target:
-        """Parse a target such as "95% < 30s"; UsageError if it is not one."""
+        """Parse a target such as "95% < 30s". The unit can be ms, s, min or h.
+
+        Raises:
+            UsageError: If the text isn't a valid target.
+
+        Example:
+            >>> Target.parse("95% < 2 min")
+            Target(share=0.95, seconds=120.0)
+        """
         found = re.fullmatch(
             r"\s*(\d+(?:[.,]\d+)?)\s*%?\s*<=?\s*(\d+(?:[.,]\d+)?)\s*([a-z]*)\s*", str(text).lower()
         )
@@ -28,5 +41,6 @@ class Target:
             if 0 < share <= 100:
                 return cls(share / 100, seconds * UNITS[found.group(3)])
         raise UsageError(
-            f"{text!r} is no target for waiting.", do='Write it like "95% < 30s" (units: ms, s, min, h).'
+            f"{text!r} is not a valid target for the waiting time.",
+            do='Use the form "95% < 30s". The unit can be ms, s, min or h.',
         )

@@ -23,14 +23,23 @@ MAX_STAND_INS = 0.5  # the share of tasks without a real arrival above which wai
 
 @dataclass(frozen=True)
 class Setting:
-    """The result for one number of workers with one prefetch. Times are in seconds.
+    """The simulated result for one number of workers with one prefetch count. All times are in seconds.
 
-    95 % of the tasks wait no longer than ``waited_95`` from their arrival until a worker begins them. ``busy`` is the
-    share of the workers' time in which they work, 0 to 1. A burst lasts from its first arrival until its last task is
-    done. ``held`` is how long a worker that has as many tasks as it may hold takes to acknowledge the last one.
+    A task waits from its arrival until a worker starts on it. If the plan's ``knows_waits`` is False, the waits here
+    come on top of an unknown wait, and ``on_time`` only says that this added wait meets the target.
 
-    Unless the plan ``knows_waits``, the waiting times come on top of an unknown wait, and ``on_time`` only says that
-    this added wait meets the target.
+    Attributes:
+        workers: The number of workers.
+        prefetch: The prefetch count, or None for no limit.
+        waited_median: The median wait.
+        waited_95: The 95th percentile of the waits.
+        waited_longest: The longest wait.
+        busy: The workers' utilization, from 0 to 1.
+        burst_median: The median time from a burst's first arrival until its last task is done, or None if the workload
+            has no bursts.
+        burst_longest: The same time for the longest burst, or None.
+        on_time: True if the setting meets the target, or if there is no target.
+        held: How long a worker that has reached its prefetch limit takes to acknowledge the last task it holds.
     """
 
     workers: int
@@ -77,35 +86,35 @@ class TriedSettings:
 
     @property
     def burst_count(self) -> int:
-        """How many groups of tasks are bursts."""
+        """The number of bursts in the workload."""
         return int(self._is_burst.sum())
 
     @property
     def knows_waits(self) -> bool:
-        """False if most arrivals are really start times. Waiting times are then only delays on top of the real wait."""
+        """False if most arrival times are really start times, so that the true waits are unknown."""
         return self.workload.stand_in_share <= MAX_STAND_INS
 
     @property
     def trusts_arrivals(self) -> bool:
-        """False if some tasks may have arrived earlier than the workload says, so that "no wait" proves nothing."""
+        """False if some tasks may have arrived earlier than the file says, and so waited longer than it seems."""
         return not any(caveat.is_about_arrivals for caveat in self.workload.caveats)
 
     @property
     def load(self) -> float:
-        """The number of workers that the work would keep busy all the time."""
+        """The number of workers that the workload would keep fully busy, on average."""
         span = float(self.workload.arrivals[-1]) or float(self.workload.seconds.max())
         return float(self.workload.seconds.sum()) / (span or 1.0) / float(np.mean(self.speeds))
 
     @property
     def settings(self) -> list[Setting]:
-        """By number of workers, then by prefetch, in the order in which these were given."""
+        """The results for all settings, ordered by number of workers and then in the order of ``prefetches``."""
         return [self.setting(*each) for each in itertools.product(self.numbers, self.prefetches)]
 
     @property
     def best(self) -> Setting:
-        """The fewest workers that meet the target, or else the setting with the shortest waits.
+        """The setting that meets the target with the fewest workers, or else the one with the shortest waits.
 
-        Settings with which RabbitMQ would take tasks back count only if there are no others.
+        A setting that risks RabbitMQ's consumer timeout is only chosen if all settings do.
         """
         safe = [one for one in self.settings if one.held <= SAFE_TO_HOLD] or self.settings
         good = [one for one in safe if one.on_time] if self.target else []
@@ -119,7 +128,7 @@ class TriedSettings:
 
     @property
     def by_burst(self) -> bool:
-        """True if the tasks come in bursts, and the workers decide how long one takes, not the tasks' arrival."""
+        """True if the tasks arrive in bursts whose duration depends on the workers more than on the arrival rate."""
         if self.is_batch:
             return True
         sizes = np.diff(self.bursts)[self._is_burst]
@@ -130,19 +139,23 @@ class TriedSettings:
         return min(one.burst_median or 0.0 for one in self.settings) > LONGER_THAN_ARRIVAL * arrive
 
     def cost(self, setting: Setting) -> float:
-        """Return the seconds by which settings are compared: of a burst, or else the 95 % waiting time."""
+        """Return the time by which settings are ranked, in seconds.
+
+        That is the 95th-percentile wait, or the median duration of a burst if ``by_burst`` and there is no target.
+        """
         return setting.waited_95 if self.target or not self.by_burst else setting.burst_median or 0.0
 
     def speeds_of(self, workers: int) -> list[float]:
-        """Return the speed of each worker: the given ones, repeated in turn."""
+        """Return the speed of each of this many workers, repeating ``speeds`` as often as needed."""
         return list(itertools.islice(itertools.cycle(self.speeds), workers))
 
     def replay(self, workers: int, prefetch: int | None) -> Replayed:
+        """Simulate one setting, and return when each task ``started`` and ``finished``, in seconds."""
         work, speeds = self.workload, self.speeds_of(workers)
         return dispatch(work.arrivals, work.seconds, speeds, prefetch, redelivered=self.redelivered)
 
     def setting(self, workers: int, prefetch: int | None) -> Setting:
-        """Return the result for a setting; each is computed once."""
+        """Return the result for any number of workers and prefetch count. Results are cached."""
         if (workers, prefetch) not in self._tried:
             self._tried[workers, prefetch] = self._measure(workers, prefetch)
         return self._tried[workers, prefetch]
@@ -174,7 +187,7 @@ class TriedSettings:
         )
 
     def fewest(self, prefetch: int | None, minimum: int = 1) -> int | None:
-        """Return the smallest number of workers, from ``minimum``, that meets the target; None if none does."""
+        """Return the smallest number of workers, at least ``minimum``, that meets the target, or None if none does."""
         most, work = min(MAX_WORKERS, len(self.workload)), self.workload
         busy = float(
             work.seconds.sum() / (work.arrivals[-1] or work.seconds.max() or 1.0) / np.mean(self.speeds)
@@ -190,15 +203,16 @@ class TriedSettings:
         return high
 
     def longest_queue(self, setting: Setting) -> int:
-        """Return how many tasks wait at most, also at workers that hold them."""
+        """Return the largest number of tasks that wait at the same time, including those that workers prefetched."""
         arrivals, started = self.workload.arrivals, self.replay(setting.workers, setting.prefetch).started
         begun = np.searchsorted(np.sort(started), arrivals, "right")
         return int((np.arange(1, len(arrivals) + 1) - begun).max())
 
     def by_hour(self, setting: Setting) -> dict[int, float]:
-        """Return the 95 % waiting time in seconds for each hour of the week with this setting.
+        """Return the 95th-percentile wait for each hour with this setting, in seconds.
 
-        Hours count from Monday, 0:00, if the workload has dates, otherwise from its first task.
+        If the workload has dates, the keys are hours of the week, counted from midnight at the start of Monday.
+        Otherwise, they are hours since the first task.
         """
         arrivals, began = self.workload.arrivals, self.workload.began
         waited = np.maximum(self.replay(setting.workers, setting.prefetch).started - arrivals, 0.0)

@@ -1,17 +1,26 @@
-"""Tasks, and workloads made of them.
+"""Create tasks and workloads, or read a workload from a file.
 
-A task is a message with a meaning. There are three kinds of bodies:
+A ``Task`` is one unit of work, and a *workload* is a plain list of tasks. Work is measured in *dots*. By default, the
+lab's workers spend a tenth of a second on each dot.
 
-- text: every dot in it is one unit of work (``b"task 3 ..."`` costs 3);
-- ``{"task": "sum", "start": 1, "end": 100}``, or ``"multiply"``: the worker computes the exact result;
-- ``{"job_id": "…", "operation": "send-email", "payload": {"user_id": 42}}``; the other operations are
-  ``resize-image`` (``image_id``, and ``width`` and ``height`` in pixels) and ``generate-report`` (``month``).
+The body of a task's message takes one of three forms:
 
-JSON may contain a ``cost`` in dots as well. A workload is a plain list of tasks; ``WORKLOADS`` has all ready-made
-ones, with their options and an example. ``labkit.tasks.handlers`` parses messages and does the tasks.
+- Text, in which every dot is one unit of work. For example, ``b"task 3 ..."`` costs 3 dots.
+- A calculation such as ``{"task": "sum", "start": 1, "end": 100}``, or the same with ``"multiply"``. The worker
+  computes the exact result.
+- A job such as ``{"job_id": "…", "operation": "send-email", "payload": {"user_id": 42}}``. The other operations are
+  ``resize-image`` (with ``image_id``, and ``width`` and ``height`` in pixels) and ``generate-report`` (with ``month``).
 
-``from_costs("5, 1, 5, 1")`` makes a workload from typed costs, and ``timed(0.5, key="acme")`` one task with a key, a
-class or a priority. ``read(FILE)`` returns a recorded workload: when each task arrived, and how long it took.
+A JSON body may also contain a ``cost`` in dots. ``labkit.tasks.handlers`` parses these messages and runs the tasks.
+
+To make a single task, use ``dots``, ``timed``, ``arithmetic`` or ``job``. To make a workload, use ``workload``,
+``from_costs``, or one of the ready-made patterns in ``WORKLOADS``. To load a workload that was recorded in production,
+use ``read``.
+
+Example:
+    >>> from labkit import tasks
+    >>> [task.cost for task in tasks.alternating(4, heavy=5, light=1)]
+    [5.0, 1.0, 5.0, 1.0]
 """
 
 from __future__ import annotations
@@ -52,14 +61,51 @@ if TYPE_CHECKING:
 
 
 def read(source: Any, **reading: Any) -> RecordedWorkload:
-    """Return the workload in a file, a DataFrame or a list of records; see ``labkit.tasks.reading.read``."""
+    """Read a recorded workload from a file, a pandas DataFrame or a list of records.
+
+    Each row is a task, with its duration and, usually, its arrival time. Columns are recognized by their usual names,
+    so most files need no options. Unfinished tasks are skipped. If there are only durations, all tasks arrive at once.
+
+    Args:
+        source: The path of a CSV, JSON or Excel file, a Celery worker's log or a saved run. It can also be a
+            DataFrame, a list of dictionaries, or a list of durations.
+        **reading: Options for sources that can't be read without help. ``arrival``, ``took``, ``start`` and ``end``
+            name the columns with the arrival time, the duration, and the start and end of the work. ``key``,
+            ``task_class`` and ``priority`` name the columns with those attributes, or are "none" to ignore them.
+            ``unit`` is the unit of plain numbers, such as "s" or "ms". ``dates`` is "day-first", "month-first" or
+            "year-first", ``decimal`` is "point" or "comma", and ``sheet`` is the name of a sheet in a workbook.
+
+    Returns:
+        The workload. Its ``understood`` says which column was used for what, and its ``caveats`` list any guesses.
+
+    Raises:
+        ReadingError: If the source can only be read with another option, or after a change to the file.
+        UsageError: If the source isn't a table of tasks, or an option is invalid.
+
+    Example:
+        >>> from labkit import tasks
+        >>> recorded = tasks.read([{"arrived": 0, "runtime": 1.5}, {"arrived": 4, "runtime": 0.5}])
+        >>> recorded.arrivals.tolist(), recorded.seconds.tolist()
+        ([0.0, 4.0], [1.5, 0.5])
+    """
     from labkit.tasks.reading.read import read  # pandas, for those who have a file
 
     return read(source, **reading)
 
 
+if not TYPE_CHECKING:
+
+    def __getattr__(name: str) -> type:
+        """Import RecordedWorkload on first use, so that workers start without NumPy."""
+        if name != "RecordedWorkload":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from labkit.tasks.reading.recorded import RecordedWorkload
+
+        return RecordedWorkload
+
+
 __all__ = [
-    "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "ReadingError", "Recipe", "Task", "alternating",
-    "arithmetic", "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing", "job", "random", "read",
-    "recipe", "steady", "timed", "workload",
+    "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "ReadingError", "Recipe", "RecordedWorkload",
+    "Task", "alternating", "arithmetic", "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing",
+    "job", "random", "read", "recipe", "steady", "timed", "workload",
 ]  # fmt: skip

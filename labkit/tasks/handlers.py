@@ -35,7 +35,7 @@ def parse(body: bytes, message_id: str | None = None, content_type: str | None =
     UsageError if ``body`` is not bytes.
     """
     if not isinstance(body, bytes):
-        raise checks.refused("body", body, "Give the bytes of a message.")
+        raise checks.refused("body", body, "Pass the message body as bytes.")
     if content_type == TEXT and message_id and body.isascii():  # the lab's own tasks: the fast path
         return Task(message_id, body, body.count(b"."))
     for what, given in (("message_id", message_id), ("content_type", content_type)):
@@ -55,7 +55,7 @@ def _parse_json(body: bytes, message_id: str | None) -> Task:
     kind = field(fields, "operation" if job else "task", str)
     cost = field(fields, "cost", float, JOB_COST if job else 0.0)
     if not 0 <= cost <= MAX_COST:
-        raise TaskError(f"The field 'cost' must be from 0 to {MAX_COST} dots, not {cost}.", field="cost")
+        raise TaskError(f"The field 'cost' must be between 0 and {MAX_COST} dots, not {cost}.", field="cost")
     return Task(message_id or _job_id(fields) or fresh_id(), body, cost, checks.encodable(kind), JSON)
 
 
@@ -83,7 +83,9 @@ def _decode(body: bytes) -> str:
         return body.decode()
     except UnicodeDecodeError as error:
         what = f"The body is not UTF-8 text: {error}."
-        raise TaskError(what, field="body", do="Send text.encode(), or JSON.") from error
+        raise TaskError(
+            what, field="body", do="Encode the body as UTF-8, for example with text.encode()."
+        ) from error
 
 
 def _load(body: bytes) -> dict:
@@ -91,9 +93,13 @@ def _load(body: bytes) -> dict:
     try:
         fields = json.loads(text)
     except (ValueError, RecursionError) as error:  # ValueError: bad JSON, or a number of thousands of digits
-        raise TaskError(f"The body is not JSON: {error}.", field="body", do="Send json.dumps(…).") from error
+        raise TaskError(
+            f"The body is not valid JSON: {error}.", field="body", do="Build it with json.dumps(…)."
+        ) from error
     if not isinstance(fields, dict):
-        raise TaskError(f"The body is JSON, but no object with fields: {brief(fields, 60)}.", field="body")
+        raise TaskError(
+            f"The body is valid JSON, but it is not an object: {brief(fields, 60)}.", field="body"
+        )
     return fields
 
 
@@ -130,7 +136,7 @@ def _range(fields: dict) -> tuple[int, int]:
     start, end = field(fields, "start", int), field(fields, "end", int)
     if start > end:
         raise TaskError(
-            f"The field 'start' must not be above 'end': {brief(start, 60)} > {brief(end, 60)}.",
+            f"The field 'start' must not be greater than 'end': {brief(start, 60)} > {brief(end, 60)}.",
             field="start",
         )
     return start, end
@@ -149,7 +155,7 @@ def _multiply(task: Task, fields: dict) -> int:
     bits = factors * max(abs(start), abs(end)).bit_length()
     if factors > MAX_FACTORS or bits > MAX_PRODUCT_BITS:
         raise TaskError(
-            f"From 'start' to 'end' is a range too large to compute: a product of {brief(factors, 60)} numbers.",
+            f"The product of the {brief(factors, 60)} numbers from 'start' to 'end' is too large to compute.",
             field="end",
             do=f"Multiply at most {MAX_FACTORS:,} numbers in one task.",
         )
@@ -200,9 +206,9 @@ def perform(task: Task, handlers: Mapping[str, Handler] = HANDLERS) -> object:
     if handler is None:
         known = ", ".join(sorted(handlers))
         raise TaskError(
-            f"There is no handler for tasks of the kind {brief(task.kind, 60)}.",
+            f"There is no handler for tasks of kind {brief(task.kind, 60)}.",
             field="operation" if b'"operation"' in task.body else "task",
-            do=f"Known kinds: {known}.",
+            do=f"The supported kinds are {known}.",
         )
     if task.content_type == TEXT:
         return handler(task, {})

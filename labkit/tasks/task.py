@@ -12,40 +12,70 @@ from typing import Any
 from labkit import checks
 from labkit.errors import UsageError
 
+#: The content type of a text task.
 TEXT = "text/plain"
+#: The content type of a JSON task.
 JSON = "application/json"
-JOB_COST = 1.0  # dots that an operation costs if its message has no cost
-MAX_COST = 86_400  # dots: a day's work at one second a dot
+#: The cost of a job whose message doesn't specify one, in dots.
+JOB_COST = 1.0
+#: The highest cost of a task, in dots. That is a day's work at one second per dot.
+MAX_COST = 86_400
 MAX_LABEL_LENGTH = 16  # characters of an id that are shown
 _COPY = re.compile(r"(.*?)( \(\d+\))?", re.DOTALL)  # an id, and its number among messages with the same id
 _LAB_ID = re.compile(r"(?:[0-9a-f]{6}|[a-z])-(\d{1,6})")  # see fresh_id
 _NUMBERED = re.compile(r".+(#\d+)", re.DOTALL)  # "message#3": a message without an id
 _RANDOM_ID = re.compile(r"[0-9a-fA-F-]{20,}")  # a UUID, for example
-MAX_COUNT = 10_000_000  # tasks in a workload: about 3 GB
+#: The largest number of tasks in a workload. That many take about 3 GB of memory.
+MAX_COUNT = 10_000_000
 MAX_PRIORITY = 255  # the highest that AMQP can express
 MAX_KEY_BYTES = 200  # of a key or a class, which must fit into a routing key or a queue name with a prefix
 
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """One piece of work, with the body of its message."""
+    """One unit of work, together with the body of the message that carries it.
 
-    id: str  # the AMQP message_id
+    Tasks are immutable. You will usually create them with the functions in ``labkit.tasks``, such as ``dots``,
+    ``timed`` and ``equal``, which fill in the ID, the body and the cost for you. Create a ``Task`` directly when you
+    need a message body of your own.
+
+    Attributes:
+        id: The task's unique ID, which is published as the AMQP ``message_id``.
+        body: The body of the message.
+        cost: The amount of work, in dots. A worker spends ``cost * seconds_per_dot / speed`` seconds on it.
+        kind: The name of the handler that runs the task, such as "dots", "sum" or "resize-image".
+        content_type: The MIME type of the body, such as ``TEXT`` or ``JSON``.
+        delay: The number of seconds between publishing the previous task and publishing this one.
+        key: The customer or account that the task belongs to, or "" for none.
+        task_class: The task's class, such as "short" or "long", or "" for none.
+        priority: The priority, from 0 to 255. A priority queue delivers higher priorities first.
+
+    Example:
+        >>> from labkit import Task, tasks
+        >>> task = tasks.dots(3, "email")
+        >>> task.body, task.cost
+        (b'email ...', 3.0)
+        >>> Task("invoice-17", b"invoice ..", cost=2, key="acme").label
+        'invoice-17'
+    """
+
+    id: str
     body: bytes
-    cost: float = 0.0  # dots; seconds = cost * seconds_per_dot / the worker's speed
-    kind: str = "dots"  # or "sum", "multiply", "resize-image", …: the name of its handler
+    cost: float = 0.0
+    kind: str = "dots"
     content_type: str = TEXT
-    delay: float = 0.0  # seconds between the publishing of the previous task and this one
-    key: str = ""  # the customer or account that it belongs to
-    task_class: str = ""  # for example "short" or "long"
-    priority: int = 0  # 0 to 255; a priority queue delivers higher ones first
+    delay: float = 0.0
+    key: str = ""
+    task_class: str = ""
+    priority: int = 0
 
     @property
     def label(self) -> str:
-        """A short name for charts: the number of a task that the lab made, otherwise the id, shortened if it is long.
+        """A short name for the task, for use in charts.
 
-        "17" of "3f2a9c-17", "#3" of "message#3" (the third message without an id), "invoice-17" as it is. Two tasks
-        whose ids differ only in the middle may have the same label.
+        A task that the lab created is labeled with its number, such as "17" for "3f2a9c-17", and the third message
+        without an ID is labeled "#3". Other IDs are used as they are, unless they are long. Those are shortened, so two
+        tasks whose IDs differ only in the middle may get the same label.
         """
         name, copy = _COPY.fullmatch(self.id).groups()  # type: ignore[union-attr]
         if found := _LAB_ID.fullmatch(name) or _NUMBERED.fullmatch(name):
@@ -64,24 +94,49 @@ _numbers = _count_from(1)
 
 
 def fresh_id() -> str:
-    """Return an id that no other task of this process has."""
+    """Return a new task ID that is unique within this process."""
     return f"{_RUN}-{next(_numbers)}"
 
 
 def dots(cost: int, text: str = "task") -> Task:
-    """Make a text task: ``text`` followed by ``cost`` dots."""
+    """Create a text task whose body is ``text`` followed by ``cost`` dots.
+
+    Args:
+        cost: The amount of work, as a whole number of dots from 0 to ``MAX_COST``.
+        text: The start of the body. It must not contain a dot, because every dot counts as work.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> dots(5, "email 7").body
+        b'email 7 .....'
+    """
     checks.whole("cost", cost, 0, MAX_COST)
     if not isinstance(text, str) or "." in text:
         raise checks.refused(
-            "text", text, "Use words without a dot; say how many dots with cost=…: each is work."
+            "text", text, "Remove the dots, because each one counts as work. Use cost=… to set their number."
         )
     return Task(fresh_id(), f"{text} {'.' * cost}".strip().encode(), float(cost))
 
 
 def timed(cost: float, *, key: str = "", task_class: str = "", priority: int = 0, delay: float = 0.0) -> Task:
-    """Make a task that takes ``cost`` dots of work, which may be a fraction.
+    """Create a task with any cost, and optionally with a key, a class, a priority or a delay.
 
-    ``key`` is its customer or account, and ``delay`` the seconds between publishing the previous task and this one.
+    Args:
+        cost: The amount of work in dots, from 0 to ``MAX_COST``. It may be a fraction.
+        key: The customer or account that the task belongs to.
+        task_class: The task's class, such as "short" or "long".
+        priority: The priority, from 0 to 255. A priority queue delivers higher priorities first.
+        delay: The number of seconds between publishing the previous task and publishing this one.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> task = timed(0.5, key="acme", priority=9)
+        >>> task.cost, task.key, task.priority
+        (0.5, 'acme', 9)
     """
     cost = float(checks.number("cost", cost, most=MAX_COST, unit="dots"))
     return Task(
@@ -114,21 +169,49 @@ def checked_priority(priority: object) -> int:
 
 
 def arithmetic(kind: str, start: int, end: int) -> Task:
-    """Make a task that adds (``"sum"``) or multiplies (``"multiply"``) the whole numbers from start to end."""
+    """Create a task that adds or multiplies a range of whole numbers.
+
+    Args:
+        kind: Either "sum" or "multiply".
+        start: The first number.
+        end: The last number, which is included.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> arithmetic("sum", 1, 100).body
+        b'{"task": "sum", "start": 1, "end": 100}'
+    """
     checks.one_of("kind", kind, ("sum", "multiply"))
     start, end = checks.whole("start", start), checks.whole("end", end)
     return Task(fresh_id(), _encode({"task": kind, "start": start, "end": end}), 0.0, kind, JSON)
 
 
 def job(operation: str, payload: dict[str, Any], cost: float = JOB_COST, job_id: str | None = None) -> Task:
-    """Make a job such as ``job("send-email", {"user_id": 42})``; ``cost`` is in dots."""
+    """Create a JSON task with an ID, an operation and a payload.
+
+    Args:
+        operation: What the worker should do. The lab's workers support "send-email", "resize-image" and
+            "generate-report".
+        payload: The operation's arguments.
+        cost: The amount of work, in dots.
+        job_id: The task's ID. By default, a new one is generated.
+
+    Raises:
+        UsageError: If an argument is invalid, or the payload can't be encoded as JSON.
+
+    Example:
+        >>> job("send-email", {"user_id": 42}, job_id="7").body
+        b'{"job_id": "7", "operation": "send-email", "payload": {"user_id": 42}}'
+    """
     if not isinstance(operation, str) or not operation:
         raise checks.refused("operation", operation, "Use a name such as 'send-email'.")
     if not isinstance(payload, dict):
         raise checks.refused("payload", payload, "Use a dictionary.")
     cost = checks.number("cost", cost, most=MAX_COST, unit="dots")
     if job_id is not None and (not isinstance(job_id, str) or not job_id):
-        raise checks.refused("job_id", job_id, "Use a string that is not empty.")
+        raise checks.refused("job_id", job_id, "Use a non-empty string.")
     job_id = job_id or fresh_id()
     fields: dict[str, Any] = {"job_id": job_id, "operation": operation, "payload": payload}
     if cost != JOB_COST:
@@ -140,4 +223,4 @@ def _encode(fields: dict[str, Any]) -> bytes:
     try:
         return json.dumps(fields, allow_nan=False).encode()
     except (TypeError, ValueError, RecursionError) as error:
-        raise UsageError(f"This cannot be written as JSON: {error}.") from error
+        raise UsageError(f"The task can't be encoded as JSON: {error}.") from error

@@ -81,14 +81,16 @@ def _parse_item(item: str) -> tuple[float, float]:
     """Return how many tasks an item such as "5" or "12x10" stands for, and the cost of each."""
     match = _ITEM.fullmatch(item)
     if match is None:
-        raise _refused(f"{brief(item, 40)} is not a cost.", EXAMPLE)
+        raise _refused(f"{brief(item, 40)} is not a valid cost.", EXAMPLE)
     # float() accepts any number of digits, while int() fails on thousands of them.
     count = float(match["count"] or 1)
     cost = float(match["cost"])
     if count == 0:
         raise _refused(f"{brief(item, 40)} asks for 0 tasks.", "Put a count of at least 1 before the x.")
     if not 0 <= cost <= MAX_COST:
-        raise _refused(f"The cost {brief(item, 40)} is out of range.", f"Use 0 to {MAX_COST:,} dots.")
+        raise _refused(
+            f"The cost {brief(item, 40)} is out of range.", f"Use a cost from 0 to {MAX_COST:,} dots."
+        )
     return count, cost
 
 

@@ -16,14 +16,24 @@ BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates 
 
 
 def workload(items: Iterable[Task | float]) -> list[Task]:
-    """Return tasks (or costs in dots, which may be fractions) as one workload, with new ids that count from 1.
+    """Combine tasks or costs into a workload, and number the tasks from 1.
 
-    >>> [task.label for task in workload([5, 1, 5, 1])]
-    ['1', '2', '3', '4']
+    Args:
+        items: Tasks, costs in dots, or a mix of both. Costs may be fractions.
+
+    Returns:
+        A list of tasks with new IDs.
+
+    Raises:
+        UsageError: If an item is neither a valid task nor a valid cost.
+
+    Example:
+        >>> [(task.label, task.cost) for task in workload([5, 1, 0.5])]
+        [('1', 5.0), ('2', 1.0), ('3', 0.5)]
     """
     if not isinstance(items, Iterable) or isinstance(items, str | bytes):
         raise checks.refused(
-            "items", items, "Give a list of tasks or of costs in dots, for example [5, 1, 5]."
+            "items", items, "Pass a list of tasks, or a list of costs in dots such as [5, 1, 5]."
         )
     run = token_hex(3)  # new for each workload, so that no id ever repeats
     tasks = []
@@ -54,35 +64,85 @@ def _task_costing(cost: float, number: int) -> Task:
 
 
 def equal(count: int, cost: int = 1) -> list[Task]:
-    """Make ``count`` tasks of ``cost`` dots each."""
+    """Return ``count`` tasks that each cost ``cost`` dots.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> [task.body for task in equal(2, cost=3)]
+        [b'task 1 ...', b'task 2 ...']
+    """
     return workload([checks.whole("cost", cost, 0)] * _count(count))
 
 
 def growing(count: int, first: int = 1, step: int = 1) -> list[Task]:
-    """Make tasks that each cost ``step`` dots more than the previous one; the first costs ``first``."""
+    """Return ``count`` tasks whose costs start at ``first`` dots and grow by ``step`` dots each time.
+
+    Raises:
+        UsageError: If an argument is invalid, or a negative ``step`` would make a cost negative.
+
+    Example:
+        >>> [task.cost for task in growing(3, first=1, step=2)]
+        [1.0, 3.0, 5.0]
+    """
     first, step = checks.whole("first", first, 0), checks.whole("step", step)
     if first + step * (_count(count) - 1) < 0:
-        raise checks.refused("step", step, f"Use one with which all {count} tasks cost 0 dots or more.")
+        raise checks.refused(
+            "step", step, f"Use a step that keeps the cost of all {count} tasks at 0 or above."
+        )
     return workload(first + step * index for index in range(count))
 
 
 def alternating(count: int, heavy: int = 5, light: int = 1) -> list[Task]:
-    """Make tasks of which the 1st, 3rd, 5th… cost ``heavy`` dots and the others ``light``."""
+    """Return ``count`` tasks whose costs alternate between ``heavy`` and ``light`` dots, starting with ``heavy``.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> [task.cost for task in alternating(4, heavy=20, light=5)]
+        [20.0, 5.0, 20.0, 5.0]
+    """
     pair = checks.whole("heavy", heavy, 0), checks.whole("light", light, 0)
     return workload(pair[index % 2] for index in range(_count(count)))
 
 
 def random(count: int, seed: int, low: int = 1, high: int = 10) -> list[Task]:
-    """Make tasks of ``low`` to ``high`` dots at random; the same ``seed`` gives the same costs everywhere."""
+    """Return ``count`` tasks with random costs from ``low`` to ``high`` dots, inclusive.
+
+    The same ``seed`` gives the same costs on every machine.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> [task.cost for task in random(4, seed=1)]
+        [3.0, 10.0, 2.0, 5.0]
+    """
     low, high = checks.whole("low", low, 0), checks.whole("high", high, 0)
     if low > high:
-        raise checks.refused("low", low, f"Use one that is not above high, {high}.")
+        raise checks.refused("low", low, f"Use a value no greater than high, which is {high}.")
     generator = Random(checks.whole("seed", seed))
     return workload(generator.randint(low, high) for _ in range(_count(count)))
 
 
 def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
-    """Make ``count`` tasks in bursts of ``size``, with ``pause`` seconds between two bursts."""
+    """Return tasks that are published in bursts.
+
+    Args:
+        count: The total number of tasks.
+        size: The number of tasks in each burst.
+        pause: The time between two bursts, in seconds.
+        cost: The cost of each task, in dots.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> [task.delay for task in bursts(4, size=2, pause=1.5)]
+        [0.0, 0.0, 1.5, 0.0]
+    """
     size, pause = checks.whole("size", size, 1), checks.seconds("pause", pause)
     tasks = equal(count, cost)
     for index in range(size, len(tasks), size):
@@ -91,7 +151,20 @@ def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
 
 
 def steady(count: int, every: float, cost: int = 1) -> list[Task]:
-    """Make ``count`` tasks that are published one at a time, with ``every`` seconds between them."""
+    """Return tasks that are published one at a time, at a steady rate.
+
+    Args:
+        count: The number of tasks.
+        every: The interval between two tasks, in seconds.
+        cost: The cost of each task, in dots.
+
+    Raises:
+        UsageError: If an argument is invalid.
+
+    Example:
+        >>> [task.delay for task in steady(3, every=0.2)]
+        [0.0, 0.2, 0.2]
+    """
     every = checks.seconds("every", every)
     first, *others = equal(count, cost)
     return [first, *(replace(task, delay=every) for task in others)]
@@ -122,9 +195,13 @@ SECONDS = ("pause", "every")  # options in seconds; all others are whole numbers
 
 @dataclass(frozen=True)
 class Recipe:
-    """A function that makes a workload, with an ``example`` value for each of its options.
+    """A ready-made workload pattern, with an example value for each of its options.
 
-    Call it with options; those that are left out are as in the example.
+    Call a recipe to create the workload. Any option that you leave out takes its value from the example.
+
+    Attributes:
+        make: The function that creates the workload.
+        example: An example value for each option, by name.
     """
 
     make: Callable[..., list[Task]]
@@ -136,20 +213,25 @@ class Recipe:
         return self.make.__name__
 
     def __call__(self, **options: float) -> list[Task]:
-        """Make the workload. UsageError for an unknown option or an invalid value."""
+        """Create the workload. Raise UsageError for an unknown option or an invalid value."""
         return self.make(**{**self.example, **self.known(options)})
 
     def known(self, options: Mapping[str, float]) -> Mapping[str, float]:
-        """Return the options if the workload has all of them; otherwise raise a UsageError that names the first one."""
+        """Check that the workload supports all of these options, and return them.
+
+        Raises:
+            UsageError: If an option is unknown.
+        """
         checks.setting_names(f"The workload {self.name}", options, self.example, "option")
         return options
 
     def code(self, options: Mapping[str, float] | None = None) -> str:
-        """Return the Python code that makes it, with these options or the example's: "tasks.equal(24, cost=2)"."""
+        """Return the Python code that creates the workload with these options, such as "tasks.equal(24, cost=2)"."""
         count, *others = ({**self.example, **(options or {})}).items()
         return f"tasks.{self.name}({', '.join([f'{count[1]!r}', *(f'{name}={value!r}' for name, value in others)])})"
 
 
+#: The ready-made workload patterns, by name.
 WORKLOADS: dict[str, Recipe] = {
     recipe.name: recipe
     for recipe in (
@@ -164,26 +246,48 @@ WORKLOADS: dict[str, Recipe] = {
 
 
 def recipe(name: str) -> Recipe:
-    """Return the recipe with this name. UsageError if there is none."""
+    """Return the ready-made workload pattern with this name.
+
+    Raises:
+        UsageError: If the name isn't in ``WORKLOADS``.
+
+    Example:
+        >>> recipe("equal").code({"count": 10})
+        'tasks.equal(10, cost=2)'
+    """
     return WORKLOADS[checks.one_of("workload", name, WORKLOADS)]
 
 
 def from_costs(text: str) -> list[Task]:
-    """Make a workload from typed costs in dots, for at most 100,000 tasks that all arrive at once.
+    """Create a workload from a string of costs in dots. All of its tasks are published at once.
 
-    Commas, spaces, semicolons or line breaks separate the costs, and "12x10" stands for twelve tasks of 10 dots.
-    Decimal commas work if no comma separates costs. Raise UsageError for a cost that is invalid or ambiguous.
+    Args:
+        text: Up to 100,000 costs, separated by commas, spaces, semicolons or line breaks. "12x10" stands for twelve
+            tasks of 10 dots. You can use decimal commas as long as you don't also separate the costs with commas.
 
-    >>> [task.cost for task in from_costs("5, 1, 2x0.5")]
-    [5.0, 1.0, 0.5, 0.5]
+    Raises:
+        UsageError: If a cost is invalid or ambiguous.
+
+    Example:
+        >>> [task.cost for task in from_costs("5, 1, 2x0.5")]
+        [5.0, 1.0, 0.5, 0.5]
     """
     return workload(parse_costs(text))
 
 
 def from_text(text: str) -> list[Task]:
-    """Make a workload from a string such as "alternating", "alternating:count=20,heavy=8" or "5,1,5,1".
+    """Create a workload from a description, as you would type it on the command line.
 
-    UsageError for an unknown workload, an unknown option or an invalid value.
+    Args:
+        text: The name of a ready-made pattern ("alternating"), a name with options ("alternating:count=20,heavy=8"),
+            or a list of costs ("5,1,5,1").
+
+    Raises:
+        UsageError: If the pattern or an option is unknown, or a value is invalid.
+
+    Example:
+        >>> [task.cost for task in from_text("alternating:count=3,heavy=8")]
+        [8.0, 1.0, 8.0]
     """
     if looks_like_costs(text):
         return from_costs(text)
@@ -196,5 +300,5 @@ def from_text(text: str) -> list[Task]:
         try:
             options[key] = float(value) if "." in value else int(value)
         except ValueError as error:
-            raise checks.refused(key, value, f"Give a number, for example {key}=5.") from error
+            raise checks.refused(key, value, f"Use a number, such as {key}=5.") from error
     return chosen(**options)

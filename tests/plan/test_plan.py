@@ -102,12 +102,12 @@ def steady(count, every, took):
 @pytest.mark.parametrize(
     ("workload", "settings", "said"),
     [
-        ((6000, 10, 2.0), {"prefetch": [5000]}, "hold a task for 2.8 h. RabbitMQ closes its channel"),
+        ((6000, 10, 2.0), {"prefetch": [5000]}, "hold a task for 2.8 h. If a task isn't acknowledged"),
         ((6000, 10, 2.0), {"prefetch": [5000]}, "Use a prefetch of at most 720."),
         ((6000, 10, 2.0), {"prefetch": [5000], "speeds": [0.5]}, "Use a prefetch of at most 360."),
-        ((50, 100, 2900.0), {"prefetch": [1]}, "Set its consumer_timeout to more than 48.3 min."),
-        ((50, 10, 2.0), {"prefetch": [1]}, "More workers would change nothing: no task waits."),
-        ((50, 0, 2.0), {"prefetch": [100]}, "Workers started while tasks wait change nothing"),
+        ((50, 100, 2900.0), {"prefetch": [1]}, "Set RabbitMQ's consumer_timeout to more than 48.3 min."),
+        ((50, 10, 2.0), {"prefetch": [1]}, "Adding workers wouldn't help, because no task has to wait."),
+        ((50, 0, 2.0), {"prefetch": [100]}, "more workers during a backlog wouldn't help"),
     ],
 )
 def test_the_notes_name_the_time_limit_of_rabbitmq_and_workers_that_would_not_help(workload, settings, said):
@@ -145,7 +145,7 @@ def test_tasks_that_never_wait_are_not_said_to_wait_up_to_zero_seconds():
     made = plan(tasks.read([{"arrived": 10 * at, "took": 1} for at in range(9)]), 2)
     assert made.text == (
         "2 workers with prefetch 1: 95% of the tasks start immediately; the prefetch makes no difference."
-        " No task waits; the workers are busy 5.6% of the time."
+        " No task has to wait, and the workers are busy 5.6% of the time."
     )
 
 
@@ -164,7 +164,7 @@ def test_a_target_can_be_written_in_several_ways(text, target):
 
 @pytest.mark.parametrize("text", ["soon", "95%", "0% < 3s", "200% < 3s", "95% < 3 parsecs"])
 def test_an_invalid_target_is_refused(text):
-    with pytest.raises(UsageError, match="no target"):
+    with pytest.raises(UsageError, match="not a valid target"):
         Target.parse(text)
 
 
@@ -217,7 +217,10 @@ def test_the_command_saves_the_table_the_chart_and_a_notebook(hourly, tmp_path, 
     saved = tmp_path / "plan"
     arguments = ["plan", str(hourly), "--speeds", "1,1,1,0.5", "--redelivered", "10%", "--no-check"]
     assert cli.main([*arguments, "--save", str(saved)]) == 0
-    assert "240 tasks in 3 hours; arrival from `arrived`, duration from `took`" in capsys.readouterr().out
+    assert (
+        "240 tasks spanning 3 hours. The arrival time is `arrived`. The duration is `took`"
+        in capsys.readouterr().out
+    )
     with (saved / "plan.csv").open() as file:
         rows = list(csv.DictReader(file))
     assert list(rows[0]) == ["workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy"]
@@ -264,18 +267,18 @@ def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hou
     checked = check(made, lab, seconds=3)
     assert checked.model_95 > 1.5 * checked.planned_95
     assert checked.broker_95 > 1.5 * checked.planned_95
-    assert not checked.shown and str(checked).startswith("Not shown: the tasks took ")
+    assert not checked.shown and str(checked).startswith("The check is inconclusive: ")
     assert "longer than planned" in str(replace(checked, longer=0.3))
-    assert "the busiest part, 60 of 240 tasks" in str(replace(checked, longer=0.0, tasks=60))
-    assert "Of all tasks, 95% wait up to" in str(replace(checked, longer=0.0, tasks=60))
+    assert "the busiest part (60 of 240 tasks)" in str(replace(checked, longer=0.0, tasks=60))
+    assert "Across the whole workload, the 95th percentile is" in str(replace(checked, longer=0.0, tasks=60))
 
 
 def test_a_plan_for_durations_alone_compares_the_total_time(tmp_path):
     workload = tasks.read([5, 1, 5, 1])
     assert plan(workload).numbers == [1, 2, 4]
-    assert "all tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
+    assert "All tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
     two = plan(workload, 2, prefetch=[1, None])
     assert two.title.endswith("all tasks are done in 6.0 s, 1.7 times as long with no prefetch limit")
-    assert "total time" in str(two)
+    assert "Total time" in str(two)
     table = two.to_csv(tmp_path / "plan.csv").read_text().splitlines()
     assert [line.rpartition(",")[2] for line in table] == ["total_time", "6.0", "10.0"]

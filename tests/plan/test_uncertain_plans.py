@@ -11,7 +11,7 @@ from labkit.errors import UsageError
 from labkit.plan import plan
 
 CIRCULAR = re.compile(
-    r"(?i)no task waits|hardly any|change nothing|start immediately|wait less than|wait up to|yes"
+    r"(?i)no task has to wait|hardly any|wouldn't help|start immediately|wait less than|wait up to|yes"
 )
 # One worker that works off a backlog. Replayed from their starts, these tasks never wait.
 BACKLOG = [{"started": 20 * number, "finished": 20 * number + 20} for number in range(30)]
@@ -28,7 +28,10 @@ def test_start_times_give_the_load_and_no_waiting_times(question):
     made = plan(tasks.read(BACKLOG), **question)
     assert not made.knows_waits
     assert made.title == "Waiting times are unknown: the file has no arrival times"
-    assert "The work adds up to 10.0 min within 10.0 min, and the tasks ran one at a time." in made.text
+    assert (
+        "The work adds up to 10.0 min over a period of 10.0 min, and the tasks ran one at a time."
+        in made.text
+    )
     assert not CIRCULAR.search(str(made) + made._repr_html_())
 
 
@@ -62,7 +65,9 @@ def test_a_few_missing_arrivals_qualify_the_answer_and_the_others_show_the_real_
     records[0]["sent"] = None
     made = plan(tasks.read(records), 1)
     assert made.best.waited_longest == 580
-    assert "As recorded in the file, the tasks waited up to 9.7 min" in " ".join(made.notes)
+    assert "In the recording itself, the median wait was 5.0 min and the longest was 9.7 min" in " ".join(
+        made.notes
+    )
     assert made.title.endswith("(assuming the tasks without an arrival time didn't wait)")
     assert not CIRCULAR.search(str(plan(tasks.read(records), 30)))
 
@@ -72,12 +77,12 @@ def test_guessed_columns_qualify_the_title_until_options_settle_them(tmp_path, c
     command = ["plan", path, "--workers", "2", "--no-check"]
     cli.main(command)
     output = capsys.readouterr().out
-    assert "(assuming `time` is the arrival and `latency` is the processing time)" in output
+    assert "(assuming `time` is the arrival time and `latency` is the processing time)" in output
     assert "--arrival time, --start time or --end time" in output and "--took latency" in output
     assert not CIRCULAR.search(output)
     cli.main([*command, "--arrival", "time", "--took", "latency"])
     output = capsys.readouterr().out
-    assert "assuming" not in output and "No task waits" in output
+    assert "assuming" not in output and "No task has to wait" in output
 
 
 def test_large_durations_without_a_unit_qualify_the_title():
@@ -88,10 +93,10 @@ def test_large_durations_without_a_unit_qualify_the_title():
 
 def test_an_end_that_is_named_as_the_arrival_qualifies_the_title():
     assert plan(tasks.read(BACKLOG, arrival="finished")).title.endswith(
-        "(assuming `finished` is the arrival)"
+        "(assuming `finished` is the arrival time)"
     )
 
 
 def test_durations_that_are_all_zero_are_refused_by_name():
-    with pytest.raises(UsageError, match=r"no time at all.*`elapsed`"):
+    with pytest.raises(UsageError, match=r"a duration of 0.*`elapsed`"):
         plan(tasks.read([{"arrived": at, "elapsed": 0} for at in range(9)]))

@@ -198,15 +198,15 @@ def test_the_longest_sheet_of_a_workbook_is_read_unless_another_is_named(tmp_pat
     assert tasks.read(texts).seconds.tolist() == [1.971, 2.5, 3.5]
     for rows, said in (
         ([[0, "1.971"], [9, 7]], "'1.971' in the column 'runtime'"),
-        ([], "no row below the header"),
+        ([], "no rows below the header"),
     ):
         with pytest.raises(UsageError, match=said):
             tasks.read(workbook(tmp_path / "texts.ods", Jobs=[["received", "runtime"], *rows]))
-    with pytest.raises(UsageError, match="no sheet 'Tasks'") as error:
+    with pytest.raises(UsageError, match="no sheet named 'Tasks'") as error:
         tasks.read(path, sheet="Tasks")
     assert "Notes, Jobs" in error.value.do
     path.write_bytes(b"PK not a workbook")
-    with pytest.raises(UsageError, match="cannot be read"):
+    with pytest.raises(UsageError, match="can't be read"):
         tasks.read(path)
 
 
@@ -220,9 +220,7 @@ def test_a_compressed_file_a_frame_and_records_are_read(tmp_path):
 
 def test_what_a_column_really_says_is_reported(tmp_path):
     only_start = read(tmp_path, table("started_at,runtime", lambda _, time, took: f"{time},{took}s"))
-    assert (
-        "arrival from `started_at` (when the work began), duration from `runtime`;" in only_start.understood
-    )
+    assert only_start.understood.endswith("is `started_at` (when the work began). The duration is `runtime`")
     days = read(tmp_path, "date,runtime\n2026-11-16,1\n2026-11-17,2\n")
     assert "`date` is always midnight" in days.understood
 
@@ -247,7 +245,8 @@ def test_work_that_ends_after_midnight_is_read(tmp_path):
 def test_reading_reports_what_was_understood_and_skips_unfinished_tasks(tmp_path):
     found = read(tmp_path, "received,runtime\n0,1\n10,\n20,2\n30,null\n7200,3\n")
     assert found.understood == (
-        "3 tasks in 2 hours; arrival from `received`, duration from `runtime`, in seconds; 2 unfinished left out"
+        "Read 3 tasks spanning 2 hours. The arrival time is `received`. The duration is `runtime`, in seconds."
+        " Skipped 2 tasks that didn't finish"
     )
 
 
@@ -320,15 +319,15 @@ REFUSED = {
     "a value that is no duration": ("arrived,took\n0,1\n1,2\n2,soon\n3,4\n", "Row 4 has 'soon' in the column 'took'"),
     "an infinite duration": ("arrived,took\n0,1\n1,inf\n2,3\n", "Row 3 has 'inf' in the column 'took'"),
     "a decimal comma between commas": ("arrived,took\n0,1,5\n1,2,5\n", "Row 2 of jobs.csv has 3 values"),
-    "a comma far below": ("arrived,took\n" + "0,1\n" * 99 + "0,1,5\n", "cannot be read: Expected 2 fields in line"),
+    "a comma far below": ("arrived,took\n" + "0,1\n" * 99 + "0,1,5\n", "can't be read: Expected 2 fields in line"),
     "nothing": ("", "is empty"),
     "JSON in a code fence": ('```json\n[{"received": 1}]\n```', "a code fence before its JSON"),
-    "broken JSON": ('[{"received": 1', "cannot be read: Expecting"),
+    "broken JSON": ('[{"received": 1', "can't be read: Expecting"),
     "a broken line among JSON lines": ('{"received": 0}\n{"received": 1,\n{"received": 2}\n', "a line of JSON, after"),
     "nothing finished": ("arrived,took\n0,\n1,\n", "No row has a value in 'took'"),
-    "only a header": ("arrived,took\n", "no row below the header"),
+    "only a header": ("arrived,took\n", "no rows below the header"),
     "an id instead of a duration": ("id,received\n1,2026-11-16 09:00\n2,2026-11-16 09:01\n", "how long a task took"),
-    "times without a date after midnight": ("started,took\n23:59,5\n00:01,5\n", "pass midnight"),
+    "times without a date after midnight": ("started,took\n23:59,5\n00:01,5\n", "cross midnight"),
     "an arrival without the unit that the duration has": ("arrived,took_ms\n0,1\n9,1\n", "'arrived' have no unit"),
 }  # fmt: skip
 
@@ -363,9 +362,9 @@ def test_more_rows_than_a_workload_can_have_are_refused(tmp_path, monkeypatch):
 def test_a_damaged_archive_is_refused(tmp_path, name):
     packed = gzip.compress(PLAIN.encode() * 9999)
     for content in (b"no archive at all", packed[: len(packed) // 2]):
-        with pytest.raises(UsageError, match="cannot be read"):
+        with pytest.raises(UsageError, match="can't be read"):
             read(tmp_path, content, name)
-    with pytest.raises(UsageError, match=r"nothing\.csv cannot be read"):
+    with pytest.raises(UsageError, match=r"nothing\.csv can't be read"):
         tasks.read(tmp_path / "nothing.csv")
 
 

@@ -30,7 +30,8 @@ def test_attributes_stay_with_their_task_when_rows_are_sorted_and_left_out(tmp_p
     assert attributes(workload.faster(2).between(1, 3)) == attributes(workload)[1:]
     key, task_class, priority = header.split(",")
     assert workload.understood.endswith(
-        f"2 keys from `{key}`; 2 classes from `{task_class}`; priority from `{priority}` (higher numbers first)"
+        f"Read 2 keys from `{key}`. Read 2 classes from `{task_class}`."
+        f" Read priorities from `{priority}` (higher numbers first)"
     )
 
 
@@ -46,7 +47,7 @@ def test_columns_can_be_named_or_ignored():
     records = [{"took": 1, "customer": "acme", "shop": 3, "type": "mail", "rank": 7}]
     workload = tasks.read(records, key="shop", task_class="none", priority="rank")
     assert attributes(workload) == [("3", "", 7)]
-    with pytest.raises(UsageError, match="no column 'store'"):
+    with pytest.raises(UsageError, match="no column named 'store'"):
         tasks.read(records, key="store")
     with pytest.raises(UsageError, match="'customer' has 'acme', which can't be ranked"):
         tasks.read(records, priority="customer")
@@ -76,9 +77,9 @@ def test_more_priorities_than_amqp_has_keep_their_order():
 @pytest.mark.parametrize(
     ("name", "values", "said"),
     [
-        ("priority", ["high", "whenever"], "`priority` ignored because 'whenever' can't be ranked"),
-        ("key", [f"JOB-{number}" for number in range(30)], "`key` ignored because no value in it repeats"),
-        ("type", [None, "null"], "`type` ignored because it is empty"),
+        ("priority", ["high", "whenever"], "Ignored `priority` because 'whenever' can't be ranked"),
+        ("key", [f"JOB-{number}" for number in range(30)], "Ignored `key` because none of its values repeat"),
+        ("type", [None, "null"], "Ignored `type` because it is empty"),
     ],
 )
 def test_a_column_that_makes_no_sense_is_ignored_with_a_note(name, values, said):

@@ -45,7 +45,9 @@ def test_durations_alone_are_tasks_that_arrive_at_once(tmp_path, what):
     workload = read(tmp_path, DURATIONS_ALONE[what])
     assert workload.seconds.tolist() == pytest.approx(SECONDS)
     assert [task.delay for task in workload] == [0, 0, 0]
-    assert workload.understood.startswith("3 tasks arriving at once")
+    assert workload.understood.startswith(
+        "Read 3 tasks. There are no arrival times, so all tasks arrive at once"
+    )
 
 
 @pytest.mark.parametrize("source", [SECONDS, pd.Series(SECONDS), pd.DataFrame(SECONDS)], ids=type)
@@ -56,8 +58,8 @@ def test_durations_alone_may_come_from_python(source):
 @pytest.mark.parametrize(
     ("text", "seconds", "said", "decimal", "otherwise"),
     [
-        ("2,5\n0,5\n1,5\n", [2.5, 0.5, 1.5], "'2,5' read as one number", "point", [5, 5, 5]),
-        ("0,5\n1,5\n2,5\n", [5, 5, 5], "'0,5' read as two values", "comma", [0.5, 1.5, 2.5]),
+        ("2,5\n0,5\n1,5\n", [2.5, 0.5, 1.5], "'2,5' was read as one number", "point", [5, 5, 5]),
+        ("0,5\n1,5\n2,5\n", [5, 5, 5], "'0,5' was read as two values", "comma", [0.5, 1.5, 2.5]),
     ],
 )
 def test_a_guess_about_commas_is_reported_and_can_be_overruled(
@@ -77,12 +79,12 @@ def test_a_guess_about_commas_is_reported_and_can_be_overruled(
         ("time\n09:00:03\n09:00:05\n", "how long a task took"),
         ("received,state,retries\n0,done,1\n5,done,2\n", "how long a task took"),
         ("von,bis,duration\n2026-11-16,2026-11-17,1\n", "when a task arrived"),
-        ("duration\n1,234\n2,345\n", "a fraction or thousands"),
+        ("duration\n1,234\n2,345\n", "fraction or a number with a thousands separator"),
         ("duration\n1\nsoon\n2\n3\n", "Row 3 has 'soon'"),
         ("duration\n#DIV/0!\n2\n3\n", "Row 2 has '#DIV/0!'"),
         ("zeit,state,duration\n1763283600,done,1\n1763283660,done,2\n", "when a task arrived"),
         (",customer,received\n0,a,2026-11-16\n1,b,2026-11-17\n", "how long a task took"),
-        ("duration\n-1\n", "No row has a duration"),
+        ("duration\n-1\n", "duration is missing or negative"),
     ],
 )
 def test_a_column_that_may_hold_something_else_is_not_taken_for_durations(tmp_path, text, said):

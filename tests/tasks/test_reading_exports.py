@@ -382,7 +382,7 @@ REFUSED = {
             "finished_at": iso(job.ended),
             "latency": job.waited,
         },
-        "'latency' may be the wait",
+        "'latency' may include the wait",
     ),
     "only a wait": (
         lambda job: {"enqueued_at": iso(job.arrived), "queueTimeMs": ms(job.waited)},
@@ -446,7 +446,7 @@ def test_without_arrivals_the_start_stands_in_and_never_the_end(tmp_path, what):
     assert workload.arrivals.tolist() == pytest.approx([start - STARTS[0] for start in STARTS], abs=0.01)
     assert workload.seconds.tolist() == pytest.approx(SECONDS)
     assert workload.stand_in_share == 1
-    assert "doesn't say when the tasks joined the queue" in str(workload.caveats[0])
+    assert "doesn't say when the tasks entered the queue" in str(workload.caveats[0])
 
 
 @pytest.mark.parametrize("what", REFUSED)
@@ -463,7 +463,7 @@ def test_a_duration_that_equals_the_wait_and_dates_without_a_time_get_caveats():
     ]
     assert "may be the wait" in str(tasks.read(records).caveats[0])
     records = [{"created": "2026-11-16", "runtime": job.took} for job in JOBS]
-    assert "`created` has no time of day" in str(tasks.read(records).caveats[0])
+    assert "`created` has only dates" in str(tasks.read(records).caveats[0])
 
 
 def test_a_timestamp_can_be_declared_to_be_the_start_or_the_end(tmp_path):
@@ -497,7 +497,7 @@ def test_a_field_that_only_later_records_have_is_used_where_it_has_values(tmp_pa
     workload = tasks.read(path)
     assert workload.arrivals.tolist() == [*range(0, 700, 10), *[700] * 30]
     assert workload.stand_in_share == 0.7
-    assert "for 70 tasks from" in workload.understood
+    assert "For 70 tasks, it is" in workload.understood
 
 
 STYLES = (

@@ -78,14 +78,14 @@ def test_failed_attempts_are_counted_and_a_task_from_before_the_log_is_kept(tmp_
     workload = read(tmp_path, BANNER + log(events))
     assert workload.arrivals.tolist() == [0, 10]
     assert workload.seconds.tolist() == [5, 9.5e-05]
-    assert "2 unfinished left out" in workload.understood
+    assert "Skipped 2 tasks that didn't finish" in workload.understood
 
 
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
         (BANNER + "[2026-11-16 09:00:00,000: WARNING/MainProcess] Hello\n", "--loglevel INFO"),
-        ("Task mail.send[a] succeeded in 1.0s: None\n", "Line 1 of worker.log .* no date and time"),
+        ("Task mail.send[a] succeeded in 1.0s: None\n", "Line 1 of worker.log .* no timestamp"),
         (
             "2026-11-16T09:00:00.120Z pid=7 tid=x class=Mail jid=a1 elapsed=0.4 INFO: done\n" * 3,
             "looks like a log",

@@ -165,7 +165,7 @@ def test_a_wrong_field_is_named(fields, wrong):
     with pytest.raises(TaskError) as caught:
         do(fields)
     assert caught.value.field == wrong
-    assert wrong in caught.value.what or caught.value.do.startswith("Known kinds")
+    assert wrong in caught.value.what or caught.value.do.startswith("The supported kinds")
 
 
 @pytest.mark.parametrize(

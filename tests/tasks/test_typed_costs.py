@@ -50,9 +50,9 @@ def test_costs_are_read_as_people_type_and_paste_them(text, costs):
         ("5 −1", "'-1' is out of range"),
         ("86401", "0 to 86,400 dots"),
         ("1e999", "out of range"),
-        ("5 nan", "'nan' is not a cost"),
-        ("5s 1s", "'5s' is not a cost"),
-        ("1.5x2", "'1.5x2' is not a cost"),
+        ("5 nan", "'nan' is not a valid cost"),
+        ("5s 1s", "'5s' is not a valid cost"),
+        ("1.5x2", "'1.5x2' is not a valid cost"),
         ("0x5", "asks for 0 tasks"),
         ("100000x1 1", "more than 100,000 tasks"),
         pytest.param("9" * 5000 + "x1", "more than 100,000 tasks", id="a count of 5,000 digits"),
@@ -125,13 +125,13 @@ def test_a_workload_keeps_the_key_class_priority_and_delay_of_its_tasks():
     ids=ascii,
 )
 def test_an_invalid_key_class_or_priority_is_refused_by_name(field, value):
-    with pytest.raises(UsageError, match=f"^{field} is"):
+    with pytest.raises(UsageError, match=f"^{field} can't be"):
         tasks.timed(1, **{field: value})
-    with pytest.raises(UsageError, match=f"^{field} is"):
+    with pytest.raises(UsageError, match=f"^{field} can't be"):
         tasks.workload([replace(tasks.dots(1), **{field: value})])
 
 
 @pytest.mark.parametrize("cost", [-0.5, float("nan"), float("inf"), "5", True])
 def test_an_invalid_cost_in_a_list_is_refused(cost):
-    with pytest.raises(UsageError, match=r"^cost is"):
+    with pytest.raises(UsageError, match=r"^cost can't be"):
         tasks.workload([1, cost])

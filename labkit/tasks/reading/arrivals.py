@@ -71,14 +71,14 @@ def find_arrivals(times: Times, durations: Durations) -> Arrivals:
         _fill(arrivals, times, name, times[name] - durations.seconds, description, has_work)
     if not arrivals.column:
         raise ReadingError(
-            f"No row has both an arrival ({columns.moments[0]!r}) and a duration.",
+            f"No row has both an arrival time ({columns.moments[0]!r}) and a duration.",
             in_file="Export tasks that have finished.",
             options=["arrival=COLUMN", "took=COLUMN"],
         )
     if durations.unit != "s" and times.counted.get(arrivals.column) == "":
         raise UsageError(
-            f"The numbers in {arrivals.column!r} have no unit, and the durations have one.",
-            do=f"Add it to the column's name: '{arrivals.column}_s' or '{arrivals.column}_ms'.",
+            f"The numbers in {arrivals.column!r} have no unit, although the durations do.",
+            do=f"Add the unit to the column's name, as in '{arrivals.column}_s' or '{arrivals.column}_ms'.",
         )
     _postpone_until_due(arrivals, times)
     _add_caveats(arrivals, times, has_work, too_late)
@@ -104,8 +104,8 @@ def _without_rival_guesses(times: Times, names: list[str]) -> list[str]:
     rivals = [name for name in names if name in guessed and role_of(name) is role_of(best)]
     if best in guessed and len(rivals) > 1 and role_of(best) is not Role.TIMESTAMP:
         raise ReadingError(
-            f"{some([repr(name) for name in rivals])} could each be the time at which a task arrived.",
-            in_file="Give the right column the header 'enqueued_at'.",
+            f"{some([repr(name) for name in rivals])} could each be a task's arrival time.",
+            in_file="Rename the correct column to 'enqueued_at'.",
             options=["arrival=COLUMN"],
         )
     return [best, *(name for name in names[1:] if name not in guessed)]
@@ -135,7 +135,7 @@ def _describe(times: Times, name: str, starts: Seconds) -> tuple[str, str]:
         and role not in (Role.ENQUEUED, Role.DUE)
         and name != columns.chosen.arrival
     ):
-        return label, "always right at the start of the work"
+        return label, "which is always just before the work began"
     return label, ""
 
 
@@ -157,7 +157,7 @@ def _fill(
         if stand_in:
             label += f" ({stand_in})"
         if arrivals.column:
-            arrivals.source += f", for {plural(count, 'task')} from {label}"
+            arrivals.source += f". For {plural(count, 'task')}, it is {label}"
         else:
             arrivals.source = label
             arrivals.column = name
@@ -170,15 +170,14 @@ def _postpone_until_due(arrivals: Arrivals, times: Times) -> None:
     columns = times.columns
     due = {f"`{name}`": times[name] for name in times.filled(columns.due) if name not in times.problems}
     if columns.delay:
-        due[f"after `{columns.delay}`"] = arrivals.seconds + times[columns.delay] / 1000
+        due[f"delayed by `{columns.delay}`"] = arrivals.seconds + times[columns.delay] / 1000
     for label, seconds in due.items():
         # A time after the start is that of the next attempt.
         rows = (seconds > arrivals.seconds + MIN_WAIT) & ~(seconds > arrivals.starts + CLOCK_SKEW)
         if rows.any():
             arrivals.seconds[rows] = seconds[rows]
             arrivals.stand_ins[rows] = False
-            source = label if label.startswith("after") else f"from {label}"
-            arrivals.source += f", for {plural(rows.sum(), 'scheduled task')} {source}"
+            arrivals.source += f". For {plural(rows.sum(), 'scheduled task')}, it is {label}"
 
 
 def _add_caveats(
@@ -192,17 +191,17 @@ def _add_caveats(
         arrivals.caveats.append(_stand_in_caveat(times, stand_ins, int(is_task.sum()), too_late))
     if name == columns.chosen.arrival:
         if name in too_late:
-            what = f"`{name}` is later than the start of the work, so it can hardly be when a task joined the queue."
+            what = f"`{name}` is later than the start of the work, so it is unlikely to be the arrival time."
             in_file = "Check that it is the right column, and that all columns are in the same time zone."
             arrivals.caveats.append(
-                Caveat(what, in_file, (), f"`{name}` is the arrival", is_about_arrivals=True)
+                Caveat(what, in_file, (), f"`{name}` is the arrival time", is_about_arrivals=True)
             )
         return
     seconds = arrivals.seconds[is_task]
     if len(seconds) > 1 and seconds.min() >= EARLIEST and not (seconds % DAY).any() and not stand_ins:
-        what = f"`{name}` has no time of day."
+        what = f"`{name}` has only dates, without the time of day."
         assumption = "each day's tasks arrive at once"
-        in_file = "Export it with the time."
+        in_file = "Include the time when you export it."
         arrivals.caveats.append(
             Caveat(what, in_file, ("arrival=COLUMN",), assumption, is_about_arrivals=True)
         )
@@ -214,26 +213,26 @@ def _guess_caveat(times: Times, name: str, has_starts: bool) -> Caveat:
     columns = times.columns
     if name not in (*columns.arrivals, *columns.due):
         event = "start" if name in columns.starts else "end"
-        what = f"It's a guess that `{name}` is the {event} of the work."
+        what = f"`{name}` is assumed to be the {event} of the work."
         header = "started_at" if event == "start" else "finished_at"
         options: tuple[str, ...] = (f"{event}={name}",)
-        assumption = f"`{name}` is the {event}"
+        assumption = f"`{name}` is the {event} time"
     else:
-        what = f"It's a guess that `{name}` is when a task joined the queue."
+        what = f"`{name}` is assumed to be the time when a task entered the queue."
         header = "enqueued_at"
         options = (f"arrival={name}",)
-        assumption = f"`{name}` is the arrival"
+        assumption = f"`{name}` is the arrival time"
         if not has_starts:
             what += " It could also be when the work started or ended."
             options += (f"start={name}", f"end={name}")
-    in_file = f"To settle it, call the right column {header!r}."
+    in_file = f"To be sure, rename the correct column to {header!r}."
     return Caveat(what, in_file, options, assumption, is_about_arrivals=True)
 
 
 def _stand_in_caveat(times: Times, count: int, total: int, too_late: list[str]) -> Caveat:
     columns = times.columns
     tasks = "the tasks" if count == total else f"{count:,} of the {total:,} tasks"
-    what = f"The file doesn't say when {tasks} joined the queue, so the time spent there is missing."
+    what = f"The file doesn't say when {tasks} entered the queue, so any time spent waiting there is unknown."
     misnamed = [f"`{name}`" for name in too_late if role_of(name) not in (None, Role.TIMESTAMP)]
     if misnamed:
         what += (
@@ -245,5 +244,8 @@ def _stand_in_caveat(times: Times, count: int, total: int, too_late: list[str]) 
         )
         return Caveat(what, in_file, is_about_arrivals=True)
     return Caveat(
-        what, "Add that time in a column 'enqueued_at'.", ("arrival=COLUMN",), is_about_arrivals=True
+        what,
+        "Add the arrival times in a column named 'enqueued_at'.",
+        ("arrival=COLUMN",),
+        is_about_arrivals=True,
     )

@@ -63,7 +63,7 @@ def find_attribute_columns(
         if name in names:
             columns[attribute] = name
         elif name not in ("", NO_COLUMN):
-            raise UsageError(f"There is no column {name!r}.", do=f"Use one of {some(names, 12)}.")
+            raise UsageError(f"There is no column named {name!r}.", do=f"Use one of {some(names, 12)}.")
     return columns
 
 
@@ -95,17 +95,17 @@ def read_attributes(rows: pd.DataFrame, columns: Mapping[str, str], chosen: Mapp
             values = _unify_spellings(values)
         count = len(set(values) - {""})
         if not count:
-            attributes.understood.append(f"`{name}` ignored because it is empty")
+            attributes.understood.append(f"Ignored `{name}` because it is empty")
         elif attribute == "priority":
             _add_priorities(attributes, name, codes, values, is_chosen=bool(chosen.get(attribute)))
         elif count == len(rows) >= MIN_ROWS_OF_IDS and not chosen.get(attribute):
-            attributes.understood.append(f"`{name}` ignored because no value in it repeats")
+            attributes.understood.append(f"Ignored `{name}` because none of its values repeat")
         elif attribute == "key":
             attributes.keys = _group_names(values)[codes]
-            attributes.understood.append(f"{plural(count, 'key')} from `{name}`")
+            attributes.understood.append(f"Read {plural(count, 'key')} from `{name}`")
         else:
             attributes.classes = _group_names(values)[codes]
-            attributes.understood.append(f"{plural(count, 'class', 'classes')} from `{name}`")
+            attributes.understood.append(f"Read {plural(count, 'class', 'classes')} from `{name}`")
     return attributes
 
 
@@ -172,18 +172,18 @@ def _add_priorities(
             levels[value] = level
         elif is_chosen:
             raise UsageError(
-                f"The column {name!r} has {brief(value, 40)}, which can't be ranked among its other priorities.",
+                f"The column {name!r} contains {brief(value, 40)}, which can't be ranked against the other priorities.",
                 do="Use either numbers (higher ones go first) or words such as high, normal and low.",
             )
         else:
-            attributes.understood.append(f"`{name}` ignored because {brief(value, 40)} can't be ranked")
+            attributes.understood.append(f"Ignored `{name}` because {brief(value, 40)} can't be ranked")
             return
     if default is None:
         # A task without a priority goes last.
         lowest = min(levels.values())
         default = 0 if lowest >= 0 else lowest - 1
     attributes.priorities = _fit_priorities(np.array([levels.get(value, default) for value in values]))[codes]
-    attributes.understood.append(f"priority from `{name}` ({meaning})")
+    attributes.understood.append(f"Read priorities from `{name}` ({meaning})")
 
 
 def _parse_number(text: str) -> float | None:

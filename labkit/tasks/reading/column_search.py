@@ -43,7 +43,7 @@ def _free_columns(header: list[str], chosen: Chosen, reserved: Collection[str]) 
     """Return the columns whose purpose is still open. Raise UsageError if a ``chosen`` column doesn't exist."""
     for name in chosen.names:
         if name not in header:
-            raise UsageError(f"There is no column {name!r}.", do=f"Use one of {some(header, 12)}.")
+            raise UsageError(f"There is no column named {name!r}.", do=f"Use one of {some(header, 12)}.")
     free = [name for name in header if name not in reserved and name not in chosen.names]
     if role_of(chosen.arrival) in (Role.START, Role.END):
         free.append(chosen.arrival)  # it keeps that meaning too, which ``arrivals`` then reports

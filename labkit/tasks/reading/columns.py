@@ -71,7 +71,8 @@ class Columns:
     def missing(self, what: str, option: str, header: str) -> ReadingError:
         """Return the error for a table in which no column says ``what``."""
         return ReadingError(
-            f"No column name says {what}; the table has {some([repr(name) for name in self.header], 12)}.",
-            in_file=f"Give that column the header {header!r}.",
+            f"It isn't clear which column says {what}."
+            f" The columns are  {some([repr(name) for name in self.header], 12)}.",
+            in_file=f"Name that column {header!r}.",
             options=[f"{option}=COLUMN"],
         )

@@ -44,5 +44,8 @@ def is_one_column(lines: list[str], decimal: str) -> tuple[bool, str]:
         return False, ""
     is_sorted = len(set(firsts)) > 1 and firsts in (sorted(firsts), sorted(firsts, reverse=True))
     if is_sorted and not re.fullmatch(r"\w+", header):
-        return False, f"{body[0]!r} read as two values (for decimal commas, add the header `duration`)"
-    return True, f"{body[0]!r} read as one number (for two values, add the header `arrived,duration`)"
+        return (
+            False,
+            f"{body[0]!r} was read as two values. If that's a decimal comma, add the header `duration`",
+        )
+    return True, f"{body[0]!r} was read as one number. If it's two values, add the header `arrived,duration`"

@@ -84,7 +84,7 @@ def _from_both(times: Times, took: str, spans: Seconds) -> Durations:
         gaps = np.isnan(durations.seconds) & ~np.isnan(spans)
         if gaps.any():
             durations.seconds = np.where(gaps, spans, durations.seconds)
-            durations.source += f" (for {plural(gaps.sum(), 'task')} from {between})"
+            durations.source += f". For {plural(gaps.sum(), 'task')}, it is the time from {between}"
         return durations
     if columns.chosen.took:
         return _from_column(times, took, unit)
@@ -94,7 +94,7 @@ def _from_both(times: Times, took: str, spans: Seconds) -> Durations:
         durations = _from_column(times, took, unit)
         caveat = Caveat(
             f"{disagreement} `{took}` was used.",
-            in_file="To settle it, remove the column that doesn't measure the work.",
+            in_file="To be sure, remove the column that doesn't measure the work.",
             options=(f"took={took}", f"start={start} end={end}"),
             assumption=f"`{took}` is the processing time",
         )
@@ -107,7 +107,7 @@ def _from_both(times: Times, took: str, spans: Seconds) -> Durations:
             return durations
         caveat = Caveat(
             f"{disagreement} `{took}` was ignored.",
-            in_file="To settle it, remove the column that doesn't measure the work.",
+            in_file="To be sure, remove the column that doesn't measure the work.",
             options=(f"start={start} end={end}", f"took={took}"),
             assumption=f"the work lasts from {between}",
         )
@@ -127,7 +127,7 @@ def _from_start_to_end(times: Times, spans: Seconds) -> Durations:
         gap = f"only {typical * 1e6:.0f} µs apart" if typical >= 1e-6 else "the same"
         raise ReadingError(
             f"{start!r} and {end!r} are {gap} in a typical row, so they don't measure the work.",
-            in_file="Export how long each task took in a column called 'runtime'.",
+            in_file="Export each task's processing time in a column named 'runtime'.",
             options=["took=COLUMN", "start=COLUMN end=COLUMN"],
         )
     if np.nanmedian(spans) < 0:
@@ -136,12 +136,12 @@ def _from_start_to_end(times: Times, spans: Seconds) -> Durations:
             in_file="Check which column is which, and that both are in the same time zone.",
             options=["took=COLUMN", "start=COLUMN end=COLUMN"],
         )
-    durations = Durations(spans, between)
+    durations = Durations(spans, f"the time from {between}")
     if columns.guessed & {start, end}:
         durations.caveats.append(
             Caveat(
-                f"It's a guess that the work lasts from {between}.",
-                in_file="To settle it, call the right columns 'started_at' and 'finished_at'.",
+                f"The work is assumed to last from {between}.",
+                in_file="To be sure, rename the correct columns to 'started_at' and 'finished_at'.",
                 options=(f"start={start} end={end}", "took=COLUMN"),
                 assumption=f"the work lasts from {between}",
             )
@@ -149,7 +149,8 @@ def _from_start_to_end(times: Times, spans: Seconds) -> Durations:
     if typical < MIN_WORK:
         durations.caveats.append(
             Caveat(
-                f"Most tasks take no time from {between}, so these columns may be too coarse to measure the work.",
+                f"For most tasks, no time passes from {between}, so these timestamps"
+                " may be too coarse to measure the work.",
                 in_file="Export more precise times.",
                 options=("took=COLUMN",),
                 assumption="most tasks take no time",
@@ -175,7 +176,7 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
             )
         if role_of(took) is Role.LATENCY and times.filled(columns.arrivals) and times.filled(columns.ends):
             raise _not_the_work(
-                f"{took!r} may be the wait or include it, and no column says when the work started."
+                f"{took!r} may include the wait in the queue, and no column says when the work started."
             )
     durations = _from_column(times, took)
     for name in candidates[1:]:
@@ -183,24 +184,22 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
         if gaps.any() and name not in columns.guessed:
             other = _from_column(times, name)
             durations.seconds = np.where(gaps, other.seconds, durations.seconds)
-            durations.source += f" (for {plural(gaps.sum(), 'task')} from {other.source})"
+            durations.source += f". For {plural(gaps.sum(), 'task')}, it is {other.source}"
             durations.caveats += other.caveats
     if is_wait:
         doubt = f"`{took}` matches the time from a task's arrival to its start, so it may be the wait in the queue."
     elif is_total:
         doubt = f"`{took}` is the whole time from a task's arrival to its end, so it includes any wait in the queue."
     elif role_of(took) is Role.LATENCY:
-        doubt = (
-            f"`{took}` was read as the processing time, but it may be the wait in the queue, or include it."
-        )
+        doubt = f"`{took}` was read as the processing time, but it may be partly or entirely the wait in the queue."
     elif took in columns.guessed:
-        doubt = f"It's a guess that `{took}` is the processing time."
+        doubt = f"`{took}` is assumed to be the processing time."
     else:
         return durations
     durations.caveats.append(
         Caveat(
             doubt,
-            in_file="To settle it, call the column with the processing time 'runtime'.",
+            in_file="To be sure, rename the column with the processing time to 'runtime'.",
             options=(f"took={took}",),
             assumption=f"`{took}` is the processing time",
         )
@@ -220,7 +219,7 @@ def _from_column(times: Times, took: str, unit: str = "") -> Durations:
         durations.caveats.append(
             Caveat(
                 f"`{took}` has no unit, and its typical value of {typical:,.0f} could also be milliseconds.",
-                in_file=f"To settle it, call the column '{took}_s' or '{took}_ms'.",
+                in_file=f"To be sure, rename the column to '{took}_s' or '{took}_ms'.",
                 options=("unit=s", "unit=ms"),
                 assumption=f"`{took}` is in seconds",
             )
@@ -303,11 +302,11 @@ def _default_unit(times: Times, took: str) -> str:
     too_long = numbers > SIMILAR * lifetimes + resolution(lifetimes)
     unit = times.counted.get(moment, "")
     if unit in UNITS and unit != "s":
-        reason = f"{moment!r} counts {UNIT_NAMES[unit]}"
+        reason = f"{moment!r} is in {UNIT_NAMES[unit]}"
     elif busy > MANY_WORKERS and np.nanmax(numbers) >= LONG:
-        reason = f"in seconds they would keep {busy:,.0f} workers busy"
+        reason = f"if they were seconds, they would keep {busy:,.0f} workers busy"
     elif 2 * too_long.sum() > (~np.isnan(lifetimes + numbers)).sum():
-        reason = "in seconds most of them would be longer than the time from the task's arrival to its end"
+        reason = "if they were seconds, most would exceed the time from the task's arrival to its end"
     else:
         return "s"
     raise ReadingError(
@@ -334,7 +333,7 @@ def _require_single(times: Times, candidates: list[str], what: str, option: str)
 def _not_the_work(what: str, *options: str) -> ReadingError:
     return ReadingError(
         what,
-        in_file="Export how long each task took in a column called 'runtime'.",
+        in_file="Export each task's processing time in a column named 'runtime'.",
         options=["took=COLUMN", *options],
     )
 

@@ -53,9 +53,7 @@ def refuse_other_log(name: str, lines: list[str]) -> None:
     messages = [line for line in entries if CLOCK.search(line) and LOG_MARK.search(line)]
     has_header = any(_known_names(line) for line in entries if not CLOCK.search(line))
     if 2 * len(messages) > len(entries) and not has_header:
-        raise UsageError(
-            f"{name} looks like a log, and only the logs of Celery workers can be read.", do=EXPORT
-        )
+        raise UsageError(f"{name} looks like a log, but only Celery worker logs are supported.", do=EXPORT)
 
 
 def _known_names(line: str) -> int:
@@ -104,7 +102,7 @@ def _timestamp(name: str, number: int, line: str, message_start: int) -> str:
         if match:
             return match[1].replace(",", ".") if match[1][0].isdigit() else match[1]
     raise UsageError(
-        f"Line {number:,} of {name} is about a Celery task, but has no date and time before the message.",
+        f"Line {number:,} of {name} is about a Celery task, but has no timestamp before the message.",
         do="Log with Celery's default format, or put %(asctime)s at the start of worker_log_format.",
     )
 

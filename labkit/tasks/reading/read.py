@@ -67,7 +67,7 @@ def read(
     named = {"key": key, "task_class": task_class, "priority": priority}
     for attribute, name in named.items():
         if not isinstance(name, str):
-            raise checks.refused(attribute, name, 'Give the name of a column, or "none".')
+            raise checks.refused(attribute, name, 'Use the name of a column, or "none".')
     if isinstance(source, str | Path):
         source = Path(source).expanduser()
         if saved_run.is_saved_run(source):
@@ -84,13 +84,13 @@ def read(
     rows = loaded[used.names]
     if len(rows) > MAX_COUNT:
         raise UsageError(
-            f"There are more than {MAX_COUNT:,} rows.",
-            do="Take a part of them, for example a month: the busiest weeks decide how many workers you need.",
+            f"The table has more than {MAX_COUNT:,} rows.",
+            do="Export a shorter period, such as a month. Your busiest weeks determine how many workers you need.",
         )
     is_task = _find_tasks(loaded, used, names[0])
     rows = rows.loc[is_task, used.names]
     if rows.empty:
-        raise UsageError("There is no row below the header.", do="Export the tasks again.")
+        raise UsageError("There are no rows below the header.", do="Export the tasks again.")
     times = Times(
         rows, used, table.local or bool(decimal), {"dates": dates, "decimal": decimal, "unit": unit}
     )
@@ -115,7 +115,7 @@ def _with_attributes(
     clauses = [workload.understood, assumed, *attributes.understood]
     return replace(
         workload,
-        understood="; ".join(filter(None, clauses)),
+        understood=". ".join(filter(None, clauses)),
         keys=attributes.keys,
         classes=attributes.classes,
         priorities=attributes.priorities,
@@ -136,52 +136,73 @@ def _find_tasks(rows: pd.DataFrame, used: Columns, first_column: str) -> npt.NDA
 
 
 def _workload(arrivals: Arrivals, durations: Durations) -> tuple[RecordedWorkload, npt.NDArray[np.intp]]:
-    """Return the tasks, with a sentence that says what was understood, and the row of each task."""
+    """Return the tasks, with sentences that say what was read, and the row of each task."""
     arrived = arrivals.seconds
     seconds = durations.seconds
     order = np.argsort(arrived, kind="stable")
     order = order[~np.isnan(arrived[order]) & (seconds[order] >= 0)]
     if not len(order):
         raise ReadingError(
-            f"No row has a duration of 0 or more in {durations.source}.",
+            f"Every row's duration is missing or negative. The duration is {durations.source}.",
             in_file="Export tasks that have finished.",
             options=["took=COLUMN"],
         )
     arrived_at = arrived[order]
     first = float(arrived_at[0])
     last = float(arrived_at[-1])
-    if arrivals.column:
-        period = f"in {_span_in_words(last - first)}" if last > first else "arriving at once"
-        sentences = [f"{plural(len(order), 'task')} {period}"]
-        sentences.append(f"arrival from {arrivals.source}, duration from {durations.source}")
-    else:
-        sentences = [f"{plural(len(order), 'task')} arriving at once, because there are no arrival times"]
-        sentences.append(f"duration from {durations.source}")
-    for left_out, what in (
-        (np.isnan(seconds) & ~np.isnan(arrived), "unfinished" if arrivals.column else "without a duration"),
-        (np.isnan(arrived) & ~np.isnan(seconds), "without an arrival"),
-        (seconds < 0, "that ended before they began" if arrivals.column else "with a negative duration"),
-    ):
-        if left_out.any():
-            sentences.append(f"{left_out.sum():,} {what} left out")
     waits = np.maximum(arrivals.starts[order] - arrived_at, 0.0)
     began = None
     if first >= EARLIEST:
         arrived_at = _spread(arrived_at)
         began = datetime.fromtimestamp(first, timezone.utc).replace(tzinfo=None)
-        if last > first and not (arrived_at % DAY).any():
-            sentences.append(f"`{arrivals.column}` is always midnight, so the tasks of a day arrive at once")
-        sentences.append(f"the first one on {began:%Y-%m-%d at %H:%M}")
+    if arrivals.column:
+        sentences = [_summary(len(order), last - first, began), f"The arrival time is {arrivals.source}"]
+    else:
+        sentences = [
+            f"Read {plural(len(order), 'task')}",
+            "There are no arrival times, so all tasks arrive at once",
+        ]
+    sentences.append(f"The duration is {durations.source}")
+    sentences += _skipped(arrivals, durations)
+    if began and last > first and not (arrived_at % DAY).any():
+        sentences.append(f"`{arrivals.column}` is always midnight, so each day's tasks arrive at once")
     workload = RecordedWorkload(
         arrived_at - first,
         seconds[order],
         began,
-        "; ".join(sentences),
+        ". ".join(sentences),
         caveats=(*arrivals.caveats, *durations.caveats),
         stand_in_share=float(arrivals.stand_ins[order].mean()),
         waits=None if np.isnan(waits).all() else waits,
     )
     return workload, order
+
+
+def _summary(count: int, span: float, began: datetime | None) -> str:
+    """Return a sentence, without its period, about ``count`` tasks that arrived within ``span`` seconds."""
+    tasks = f"Read {plural(count, 'task')}"
+    date = f"on {began:%Y-%m-%d at %H:%M}" if began else ""
+    if span:
+        text = f"{tasks} spanning {_span_in_words(span)}"
+        return f"{text}, starting {date}" if date else text
+    if count > 1:
+        return f"{tasks} that all arrived {date or 'at once'}"
+    return f"{tasks} that arrived {date}" if date else tasks
+
+
+def _skipped(arrivals: Arrivals, durations: Durations) -> list[str]:
+    """Return a sentence, without its period, for each reason why rows were skipped."""
+    has_arrival = ~np.isnan(arrivals.seconds)
+    has_duration = ~np.isnan(durations.seconds)
+    reasons = {
+        "that didn't finish" if arrivals.column else "without a duration": has_arrival & ~has_duration,
+        "without an arrival time": has_duration & ~has_arrival,
+        "that ended before starting" if arrivals.column else "with a negative duration": durations.seconds
+        < 0,
+    }
+    return [
+        f"Skipped {plural(rows.sum(), 'task')} {reason}" for reason, rows in reasons.items() if rows.any()
+    ]
 
 
 def _spread(arrived: Seconds) -> Seconds:

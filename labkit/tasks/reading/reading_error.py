@@ -13,10 +13,12 @@ Interface = Literal["python", "command line", "upload"]
 
 
 class ReadingError(UsageError):
-    """A table of tasks can be read only after a change to the file, or with one of the ``options`` of ``tasks.read``.
+    """Raised when a table of tasks can only be read with another option, or after a change to the file.
 
-    ``do`` is the advice for Python, ``on_command_line`` for commands, and ``in_file`` for someone who can only change
-    the file, as after an upload.
+    Attributes:
+        do: What to do about it, in terms of the arguments of ``tasks.read``.
+        in_file: What to change in the file, for users who can't pass options, as after an upload.
+        options: The alternative options that would help, such as "dates=day-first".
     """
 
     def __init__(self, what: str, *, in_file: str, options: Sequence[str]) -> None:
@@ -27,7 +29,7 @@ class ReadingError(UsageError):
 
     @property
     def on_command_line(self) -> str:
-        """The advice with the options of ``labkit plan`` and ``labkit compare``."""
+        """What to do about the error, in terms of the options of ``labkit plan`` and ``labkit compare``."""
         return advice(self.in_file, self.options, "command line")
 
 

@@ -21,15 +21,24 @@ Seconds = npt.NDArray[np.float64]
 
 @dataclass(frozen=True, eq=False)
 class RecordedWorkload(Sequence[Task]):
-    """A sequence of tasks in the order of their arrival. Each ``Task`` is created when it is accessed.
+    """A workload that was read from a file, as a sequence of tasks in order of arrival.
 
-    ``arrivals`` are in seconds after the first one; ``seconds`` is how long the work on each took. ``began`` is when
-    the first one arrived, if the file has dates; ``understood`` says what was read from which columns. ``keys``,
-    ``classes`` and ``priorities`` have a value for each task, or are None.
+    ``labkit.tasks.read`` returns one. You can use it wherever a list of tasks is expected. Each ``Task`` is only
+    created when you access it.
 
-    ``caveats`` say what is uncertain about the columns. ``stand_in_share`` is the share of the tasks (0 to 1) whose
-    arrival is really the time at which a worker got to them. ``waits`` is how long each task waited in the recording
-    (NaN if unknown), or None.
+    Attributes:
+        arrivals: When each task arrived, in seconds after the first one.
+        seconds: How long each task took to process, in seconds.
+        began: When the first task arrived, or None if the file has no dates.
+        understood: A description of what was read, and from which columns.
+        speed_up: How many times as fast as the recording this workload is.
+        keys: The key of each task, or None if the file has no keys.
+        classes: The class of each task, or None if the file has no classes.
+        priorities: The priority of each task, or None if the file has no priorities.
+        caveats: Warnings about anything that had to be guessed.
+        stand_in_share: The fraction of tasks, from 0 to 1, whose arrival time is unknown, so that the time at which a
+            worker picked them up is used instead.
+        waits: How long each task waited in the recording, in seconds (NaN if unknown), or None.
     """
 
     arrivals: Seconds
@@ -45,7 +54,13 @@ class RecordedWorkload(Sequence[Task]):
     waits: Seconds | None = None
 
     def faster(self, factor: float) -> RecordedWorkload:
-        """Return the workload ``factor`` times as fast: ``faster(20)`` turns a minute into 3 s."""
+        """Return a copy that runs ``factor`` times as fast, with both the work and the pauses shortened.
+
+        For example, ``faster(20)`` turns a minute into 3 seconds.
+
+        Raises:
+            UsageError: If ``factor`` isn't a positive number.
+        """
         checks.number("factor", factor, above=0)
         return replace(
             self,
@@ -56,7 +71,7 @@ class RecordedWorkload(Sequence[Task]):
         )
 
     def between(self, first: int, last: int) -> RecordedWorkload:
-        """Return the tasks from index ``first`` to before ``last`` as a workload."""
+        """Return a workload with the tasks from index ``first`` up to, but not including, index ``last``."""
         arrivals = self.arrivals[first:last]
         return replace(
             self,
@@ -81,7 +96,11 @@ class RecordedWorkload(Sequence[Task]):
         return self.tasks()
 
     def tasks(self, seconds_per_dot: float = SECONDS_PER_DOT) -> Iterator[Task]:
-        """Yield the tasks for a lab in which a dot takes ``seconds_per_dot``."""
+        """Yield the tasks, with costs that suit a lab in which each dot takes ``seconds_per_dot`` seconds.
+
+        Raises:
+            UsageError: If a task would cost more than ``MAX_COST`` dots.
+        """
         for index in range(len(self)):
             yield self._task(index, seconds_per_dot)
 
@@ -90,7 +109,7 @@ class RecordedWorkload(Sequence[Task]):
         cost = seconds / seconds_per_dot
         if cost > MAX_COST:
             raise UsageError(
-                f"A task of {seconds:,.0f} s is too long to replay.",
+                f"A task that takes {seconds:,.0f} s is too long to replay.",
                 do="Check the unit of the durations, or speed up the workload.",
             )
         delay = self.arrivals.item(index) - self.arrivals.item(index - 1) if index else 0.0

@@ -61,16 +61,19 @@ def workload(path: Path) -> tuple[RecordedWorkload, list[list[object]]]:
         what = f"{path.name} is damaged at line {number}: {error}."
         raise SavedRunError(what, do="Save the run again, or use another file.") from error
     if expected != events:
-        raise SavedRunError(f"{path.name} ends too early: events are missing.", do="Save the run again.")
+        raise SavedRunError(
+            f"{path.name} is incomplete: some of its events are missing.", do="Save the run again."
+        )
     task_ids = sorted((task for task in arrived if task in seconds), key=arrived.__getitem__)
     tasks = [(arrived[task], seconds[task]) for task in task_ids]
     if not tasks:
-        raise UsageError(f"No task in {path.name} was both published and done.", do="Save a longer run.")
+        raise UsageError(f"No task in {path.name} was both published and finished.", do="Save a longer run.")
     times = np.array(tasks)
     began = datetime(1970, 1, 1) + timedelta(seconds=started_at + tasks[0][0])
-    text = f"{plural(len(tasks), 'task')} of a saved run; the work is what lies between delivery and acknowledgement"
+    text = f"Read {plural(len(tasks), 'task')} from a saved run"
+    text += ". The duration is the time from delivery to acknowledgement"
     if left := len(arrived) - len(tasks):
-        text += f"; {left:,} unfinished left out"
+        text += f". Skipped {plural(left, 'task')} that didn't finish"
     empty: list[object] = [None] * len(ATTRIBUTE_FIELDS)
     attributes = [saved_attributes.get(task, empty) for task in task_ids]
     return RecordedWorkload(times[:, 0] - times[0, 0], times[:, 1], began, text), attributes
@@ -79,5 +82,5 @@ def workload(path: Path) -> tuple[RecordedWorkload, list[list[object]]]:
 def _time(value: str | float) -> float:
     seconds = float(value)
     if not abs(seconds) < LATEST:
-        raise ValueError(f"{value!r} is no time")
+        raise ValueError(f"{value!r} is not a valid time")
     return seconds

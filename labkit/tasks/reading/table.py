@@ -30,6 +30,7 @@ from labkit.tasks.reading.column_names import is_duration, is_known, unit_of
 from labkit.tasks.reading.decimal_commas import NUMBER_WITH_COMMA, is_one_column
 from labkit.tasks.reading.values import EMPTY, VALUE
 from labkit.tasks.task import MAX_COUNT
+from labkit.words import plural
 
 OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open}
 SHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")
@@ -64,7 +65,7 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
         return Table(frame.head(SAMPLE_ROWS), frame.__getitem__)
     if not isinstance(source, Path):
         if not isinstance(source, Iterable):
-            raise checks.refused("source", source, "Give a file's path, a DataFrame, or a list of records.")
+            raise checks.refused("source", source, "Pass a file path, a DataFrame or a list of records.")
         return _from_records(list(source))
     if source.suffix.lower() in SHEETS:
         return _from_sheet(source, sheet)
@@ -102,7 +103,7 @@ def opened(path: Path) -> Iterator[IO[bytes]]:
             if path.suffix.lower() == ".zip":
                 archive = stack.enter_context(zipfile.ZipFile(path))
                 if len(names := archive.namelist()) != 1:
-                    raise ValueError(f"it holds {len(names)} files, and not one")
+                    raise ValueError(f"it contains {len(names)} files instead of exactly one")
                 yield stack.enter_context(archive.open(names[0]))
             else:
                 yield stack.enter_context(OPENERS.get(path.suffix.lower(), open)(path, "rb"))
@@ -110,7 +111,7 @@ def opened(path: Path) -> Iterator[IO[bytes]]:
         raise
     except UNREADABLE as error:
         reason = (getattr(error, "strerror", None) or str(error)).rpartition("C error: ")[2].strip()
-        raise UsageError(f"{path} cannot be read: {reason}.", do="Export the tasks again, as CSV.") from error
+        raise UsageError(f"{path} can't be read: {reason}.", do="Export the tasks again, as CSV.") from error
 
 
 def _encoding(head: bytes) -> str:
@@ -129,7 +130,7 @@ def _encoding(head: bytes) -> str:
 def _from_celery_log(path: Path, encoding: str) -> Table:
     with opened(path) as file, io.TextIOWrapper(file, encoding, errors="replace") as lines:
         frame = logs.read_celery_log(path.name, lines)
-    assumed = "read as a Celery log, which has a runtime only for tasks that succeeded"
+    assumed = "The file is a Celery log, which only has runtimes for tasks that succeeded"
     return Table(frame.head(SAMPLE_ROWS), frame.__getitem__, local=False, assumed=assumed)
 
 
@@ -169,8 +170,9 @@ def _from_csv(path: Path, encoding: str, lines: list[str], decimal: str) -> Tabl
 
     for number, row in enumerate(heads[separator][first:], first + 1):
         if any(row[len(names) :]):
-            what = f"Row {number} of {path.name} has {len(row)} values, and there are {len(names)} columns."
-            raise UsageError(what, do=f"Put quotes around a value that contains {separator!r}.")
+            width = plural(len(names), "column")
+            what = f"Row {number} of {path.name} has {len(row)} values, but the table has only {width}."
+            raise UsageError(what, do=f"Put quotes around any value that contains {separator!r}.")
     # Programs separate by commas, "|" and spaces, and people's spreadsheets by what their numbers leave free.
     return Table(load(names, SAMPLE_ROWS), load, separator in ";\t", assumed)
 
@@ -247,10 +249,12 @@ def _from_sheet(path: Path, name: str | None) -> Table:
     try:
         book = CalamineWorkbook.from_path(path)
     except (OSError, CalamineError) as error:
-        raise UsageError(f"{path} cannot be read: {error}.", do="Save it again, or as CSV.") from error
+        raise UsageError(
+            f"{path} can't be read: {error}.", do="Save it again, or export it as CSV."
+        ) from error
     names = [one.name for one in book.sheets_metadata if one.typ == SheetTypeEnum.WorkSheet]
     if name not in (None, *names):
-        raise UsageError(f"{path.name} has no sheet {name!r}.", do=f"Use one of {', '.join(names)}.")
+        raise UsageError(f"{path.name} has no sheet named {name!r}.", do=f"Use one of {', '.join(names)}.")
     sheet = max(
         (book.get_sheet_by_name(each) for each in names if name in (None, each)), key=lambda one: one.height
     )
@@ -274,7 +278,9 @@ def _from_records(records: list[Any]) -> Table:
     if records and all(checks.is_number(record) for record in records):
         return open_table(pd.DataFrame({"duration": records}), None)
     if not all(isinstance(one, dict) for one in records[:SAMPLE_ROWS]):
-        raise UsageError("The list doesn't contain tasks.", do="Give a record or a duration for each task.")
+        raise UsageError(
+            "The list doesn't contain tasks.", do="Provide a record or a duration for each task."
+        )
     sample = _with_later_fields(pd.json_normalize(records[:SAMPLE_ROWS]), [records])
     return Table(sample, lambda columns: _fields(records, columns), local=False)
 

@@ -65,7 +65,7 @@ class Times:
         seconds = self.values[name]
         if name not in self.counted and (np.abs(np.diff(seconds)) > DAY / 2)[seconds[1:] < DAY].any():
             raise UsageError(
-                f"The times in {name!r} pass midnight, and no column has the date.",
+                f"The times in {name!r} cross midnight, but no column has the date.",
                 do="Export the tasks with their dates.",
             )
 

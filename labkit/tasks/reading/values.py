@@ -47,11 +47,11 @@ DATE_SPELLINGS = {  # what pandas does not parse: as it does
 }
 QUESTIONS = {  # by the option that decides: the possible readings, and how to settle the question in the file
     "decimal": (
-        "a fraction or thousands",
-        "Save the numbers without thousands separators and with four decimals.",
+        "either a decimal fraction or a number with a thousands separator",
+        "Save the numbers without thousands separators and with four decimal places.",
     ),
-    "dates": ("dates with the day, the month or the year first", "Write the dates as YYYY-MM-DD."),
-    "unit": ("minutes and seconds, or hours and minutes", "Write the durations as HH:MM:SS."),
+    "dates": ("a date with the day, the month or the year first", "Write the dates as YYYY-MM-DD."),
+    "unit": ("either minutes and seconds, or hours and minutes", "Write the durations as HH:MM:SS."),
 }
 # The option that chooses a way ("" if there is only one), and a function that parses the column in this way.
 Ways = dict[str, Callable[[], "pd.Series[float]"]]
@@ -81,7 +81,8 @@ def parse_columns(
             row = unread[best][0]
             readings[name] = {"": parsed[best]}
             problems[name] = ReadingError(
-                f"Row {cells.index[row]:,} has {called(str(cells.iloc[row]), 40)!r} in the column {name!r}.",
+                f"Row {cells.index[row]:,} has {called(str(cells.iloc[row]), 40)!r} in the column {name!r},"
+                " which can't be read as a time.",
                 in_file="Correct that row.",
                 options=["took=COLUMN" if name in lengths else "arrival=COLUMN"],
             )
