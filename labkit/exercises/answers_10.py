@@ -19,7 +19,7 @@ from labkit.lesson.claims import Claims
 
 
 def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str) -> None:
-    """Show the outcome for “What can a listener read?”"""
+    """Show the outcome for “What can an eavesdropper read?”"""
     readable = []
     if "4000 1234" in text:
         readable.append("the order")
@@ -27,21 +27,21 @@ def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str) -> N
         readable.append("the password")
     prediction.reveal(
         " and ".join(readable) or "neither the order nor the password",
-        "With that password, the listener can log in as the web server.",
+        "With that password, the eavesdropper can log in as the web server.",
     )
     claims: Claims = {
-        "the password is in it": "open-sesame" in text,
-        "so is the card's number": "4000 1234" in text,
+        "the password is readable": "open-sesame" in text,
+        "the card number is readable": "4000 1234" in text,
     }
     lesson.claims(lab, claims)
 
 
 def check_tls(lab: Lab, text: str) -> None:
-    """Check the results for “The same with TLS”."""
+    """Check the results for “Encrypt the connection with TLS”."""
     claims: Claims = {
-        "no password in it": "open-sesame" not in text,
-        "no card": "4000 1234" not in text,
-        "the server's name can be read": "rabbit.shop" in text,
+        "the password isn't readable": "open-sesame" not in text,
+        "the card number isn't readable": "4000 1234" not in text,
+        "the server's hostname is still readable": "rabbit.shop" in text,
     }
     lesson.claims(lab, claims)
 
@@ -54,52 +54,52 @@ def reveal_who(
     results: dict[str, object],
     secrets: list[str],
 ) -> None:
-    """Show the outcome for “Is it the right server?”"""
+    """Show the outcome for “Verify the server's certificate”."""
     intercepted = b"".join(impostor.read)
     if password.encode() in intercepted:
-        outcome = "the stranger gets the password"
-    elif results["a stranger's server, careless client"] == "connected":
-        outcome = "it connects, without a password"
+        outcome = "the attacker gets the password"
+    elif results["the attacker's server, careless client"] == "connected":
+        outcome = "it connects, but doesn't send the password"
     else:
-        outcome = "an error"
+        outcome = "the connection fails"
     prediction.reveal(
         outcome,
         "The traffic is encrypted, but the attacker holds the key, and forwards everything to RabbitMQ so"
         " that nobody notices. CERTIFICATE_VERIFY_FAILED is there to protect you. Instead of turning the"
         " check off, tell the client which certificate authority to trust.",
     )
-    print("The stranger reads:" if intercepted else "The stranger reads nothing.")
+    print("Here is what the attacker sees:" if intercepted else "The attacker sees nothing.")
     text = lesson_10.show_bytes(impostor.read, *secrets)
     kinds = [type(result).__name__ for result in results.values()]
     claims: Claims = {
-        "the right one is let in": (results.get("our server"), "connected"),
-        "three are refused": (kinds[1:4], ["SSLCertVerificationError"] * 3),
-        "the careless one connects": (list(results.values())[-1], "connected"),
-        "and the stranger reads its password": "open-sesame" in text,
+        "the client connects to the real server": (results.get("our server"), "connected"),
+        "it refuses the three bad certificates": (kinds[1:4], ["SSLCertVerificationError"] * 3),
+        "the careless client connects to the attacker": (list(results.values())[-1], "connected"),
+        "the attacker can read its password": "open-sesame" in text,
     }
     lesson.claims(lab, claims)
 
 
 def reveal_rights(lab: Lab, prediction: Prediction, answers: dict[tuple[str, str], Closure | str]) -> None:
-    """Show the outcome for “Rights: configure, write, read”."""
-    may = {key: "may" if answer == "may" else "may not" for key, answer in answers.items()}
+    """Show the outcome for “Permissions: configure, write and read”."""
+    outcomes = {key: "allowed" if answer == "may" else "refused" for key, answer in answers.items()}
     prediction.reveal(
-        may,
-        "A user who may read a queue may also empty it. 403 ACCESS_REFUSED closes the channel, and names what"
-        " was refused. Patterns match anywhere in a name: write ^orders$, because orders would also allow"
-        " reorders-of-the-bank.",
+        outcomes,
+        "Read permission on a queue also lets a user purge it. When RabbitMQ refuses an operation, it closes the"
+        " channel with 403 ACCESS_REFUSED and says what it refused. Patterns match anywhere in a name, so write"
+        " ^orders$. The pattern orders on its own would also match bank-reorders.",
     )
     refused = [answer for answer in answers.values() if isinstance(answer, Closure)]
     claims: Claims = {
-        "web may publish, and nothing else": (
-            [what for what, name in may if name == "web" and may[what, name] == "may"],
+        "web can only publish": (
+            [what for what, name in outcomes if name == "web" and outcomes[what, name] == "allowed"],
             ["publish an order"],
         ),
-        "kitchen may get, and empty": (
-            [what for what, name in may if name == "kitchen" and may[what, name] == "may"],
+        "kitchen can get messages and empty the queue": (
+            [what for what, name in outcomes if name == "kitchen" and outcomes[what, name] == "allowed"],
             ["get an order", "empty the queue"],
         ),
-        "each refusal is a 403": ({closure.code for closure in refused}, {403}),
+        "every refusal is a 403 error": ({closure.code for closure in refused}, {403}),
     }
     lesson.claims(lab, claims)
 
@@ -108,21 +108,21 @@ def ask_ui_question(lab: Lab, tagged_user: Callable[[], set[str]]) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "Which of lesson 10's users has a tag? Type the last part of its name.",
+        "Which of lesson 10's users has a tag? Enter the last part of the username.",
         at="admin",
         answer=tagged_user,
-        why="Rights are for queues and exchanges. Tags are for these pages.",
+        why="Permissions control access to queues and exchanges, and tags control access to the management UI.",
     )
 
 
 def check_external(lab: Lab, shown: dict[str, object]) -> None:
-    """Check the results for “A certificate instead of a password”."""
+    """Check the results for “Log in with a client certificate”."""
     if lab.broker.certificates:
         kinds = [type(result).__name__ for result in shown.values()]
         claims: Claims = {
             "the robot connects without a password": (shown["the robot's"], "connected"),
-            "a user that does not exist is refused": (kinds[1], "ProbableAuthenticationError"),
-            "a certificate of another authority is refused": kinds[2] != "str",
+            "an unknown user is refused": (kinds[1], "ProbableAuthenticationError"),
+            "a certificate from another CA is refused": kinds[2] != "str",
         }
         lesson.claims(lab, claims)
 
@@ -145,42 +145,45 @@ def reveal_limits(lab: Lab, prediction: Prediction, results: dict[str, object]) 
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "There are [limits](https://www.rabbitmq.com/docs/vhosts#limits) for the connections and queues of"
-        " a virtual host, for the connections and channels of a user, and for the length of queues"
-        " ([operator policies](https://www.rabbitmq.com/docs/policies#operator-policies)). Memory and disk"
-        " are shared: an alarm blocks every producer."
+        "You can [limit](https://www.rabbitmq.com/docs/vhosts#limits) the number of connections and queues per"
+        " virtual host, and the number of connections and channels per user. With"
+        " [operator policies](https://www.rabbitmq.com/docs/policies#operator-policies), you can also limit the"
+        " length of queues. Memory and disk space are shared, though, so a resource alarm blocks every producer."
     )
 
 
 def reveal_living(
     lab: Lab, prediction: Prediction, attempts: dict[str, str], connection: pika.Connection
 ) -> Markdown:
-    """Show the outcome for “A right that is taken away”."""
+    """Show the outcome for “Revoke a permission”."""
     prediction.reveal(
-        "it is published" if attempts["immediately"] == "published" else "it is refused",
+        "it's published" if attempts["immediately"] == "published" else "it's refused",
         "RabbitMQ caches the permissions of a busy channel.",
     )
     claims: Claims = {
         "the next message is still published": (attempts["immediately"], "published"),
         "a new channel is refused": attempts["on a new channel"].startswith("refused"),
-        "after a pause, so is the old one": attempts.get("after a pause", "").startswith("refused"),
-        "when the user is deleted, its connection is closed": connection.is_closed,
+        "after a pause, the old channel is refused too": attempts.get("after a pause", "").startswith(
+            "refused"
+        ),
+        "deleting the user closes its connection": connection.is_closed,
     }
     lesson.claims(lab, claims)
     return Markdown(
-        "RabbitMQ checks the rights again when the channel was idle for some seconds. A **new password**"
-        " changes nothing for open connections either. To be sure, close them: *Connections → Force Close*,"
-        " or delete the user."
+        "RabbitMQ checks the permissions again once the channel has been idle for a few seconds. **Changing the"
+        " password** doesn't affect open connections either. To cut a user off immediately, close their"
+        " connections (*Connections → Force Close*) or delete the user."
     )
 
 
 def reveal_bodies(lab: Lab, prediction: Prediction, order: object, output: io.StringIO, body: bytes) -> None:
-    """Show the outcome for “Messages written with pickle”."""
+    """Show the outcome for “Serializing messages with pickle”."""
     outcome = f"nothing is printed, and the result is {order!r}"
     if output.getvalue():
         outcome = "print is called"
     prediction.reveal(
-        outcome, "It could have been any function, with any arguments, run as your worker's user."
+        outcome,
+        "The message could have called any function, with any arguments and with your worker's privileges.",
     )
     deep = b"[" * 100_000
     try:
@@ -189,8 +192,8 @@ def reveal_bodies(lab: Lab, prediction: Prediction, order: object, output: io.St
     except (RecursionError, ValueError) as raised:
         error = raised
     claims: Claims = {
-        "the message says itself what is called": b"print" in body,
-        "JSON can do harm as well: this ends a worker that expects ValueError alone": (
+        "the message itself names the function to call": b"print" in body,
+        "JSON has risks too: deep nesting can crash a worker that only catches ValueError": (
             type(error).__name__ in ("RecursionError", "JSONDecodeError")
         ),
     }
@@ -198,8 +201,8 @@ def reveal_bodies(lab: Lab, prediction: Prediction, order: object, output: io.St
 
 
 def explain_bodies() -> Markdown:
-    """Return the explanation for “Messages written with pickle”."""
+    """Return the explanation for “Serializing messages with pickle”."""
     return Markdown(
-        "The sender of a pickled message decides what runs on your worker. So never unpickle a message."
-        " JSON runs nothing."
+        "Whoever publishes a pickled message decides what code runs on your worker, so never unpickle a message."
+        " Parsing JSON doesn't run any code."
     )

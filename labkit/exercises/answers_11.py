@@ -76,7 +76,7 @@ def reveal_week(lab: Lab, prediction: Prediction, shop: Shop, count: int, run: R
     """Show the outcome for “A bad week in 15 seconds”."""
     prediction.reveal(
         lesson_11.describe_damage(shop.counts, count),
-        "There was no error: every order was acknowledged in the end.",
+        "Nothing reported an error, and every order was eventually acknowledged.",
     )
     everyone = {str(n) for n in range(1, 25)}
     again = {event.task_id for event in run.ledger.events({Kind.REDELIVERED})}
@@ -86,13 +86,13 @@ def reveal_week(lab: Lab, prediction: Prediction, shop: Shop, count: int, run: R
     lesson.claims(
         lab,
         {
-            "the kill, the lost acknowledgement and the restart each struck an order": (
+            "the kill, the lost acknowledgement and the restart each hit an order": (
                 all(lesson_11.orders_struck(run).values())
             ),
-            "every order was done": [set(counts) for counts in shop.counts.values()] == [everyone] * 3,
-            "each picture exists once": (twice["picture"], set()),
-            "some sales exist several times, and some emails": bool(twice["sale"] and twice["email"]),
-            "these were delivered again": twice["sale"] | twice["email"] <= again,
+            "every order was completed": [set(counts) for counts in shop.counts.values()] == [everyone] * 3,
+            "no picture was duplicated": (twice["picture"], set()),
+            "some sales and some emails were duplicated": bool(twice["sale"] and twice["email"]),
+            "all the duplicates came from redelivered orders": twice["sale"] | twice["email"] <= again,
             "the queue is empty": (lab.depth("orders")[0], 0),
         },
     )
@@ -105,7 +105,7 @@ def explain_week() -> Markdown:
         " work was done. That's [at-least-once](https://www.rabbitmq.com/docs/reliability#consumer-side)"
         " delivery. **It's up to you to make a repeat harmless:**\n"
         "\n"
-        "| effect | when the order is repeated | what to do |\n"
+        "| Effect | When the order is repeated | What to do |\n"
         "|---|---|---|\n"
         "| a file | it's overwritten | nothing: this is already **idempotent** |\n"
         "| a row in your own database | there's a second row | make the order's id the primary key |\n"
@@ -118,11 +118,11 @@ def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "Press Get Message(s). Which customer has to send another photo?",
+        "Expand Get messages and click Get Message(s). Which customer needs to send a new photo?",
         at="queues",
         queue="failed",
         answer=lambda: [CUSTOMER, "rosalind"],
-        why="RabbitMQ gave the order up after four attempts. The payload says who ordered.",
+        why="RabbitMQ dead-lettered the order after four attempts. The payload shows who placed it.",
     )
 
 
@@ -162,7 +162,8 @@ def reveal_celery(lab: Lab, prediction: Prediction, default: Effects) -> None:
         lab,
         {
             "the interrupted order has no email": (sum(default["email"].values()), 5),
-            "the others are done": sorted(default["email"]) == sorted(set(default["sale"]) - {"1"}),
+            "the other orders were completed": sorted(default["email"])
+            == sorted(set(default["sale"]) - {"1"}),
         },
     )
 

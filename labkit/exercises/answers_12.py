@@ -29,32 +29,33 @@ def reveal_prefetch(lab: Lab, prediction: Prediction, working: Rates, high: int,
     gain = working.times(f"prefetch {high}", f"prefetch {low}")
     prediction.reveal(
         lesson_12.describe_factor(gain, 2, 10),
-        f"{gain:.1f} times as many here. With prefetch 1 each message is a round trip:"
-        " the acknowledgement there, the next message back.",
+        f"Throughput was {gain:.1f} times as high. With prefetch 1, every message costs a round trip: the worker"
+        " sits idle while its acknowledgement travels to the broker and the next message comes back.",
     )
-    quicker = working.times("automatic", f"prefetch {low}") > 1
-    lesson.claims(lab, {"automatic acknowledgement is quicker than prefetch 1": quicker})
+    quicker = working.times("auto-ack", f"prefetch {low}") > 1
+    lesson.claims(lab, {"automatic acknowledgement is faster than prefetch 1": quicker})
     return Markdown(
-        "A prefetch larger than what a worker does in a round trip brings nothing. The"
-        " [documentation](https://www.rabbitmq.com/docs/confirms#channel-qos-prefetch-throughput) says 100"
-        " to 300: compare your bars. After a crash all of these messages are delivered again. With"
-        " automatic acknowledgement nothing travels back, and a crash loses them (lesson 02)."
+        "There's no gain from prefetching more than a worker can process in one round trip. The"
+        " [documentation](https://www.rabbitmq.com/docs/confirms#channel-qos-prefetch-throughput) suggests 100"
+        " to 300, so see whether your chart agrees. If the worker crashes, all of its prefetched messages are"
+        " redelivered. With automatic acknowledgement, the worker sends nothing back, but a crash loses those"
+        " messages (lesson 02)."
     )
 
 
 def reveal_compute(prediction: Prediction, computing: Rates, workers: int) -> Markdown:
-    """Show the outcome for “Work that computes”."""
+    """Show the outcome for “CPU-bound work: threads or processes?”"""
     threads = round(computing.times(f"{workers} threads", "1 thread"), 1)
     processes = round(computing.times(f"{workers} processes", "1 thread"), 1)
     prediction.reveal(
         lesson_12.describe_factor(threads, 1.5, 2),
-        f"Throughput was {threads:.1f} times as high with {workers} threads, and {processes:.1f} times with"
-        f" {workers} processes.",
+        f"Compared with one thread, throughput was {threads:.1f} times as high with {workers} threads, and"
+        f" {processes:.1f} times as high with {workers} processes.",
     )
     return Markdown(
-        "Python runs one thread at a time (the *GIL*), so threads share one processor core. Each process"
-        " can use a core of its own, if one is free. Threads do help where tasks *wait* for a database or a"
-        " web page: see *More workers* in Deeper."
+        "Python's global interpreter lock (*GIL*) lets only one thread run at a time, so threads share a single"
+        " CPU core. Each process can use its own core, if one is free. Threads do help when tasks *wait* for a"
+        " database or a web service: see *More workers for I/O-bound tasks* under *Deeper*."
     )
 
 
@@ -64,7 +65,7 @@ def ask_ui_question(lab: Lab) -> None:
     lab.workers(1, queue, names=["Ada"], prefetch=random.randint(2, 5), loads=False)
     lesson.look(
         lab,
-        "Expand Consumers. What's this worker's Prefetch count?",
+        "Expand Consumers. What's this worker's prefetch count?",
         at="queues",
         queue=queue,
         answer=lambda: {channel.prefetch for channel in lab.management.channels() if queue in channel.queues},
@@ -73,21 +74,21 @@ def ask_ui_question(lab: Lab) -> None:
 
 
 def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]) -> Markdown:
-    """Show the outcome for “A connection for each message?”"""
+    """Show the outcome for “Reuse connections and channels”."""
     gain = median(rates["reuse both"]) / median(rates["new connections"])
     channel_gain = median(rates["reuse both"]) / median(rates["new channels"])
     if 0.67 <= gain < 1.5:
         outcome = "about the same"
     elif gain < 2:
-        outcome = f"{gain:.1f} times"
+        outcome = f"{gain:.1f} times as fast"
     else:
-        outcome = f"{lesson_12.describe_factor(gain, 2, 5)} times"
+        outcome = f"{lesson_12.describe_factor(gain, 2, 5)} times as fast"
     prediction.reveal(
         outcome,
         f"Reusing both was {gain:.1f} times as fast as a new connection per message, and {channel_gain:.1f} times"
         " as fast as a new channel. Opening a channel takes one round trip, and a connection takes several.",
     )
-    lesson.claims(lab, {"it is faster to keep the connection": gain > 1.5})
+    lesson.claims(lab, {"reusing the connection is faster": gain > 1.5})
     return Markdown(
         "So open a [connection](https://www.rabbitmq.com/docs/connections#high-connection-churn) when the"
         " program starts, and keep it, together with its channel."
@@ -103,11 +104,11 @@ def reveal_confirm(lab: Lab, prediction: Prediction, publishing: Rates) -> None:
     elif persistence > 1.1 * slower:
         outcome = "persistence"
     else:
-        outcome = "both the same"
+        outcome = "they cost about the same"
     prediction.reveal(
         outcome,
-        f"Without waiting, the producer is {slower:,.1f} times as fast. RabbitMQ has to write persistent"
-        " messages to disk, but the producer does not wait for that.",
+        f"The producer was {slower:,.1f} times as fast when it didn't wait for confirms. RabbitMQ has to write"
+        " persistent messages to disk, but without confirms, the producer doesn't wait for that.",
     )
     lesson.claims(lab, {"waiting for confirms is slower than not waiting": slower > 1.2})
 
@@ -123,12 +124,12 @@ def reveal_type(prediction: Prediction, types: Rates) -> Markdown:
         outcome = "faster"
     prediction.reveal(
         outcome,
-        f"The quorum queue confirmed {ratio:.1f} times as many messages. The result depends on your disk.",
+        f"The quorum queue's throughput was {ratio:.1f} times the classic queue's. The result depends on your disk.",
     )
     return Markdown(
-        "The quorum queue waits until its log is really on the disk. A slow disk makes that expensive, and"
-        " on a fast one you may see no difference. A classic queue writes too, but since RabbitMQ 3.13 it"
-        " confirms without waiting for the disk. So measure on the machine that you will use."
+        "A quorum queue waits until its log has been flushed to disk. That's expensive on a slow disk, while"
+        " on a fast one you may see no difference. A classic queue also writes to disk, but since RabbitMQ 3.13,"
+        " it confirms without waiting for the flush. So measure on the hardware that you'll actually use."
     )
 
 
@@ -148,24 +149,25 @@ def reveal_large(lab: Lab, prediction: Prediction, rates: Rates, sizes: list[int
         outcome,
         f"The largest message takes {1 / more_messages:.1f} times as long to publish as the smallest.",
     )
-    lesson.claims(lab, {"more megabytes a second in large messages": more_bytes > 1})
+    lesson.claims(lab, {"large messages move more megabytes per second": more_bytes > 1})
     return Markdown(
-        "Each message costs some time, and each byte costs a little more. So a few large messages carry"
-        " more bytes than many small ones. But do not send a large picture through RabbitMQ: send its"
-        " *address*."
+        "Every message has a fixed overhead, and each byte adds only a little to it. That's why large messages"
+        " move more data per second than small ones. Even so, don't send a large image through RabbitMQ. Store"
+        " it somewhere else, and publish a *reference* to it."
     )
 
 
 def reveal_more(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]], workers: int) -> Markdown:
-    """Show the outcome for “More workers”."""
+    """Show the outcome for “More workers for I/O-bound tasks”."""
     faster = round(min(seconds["one worker"]) / min(seconds[f"{workers} workers"]), 1)
     prediction.reveal(
         lesson_12.describe_factor(faster, 2, 4),
-        f"{faster:.1f} times. Where it is far from 3, the machine was busy: run this cell and the one above it again.",
+        f"Throughput was {faster:.1f} times as high. If that's far from 3, your machine was busy, so run the"
+        " experiment again.",
     )
-    lesson.claims(lab, {"three are faster than one": faster > 1.3})
+    lesson.claims(lab, {"three workers are faster than one": faster > 1.3})
     return Markdown(
-        "Where tasks wait, more workers help more than any setting. Where they compute, take as many as"
-        " there are cores. The settings of this lesson matter when your tasks take a millisecond or less,"
-        " or when RabbitMQ is far away."
+        "For I/O-bound tasks, adding workers helps more than any setting. For CPU-bound tasks, run one worker"
+        " per core. The settings in this lesson matter when your tasks take a millisecond or less, or when the"
+        " network latency to RabbitMQ is high."
     )

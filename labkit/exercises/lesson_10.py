@@ -121,23 +121,24 @@ def careful(answer: Function) -> str:
         ours.cert_pem.write_to_path(file)
         context = call_function(answer, str(file))
     if not isinstance(context, ssl.SSLContext):
-        raise Wrong(f"Return the ssl.SSLContext itself; this is {brief(context)}.")
+        raise Wrong(f"Return the ssl.SSLContext itself. Your function returned {brief(context)}.")
     expect(
-        context.protocol != ssl.PROTOCOL_TLS_SERVER, "This is a server's context, and you need a client's."
+        context.protocol != ssl.PROTOCOL_TLS_SERVER,
+        "That's a context for a server, but you need one for a client.",
     )
     expect(
         not _accepts(context, server_context(stranger, _RIGHT), _RIGHT),
-        "It sends its password to a stranger with a self-made certificate for rabbit.shop.",
+        "Your client would send its password to an attacker with a self-signed certificate for rabbit.shop.",
     )
     expect(
         _accepts(context, server_context(ours, _RIGHT), _RIGHT),
-        "It also refuses the right broker. Whose signature does it trust?",
+        "Your client also refuses the right broker. Which certificate authority does it trust?",
     )
     expect(
         not _accepts(context, server_context(ours, _OTHER), _RIGHT),
-        "It takes rabbit.bank for rabbit.shop: the signature is right, but the name is not.",
+        "Your client accepts a certificate for rabbit.bank. The signature is valid, but the hostname is wrong.",
     )
-    return "It connects to the right broker, and to no other."
+    return "Your client connects to the right broker and refuses all others."
 
 
 # ---------------------------------------------------------------- bodies
@@ -145,12 +146,12 @@ def careful(answer: Function) -> str:
 _DEEP = b"[" * 100_000
 _JOB = {"job_id": "1", "operation": "sum", "payload": {"start": 1, "end": 10}}
 _BODIES: list[tuple[bytes, object, str]] = [
-    (json.dumps(_JOB).encode(), _JOB, "a good job"),
-    (b"{", None, "half a job"),
-    (b"\xff\xfe", None, "bytes that are not UTF-8"),
-    (b'"sum"', None, "JSON, but no dictionary"),
-    (b"[]", None, "JSON, but no dictionary"),
-    (_DEEP, None, "100,000 times ["),
+    (json.dumps(_JOB).encode(), _JOB, "a valid job"),
+    (b"{", None, "truncated JSON"),
+    (b"\xff\xfe", None, "bytes that aren't valid UTF-8"),
+    (b'"sum"', None, "JSON that isn't a dictionary"),
+    (b"[]", None, "JSON that isn't a dictionary"),
+    (_DEEP, None, "100,000 opening brackets"),
 ]
 
 
@@ -161,10 +162,12 @@ def unpack(answer: Function) -> str:
         try:
             found = call_function(answer, body)
         except Wrong as error:
-            raise Wrong(f"For {what}, {shown}: {error}") from None
+            raise Wrong(f"Given {what} ({shown}), {error}") from None
         if found != wanted:
-            raise Wrong(f"For {what}, {shown}, it returned {brief(found)}, and not {brief(wanted)}.")
-    return "Your worker survives every message. Messages that give None should be dead-lettered."
+            raise Wrong(
+                f"Given {what} ({shown}), your function returned {brief(found)} instead of {brief(wanted)}."
+            )
+    return "None of these messages crashes your worker. When unpack returns None, dead-letter the message."
 
 
 # ---------------------------------------------------------------- on the management page

@@ -36,10 +36,10 @@ def describe_damage(effects: Effects, orders: int) -> str:
     """Return what is wrong with the effects of orders 1 to ``orders``, or "nothing"."""
     problems = []
     if describe_missing(effects, orders) != "nothing":
-        problems.append("some orders were never done")
+        problems.append("some orders were never completed")
     repeated = [f"{kind}s" for kind, counts in effects.items() if max(counts.values(), default=0) > 1]
     if repeated:
-        problems.append(f"some {listed(repeated)} exist several times")
+        problems.append(f"some {listed(repeated)} were duplicated")
     return ", and ".join(problems) or "nothing"
 
 
@@ -60,7 +60,7 @@ def describe_missing(effects: Effects, orders: int) -> str:
 def once(file: str | Path) -> str:
     expect(isinstance(file, str | Path), f"Expected the name of a file, got {brief(file)}.")
     program = Path(file)
-    expect(program.is_file(), f"There is no file {program}: run the cell above, which writes it.")
+    expect(program.is_file(), f"There is no file named {program}. Run the cell above to create it.")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         home = Path(folder)
         shutil.copy(program, home / "orders.py")
@@ -69,18 +69,18 @@ def once(file: str | Path) -> str:
             _try_orders(shop, home)
         finally:
             shop.close()
-    return "Repeating an order adds no second sale or email, and an order that failed halfway gets finished."
+    return "Repeating an order doesn't add a second sale or email, and an order that failed halfway gets finished."
 
 
 def _try_orders(shop: Shop, home: Path) -> None:
     """Do an order twice, an equal one, and one that fails in the middle; raise Wrong for a mistake."""
     for order_id, trial in (
-        ("1", "Order 1 was done once"),
-        ("1", "Order 1 was done twice, the second time by another process"),
-        ("2", "Order 2 is from the same customer, for the same price. It is another order"),
+        ("1", "The checker ran order 1 once"),
+        ("1", "The checker ran order 1 a second time, in a new process"),
+        ("2", "The checker ran order 2, a separate order with the same customer and price"),
     ):
         if error := _do(shop, home, order_id):
-            raise Wrong(f"{trial}: {error}")
+            raise Wrong(f"{trial}. It failed with {error}")
         _each_once(shop, order_id, trial)
     with closed_port() as port:
         expect(
@@ -88,8 +88,8 @@ def _try_orders(shop: Shop, home: Path) -> None:
             "The mail server was down, but do() didn't raise an error, so the worker would acknowledge the order.",
         )
     if error := _do(shop, home, "3"):
-        raise Wrong(f"Order 3 had failed in the middle. When it was done again: {error}")
-    _each_once(shop, "3", "Order 3 failed after its sale, before its email. Then it was done again")
+        raise Wrong(f"Order 3 failed halfway, so the checker ran it again. That failed with {error}")
+    _each_once(shop, "3", "Order 3 failed between the sale and the email, so the checker ran it again")
 
 
 def _do(shop: Shop, home: Path, order_id: str, port: str = "") -> str:
@@ -104,7 +104,7 @@ def _do(shop: Shop, home: Path, order_id: str, port: str = "") -> str:
         return program.last_lines(1) if program.wait(ORDER_TIMEOUT) else ""
     except WaitTimeoutError:
         raise Wrong(
-            f"Order {order_id} was not done after {ORDER_TIMEOUT:g} seconds. Does it wait forever?"
+            f"Order {order_id} still hadn't finished after {ORDER_TIMEOUT:g} seconds. Is your code stuck?"
         ) from None
     finally:
         program.kill()
@@ -115,7 +115,7 @@ def _each_once(shop: Shop, order_id: str, trial: str) -> None:
     counts = {kind: by_order[order_id] for kind, by_order in shop.counts.items()}
     missing = [f"no {kind}" for kind, count in counts.items() if not count]
     more = [f"{count} {kind}s" for kind, count in counts.items() if count > 1]
-    problem = f"{trial}: it has {listed(missing + more)}."
+    problem = f"{trial}. The order now has {listed(missing + more)}."
     message_ids = [email["Message-ID"] for email in shop.emails if email["Message-ID"]]
     if len(message_ids) > len(set(message_ids)):
         problem += " A Message-ID doesn't prevent a second email: only some mailboxes hide the duplicate."

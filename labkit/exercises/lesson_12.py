@@ -11,6 +11,7 @@ from labkit.exercises.harness import SETTLING_TIME, Trial
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
+from labkit.words import plural
 
 texts = Texts("lesson_12")
 before, pager = texts.questions("before", "pager")
@@ -64,19 +65,20 @@ def on_message(answer: Function) -> str:
         trial.end_program()
         trial.wait_until(lambda: not trial.consumer_count(queue), 2)
         requeued = len(trial.fetch(queue))
-    expect(not cancelled, "Some messages were never delivered. Did your function end the subscription?")
+    expect(not cancelled, "Some messages were never delivered. Did your function cancel the subscription?")
     result = (
-        f"{acks} acknowledgements for {_MESSAGES} messages, and {requeued} messages went back to the queue."
+        f"Your function sent {plural(acks, 'acknowledgement')} for {_MESSAGES} messages,"
+        f" and {plural(requeued, 'message')} went back to the queue."
     )
     expect(acks, f"{result} Nothing was acknowledged with channel.basic_ack.")
     expect(
-        not requeued, f"{result} One acknowledgement has to be valid for all ten. Which argument does that?"
+        not requeued, f"{result} One acknowledgement has to cover all ten messages. Which argument does that?"
     )
     expect(
         acks <= _MESSAGES // _BATCH,
-        f"{result} That is more than one for every ten. For which message do you have to acknowledge?",
+        f"{result} That's more than one for every ten. Which of the messages do you need to acknowledge?",
     )
-    return f"{result} On each channel delivery tags count up from 1, so you acknowledge every tenth one."
+    return f"{result} Delivery tags count up from 1 on each channel, so you acknowledge every tenth one."
 
 
 # ---------------------------------------------------------------- round_trip
@@ -87,44 +89,45 @@ def round_trip(answer: object) -> str:
     numbers = expect_numbers(answer, "with_1", "prefetch")
     with_1, prefetch = numbers["with_1"], numbers["prefetch"]
     expect(
-        with_1 != 500, "with_1: and when is the work done? The worker begins when the message has arrived."
+        with_1 != 500,
+        "with_1: you've left out the processing time. The worker can't start until the message arrives.",
     )
     expect(
         with_1 != 2000,
-        "with_1: that would be a worker that never waits. With prefetch 1 it waits for every message.",
+        "with_1: that's the rate of a worker that never waits. With prefetch 1, it waits for every message.",
     )
     expect(
         abs(with_1 - 400) <= 1,
-        "with_1: how long is it from one message to the next? How many of these make a second?",
+        "with_1: how long does it take from one message to the next? How many times does that fit in a second?",
     )
-    expect(prefetch >= 4, f"prefetch: that would be at most {prefetch * 400:.0f} a second.")
-    expect(prefetch == 4, "prefetch: that is enough, but a smaller one is enough, too.")
-    return "400 a second with prefetch 1. With 4 it does 4 in 2.5 ms: 1600 a second."
+    expect(prefetch >= 4, f"prefetch: that allows at most {prefetch * 400:,.0f} messages per second.")
+    expect(prefetch == 4, "prefetch: that works, but so does a smaller value.")
+    return "Prefetch 1 gives 400 messages per second. Prefetch 4 gives 4 every 2.5 ms, or 1,600 per second."
 
 
 # ---------------------------------------------------------------- settings
 
 _RIGHT = {"clicks": "a", "orders": "b", "films": "c"}
 _WHY = {
-    "clicks b": "clicks: this is safe, but some clicks may be lost, and it costs you most of the throughput.",
-    "clicks c": "clicks: this is the slowest of all for tiny messages.",
-    "orders a": "orders: the first crash of a worker, or of the broker, would lose some.",
-    "orders c": "orders: this is safe, but with prefetch 1 tiny tasks mostly wait for the network.",
-    "films a": "films: if a worker crashes, all films that it was sent are lost.",
-    "films b": "films: one worker may hold a hundred of them while the others have nothing to do.",
+    "clicks b": "clicks: this is safe, but it costs you most of the throughput, and you can afford to lose a few.",
+    "clicks c": "clicks: this is the slowest option for tiny messages.",
+    "orders a": "orders: you'd lose some orders the first time a worker or the broker crashed.",
+    "orders c": "orders: this is safe, but with prefetch 1 and tiny tasks, the worker mostly waits for the network.",
+    "films a": "films: if a worker crashes, all the films that were delivered to it are lost.",
+    "films b": "films: one worker could hold a hundred of them while the others sit idle.",
 }
 
 
 @texts.exercise
 def settings(answer: object) -> str:
     if not isinstance(answer, Mapping) or set(answer) != set(_RIGHT):
-        raise Wrong('Three letters are wanted: {"clicks": …, "orders": …, "films": …}.')
+        raise Wrong('Expected a letter for each program: {"clicks": …, "orders": …, "films": …}.')
     if any(value is None or value is ... for value in answer.values()):
         raise NotAttempted
     for name, right in _RIGHT.items():
         letter = str(answer[name]).strip().lower()
         if letter not in "abc" or len(letter) != 1:
-            raise Wrong(f"{name}: one of the letters a, b and c, not {answer[name]!r}.")
+            raise Wrong(f"{name}: choose a, b or c, not {answer[name]!r}.")
         if letter != right:
             raise Wrong(_WHY[f"{name} {letter}"])
-    return "First ask what may be lost, then how long a task takes, and only then about the throughput."
+    return "First decide what you can afford to lose, then consider task length, and only then think about throughput."

@@ -72,11 +72,14 @@ def staff(answer: object) -> str:
     fewest, busy = (expect_numbers(answer, "fewest", "busy")[name] for name in ("fewest", "busy"))
     expect(
         fewest != 3,
-        "fewest: 3 workers would be busy all the time, and waiting orders would never become fewer.",
+        "fewest: 3 workers would be busy all the time, so the backlog would never shrink.",
     )
-    expect(fewest == 4, "fewest: how many seconds of work arrive in a minute? How many can one worker do?")
-    expect(busy in (60, 0.6), "busy: of the 300 seconds that 5 workers have in a minute, how many are work?")
-    return "30 × 6 s are 180 s of work a minute, which is the time of 3 workers. 5 workers are busy 60 % of the time."
+    expect(fewest == 4, "fewest: how many seconds of work arrive per minute? How many can one worker handle?")
+    expect(
+        busy in (60, 0.6),
+        "busy: 5 workers have 300 seconds per minute between them. How many are spent working?",
+    )
+    return "30 × 6 s is 180 s of work per minute. That keeps 3 workers fully busy, or 5 workers 60% busy."
 
 
 # ---------------------------------------------------------------- little
@@ -84,10 +87,10 @@ def staff(answer: object) -> str:
 
 @texts.exercise
 def little(answer: object) -> str:
-    expect(checks.is_number(answer), f"The answer should be a number of seconds; this is {answer!r}.")
+    expect(checks.is_number(answer), f"The answer should be a number of seconds, not {answer!r}.")
     expect(
         answer != 20 * 300,
-        "If more tasks arrive each second and the queue has the same length, they wait shorter: do not multiply.",
+        "Don't multiply. If tasks arrive faster and the queue stays the same length, each one waits less.",
     )
-    expect(answer == 15, "How long does it take until as many tasks have arrived as are waiting?")
-    return "300 tasks arrive in 15 s. So each waits for 15 s on average."
+    expect(answer == 15, "How long does it take for 300 new tasks to arrive?")
+    return "It takes 15 s for 300 tasks to pass through the queue, so each one waits 15 s on average."

@@ -94,16 +94,18 @@ def order(answer: Function) -> str:
 
     reply, code = _answer(call_function(answer, _REPORT, save, publish))
     if status.get(_REPORT) is None:
-        raise Wrong("The report is not in the database: the customer asks for its status, and gets 404.")
+        raise Wrong("The report isn't in the database, so a customer who asks for its status gets a 404.")
     if status[_REPORT] == "waiting" and _published_first(answer):
         raise Wrong(
-            "A quick worker had saved 'done' already, and then your function saved 'waiting' over it. The customer"
-            " waits forever."
+            "A fast worker had already saved 'done', and then your function overwrote it with 'waiting'. Now the"
+            " customer waits forever."
         )
     if code != 202:
-        raise Wrong(f"The answer is {code}. Which status says 'accepted, but not done yet'?")
+        raise Wrong(
+            f"Your function responded with {code}. Which status code means 'accepted, but not done yet'?"
+        )
     if _REPORT not in str(reply):
-        raise Wrong("The answer does not contain the report's id: how can the customer ask for the report?")
+        raise Wrong("The response doesn't include the report's id, so the customer can't ask for the report.")
 
     def refuse(report: str) -> None:
         raise ConnectionError("RabbitMQ is down")
@@ -114,17 +116,18 @@ def order(answer: Function) -> str:
         if "RabbitMQ is down" not in str(error):
             raise
         raise Wrong(
-            "RabbitMQ was down: publish() raised an error, and the customer saw an error page."
+            "RabbitMQ was down, so publish() raised an error and the customer saw an error page."
         ) from error
     if code != 503:
         raise Wrong(
-            f"RabbitMQ was down, and the answer was {code}. Which status says 'not now, try again later'?"
+            f"RabbitMQ was down, and your function responded with {code}."
+            " Which status code means 'not now, try again later'?"
         )
     if status[_REPORT] == "waiting":
         raise Wrong(
-            "RabbitMQ was down, and the database still says 'waiting': no worker will ever write this report."
+            "RabbitMQ was down, but the database still says 'waiting'. No worker will ever generate this report."
         )
-    return "It saves first, and answers 202 if RabbitMQ has the task, and 503 if not."
+    return "Your function saves first, then responds with 202 if RabbitMQ has the task and 503 if it doesn't."
 
 
 def _published_first(order: Function) -> bool:
@@ -137,5 +140,5 @@ def _published_first(order: Function) -> bool:
 def _answer(returned: object) -> tuple[object, object]:
     """Return the answer and its status; raise Wrong unless the function has returned both."""
     if not isinstance(returned, tuple) or len(returned) != 2:
-        raise Wrong('Return two things, as Flask wants them: the answer and its status, {"id": report}, 202.')
+        raise Wrong('Return both the body and the status code, as Flask expects: {"id": report}, 202.')
     return returned

@@ -57,7 +57,7 @@ class Stranger:
     def __init__(self, lab: Lab, name: str) -> None:
         self.read: list[bytes] = []
         forged = server_context(trustme.CA(), name)
-        self._proxy = TcpProxy(lab.tap(hears=self.read.append).parameters, certificate=forged)
+        self._proxy = TcpProxy(lab.tap(on_bytes=self.read.append).parameters, certificate=forged)
         lab.at_end(self._proxy.close)
 
     def parameters_to(self, login: pika.ConnectionParameters) -> pika.ConnectionParameters:
@@ -73,7 +73,7 @@ def order(lab: Lab, parameters: pika.ConnectionParameters) -> None:
         channel, answers = connection.channel(), list[object]()
         channel.confirm_delivery(answers.append)
         channel.basic_publish("", "orders", ORDER)
-        lab.wait(lambda: answers or channel.is_closed, "RabbitMQ's answer")
+        lab.wait(lambda: answers or channel.is_closed, "RabbitMQ's response")
 
 
 def meet(lab: Lab, parameters: pika.ConnectionParameters, context: ssl.SSLContext, name: str) -> object:

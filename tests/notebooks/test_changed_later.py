@@ -28,14 +28,14 @@ CHANGES = {
     ],
     "08": [
         ("claim-forgetful", {"run-forgetful": [("    done.append(body)", ACK), ("= 5", "= 7")]}, "0, 1, 7"),
-        ("claim-six", {"run-six": ("failures(lab)", "failures(lab)[:1]")}, "nobody consumes"),
-        ("claim-late", {"run-late": ('30, "reports": 8', '90, "reports": 2')}, "emails, with 90"),
+        ("claim-six", {"run-six": ("failures(lab)", "failures(lab)[:1]")}, "no consumer"),
+        ("claim-late", {"run-late": ('30, "reports": 8', '90, "reports": 2')}, "emails, with 90 tasks"),
     ],
     "09": [
         ("outcome-alone", {"alone-run": [("in others:", "in []:")]}, "confirms, as before"),
     ],
     "10": [
-        ("who-outcome", {"who-client": ("ssl.CERT_NONE", "ssl.CERT_REQUIRED")}, "an error"),
+        ("who-outcome", {"who-client": ("ssl.CERT_NONE", "ssl.CERT_REQUIRED")}, "the connection fails"),
         ("limits-outcome", {"limits-set": ('"value": 2', '"value": 9')}, "the shop and the bank"),
         (
             "bodies-outcome",
@@ -52,9 +52,9 @@ CHANGES = {
         ("prefetch-outcome", {"prefetch-run": ("low = 1", "low = 100")}, "less than 2"),
     ],
     "13": [
-        ("reveal-wait", {"run-busy": ("(0.5, 0.7, 0.9)", "(0.5,)")}, "1.0 times"),
+        ("reveal-wait", {"run-busy": ("(0.5, 0.7, 0.9)", "(0.5,)")}, "1.0 times as long"),
         ("reveal-fifth", {"run-fifth": ("[4, 5, 6, 8]", "[20, 21]")}, "0 ms instead of 0 ms"),
-        ("bursts-reveal", {"bursts-run": ("0.5]", "0.1]")}, "3 times or more"),
+        ("bursts-reveal", {"bursts-run": ("0.5]", "0.1]")}, "at least 3 times as long"),
     ],
     "14": [
         ("reveal-night", {"run-night": ("time.sleep(6)", 'lab.delete("reports")')}, "503, try again later"),

@@ -30,10 +30,10 @@ def context(cafile=None, **checks):
 @pytest.mark.parametrize(
     ("careful", "said"),
     [
-        (lambda cafile: context(check_hostname=False, verify_mode=ssl.CERT_NONE), "a stranger"),
+        (lambda cafile: context(check_hostname=False, verify_mode=ssl.CERT_NONE), "an attacker"),
         (lambda cafile: context(), "refuses the right broker"),
         (lambda cafile: ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), "refuses the right broker"),
-        (lambda cafile: context(cafile, check_hostname=False), "takes rabbit.bank for rabbit.shop"),
+        (lambda cafile: context(cafile, check_hostname=False), "accepts a certificate for rabbit.bank"),
         (lambda cafile: cafile, "Return the ssl.SSLContext"),
     ],
 )
@@ -57,9 +57,9 @@ def test_a_context_that_loads_the_authority_by_hand_is_accepted():
     ("unpack", "said"),
     [
         (lambda body: json.loads(body), "JSONDecodeError"),
-        (variant(lesson_10.unpack, {" if isinstance(job, dict) else None": ""}), "no dictionary"),
+        (variant(lesson_10.unpack, {" if isinstance(job, dict) else None": ""}), "isn't a dictionary"),
         (variant(lesson_10.unpack, {"(ValueError, RecursionError)": "ValueError"}), "RecursionError"),
-        (lambda body: {}, "a good job"),
+        (lambda body: {}, "a valid job"),
         (lambda body: pickle.loads(body), "UnpicklingError"),
     ],
 )

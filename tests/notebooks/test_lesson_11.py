@@ -30,32 +30,32 @@ SEND = "        send_email(order_id, order)\n"
 RECORD = 'into emailed values (?)", [order_id])\n'
 
 MISTAKES = [  # what is changed in the solution, and why it is refused
-    ({SOLVED: FIRST}, "Order 1 was done twice.*2 sales and 2 emails.$"),
+    ({SOLVED: FIRST}, "order 1 a second time.*2 sales and 2 emails.$"),
     (
         {
             "if not books": "if True or books",
             "    port =": '    email["Message-ID"] = f"<{order_id}@x>"\n    port =',
         },
-        "it has 2 emails. A Message-ID doesn't prevent",
+        "now has 2 emails. A Message-ID doesn't prevent",
     ),
-    ({"[order_id])": '[order["customer"]])'}, "It is another order: it has no email"),
-    ({" primary key, euros int": ", euros int primary key"}, "It is another order: it has no sale"),
-    ({NEW_SALE: f"if not {NEW_SALE}.rowcount: return"}, "Order 3 failed after its sale.*it has no email"),
-    ({SEND: "", RECORD: RECORD + SEND}, "before its email.*it has no email"),
+    ({"[order_id])": '[order["customer"]])'}, "a separate order.*now has no email"),
+    ({" primary key, euros int": ", euros int primary key"}, "a separate order.*now has no sale"),
+    ({NEW_SALE: f"if not {NEW_SALE}.rowcount: return"}, "Order 3 failed between the sale.*now has no email"),
+    ({SEND: "", RECORD: RECORD + SEND}, "and the email.*now has no email"),
     (
         {
             "\n\ndef do": "\ndone = set()\n\ndef do",  # which only this process has
             " primary key": "",
             NEW_SALE: f"order_id in done or {NEW_SALE}; done.add(order_id)",
         },
-        "the second time by another process: it has 2 sales",
+        "in a new process. The order now has 2 sales",
     ),
     (
         {"    with smtplib": "    import contextlib\n    with contextlib.suppress(OSError), smtplib"},
         "didn't raise an error",
     ),
-    ({"insert or ignore": "insert"}, "Order 1 was done twice.*IntegrityError"),
-    ({"EmailMessage()": "EmialMessage()"}, "Order 1 was done once: NameError"),
+    ({"insert or ignore": "insert"}, "order 1 a second time.*IntegrityError"),
+    ({"EmailMessage()": "EmialMessage()"}, "order 1 once. It failed with NameError"),
 ]
 
 
@@ -144,7 +144,7 @@ def test_a_different_order_with_a_used_id_is_an_error_and_not_a_duplicate(shop):
 
 
 def test_the_message_for_a_missing_file_names_it():
-    assert "no file nowhere.py" in lesson_11.once.check("nowhere.py").message
+    assert "no file named nowhere.py" in lesson_11.once.check("nowhere.py").message
 
 
 def send(shop, subject, message_id=None):

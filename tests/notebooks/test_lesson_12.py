@@ -80,7 +80,7 @@ def test_messages_that_could_not_be_redelivered_do_not_count_as_acknowledged(las
         if method.delivery_tag == last:
             channel.basic_cancel(channel.consumer_tags[0])
 
-    refused(lesson_12.on_message, on_message, "end the subscription")
+    refused(lesson_12.on_message, on_message, "cancel the subscription")
 
 
 def test_a_stall_between_two_callbacks_does_not_end_the_check(broker, monkeypatch):
@@ -103,10 +103,10 @@ def test_one_acknowledgement_for_all_thirty_is_accepted(broker):
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({"with_1": 500, "prefetch": 4}, "when is the work done"),
+        ({"with_1": 500, "prefetch": 4}, "left out the processing time"),
         ({"with_1": 2000, "prefetch": 4}, "never waits"),
-        ({"with_1": 100, "prefetch": 4}, "how long is it"),
-        ({"with_1": 400, "prefetch": 3}, "at most 1200"),
+        ({"with_1": 100, "prefetch": 4}, "how long does it take"),
+        ({"with_1": 400, "prefetch": 3}, "at most 1,200"),
         ({"with_1": 400, "prefetch": 100}, "smaller"),
         ({"with_1": "400", "prefetch": 4}, "should be a number"),
         ({"with_1": 400}, "a number for each"),

@@ -14,8 +14,8 @@ WRONG = [
     (lesson_13.staff, {"fewest": 4, "busy": 75}, "300 seconds"),
     (lesson_13.staff, {"fewest": "four", "busy": 60}, "should be a number"),
     (lesson_13.staff, 4, "a number for each"),
-    (lesson_13.little, 6000, "do not multiply"),
-    (lesson_13.little, 20, "as many tasks have arrived"),
+    (lesson_13.little, 6000, "Don't multiply"),
+    (lesson_13.little, 20, "300 new tasks to arrive"),
     (lesson_13.little, "long", "should be a number"),
 ]
 

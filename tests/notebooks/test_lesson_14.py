@@ -30,7 +30,7 @@ SAVES, PUBLISHES = '    save(report, "waiting")\n', "        publish(report)\n"
         ({"202": "200"}, "accepted, but not done yet"),
         ({"except Exception": "except KeyError"}, "saw an error page"),
         ({'        save(report, "failed")\n': ""}, "still says 'waiting'"),
-        ({'{"id": report}, 202': '"ok"'}, "Return two things"),
+        ({'{"id": report}, 202': '"ok"'}, "Return both the body and the status code"),
     ],
 )
 def test_a_wrong_answer_is_refused_with_the_reason(changes, said):
@@ -180,5 +180,5 @@ def test_while_rabbitmq_does_not_answer_no_customer_waits_for_another_one(lab, p
 def test_a_killed_worker_loses_no_report(broker, programs):
     report = {"body": "2026", "seconds": 2}
     Path("tasks.txt").write_text(json.dumps(report) + "\n", encoding="utf-8")
-    found = judge("report_worker.py", ["kill"], tasks="tasks.txt", broker=broker, say=lambda _: None)
+    found = judge("report_worker.py", ["kill"], tasks="tasks.txt", broker=broker, on_progress=lambda _: None)
     assert found.passed, found
