@@ -120,7 +120,7 @@ def check_external(lab: Lab, shown: dict[str, object]) -> None:
     if lab.broker.certificates:
         kinds = [type(result).__name__ for result in shown.values()]
         claims: Claims = {
-            "the robot connects without a password": (shown["the robot's"], "connected"),
+            "the robot connects without a password": (shown["the robot's certificate"], "connected"),
             "an unknown user is refused": (kinds[1], "ProbableAuthenticationError"),
             "a certificate from another CA is refused": kinds[2] != "str",
         }
