@@ -109,7 +109,11 @@ def sentence(tried: TriedSettings) -> str:
         else:
             parts.append(f"With {listed(limits, 'or')}, you need {plural(number, 'worker')}.")
     if tried.target or not tried.is_batch:
-        parts.append(_waits_and_load(tried))
+        details = _waits_and_load(tried)
+        if not tried.target and len(tried.numbers) > 1:
+            # The title names several numbers of workers, so say which one this is about.
+            details = f"With {plural(best.workers, 'worker')}, {details[0].lower()}{details[1:]}"
+        parts.append(details)
     if tried.by_burst and not tried.is_batch:
         half = duration(best.burst_median or 0)
         longest = duration(best.burst_longest or 0)
@@ -126,7 +130,10 @@ def _waits_and_load(tried: TriedSettings) -> str:
         return f"The {busy}"
     if not best.waited_longest:
         return f"No task has to wait, and the {busy}"
-    waits = [_waits("95%", best.waited_95), f"the longest wait is {duration(best.waited_longest)}"]
+    waits = [
+        _waits("95%" if best.waited_95 else "95% of the tasks", best.waited_95),
+        f"the longest wait is {duration(best.waited_longest)}",
+    ]
     if best.waited_95:
         waits.insert(0, _waits("Half of the tasks", best.waited_median))
     return f"{', '.join(waits[:-1])}, and {waits[-1]}. The {busy}"

@@ -187,6 +187,10 @@ def test_the_distances_in_the_chart_are_those_between_the_numbers_of_workers():
     assert list(line.get_xdata()) == [4, 5, 8]
 
 
+def test_the_details_of_a_comparison_say_which_number_of_workers_they_describe():
+    assert "With 3 workers, no task has to wait" in plan(steady(9, 1, 2.5), [1, 3]).text
+
+
 def test_the_chart_has_hours_only_if_tasks_wait_in_some():
     rare, often = (
         plan(tasks.read([{"arrived": gap * at, "took": 2.5} for at in range(9_000)]), [1, 2])
@@ -278,7 +282,7 @@ def test_a_plan_for_durations_alone_compares_the_total_time(tmp_path):
     assert plan(workload).numbers == [1, 2, 4]
     assert "All tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
     two = plan(workload, 2, prefetch=[1, None])
-    assert two.title.endswith("all tasks are done in 6.0 s, 1.7 times as long with no prefetch limit")
+    assert two.title.endswith("all tasks are done in 6.0 s, or 1.7 times as long with no prefetch limit")
     assert "Total time" in str(two)
     table = two.to_csv(tmp_path / "plan.csv").read_text().splitlines()
     assert [line.rpartition(",")[2] for line in table] == ["total_time", "6.0", "10.0"]

@@ -49,7 +49,7 @@ def test_columns_can_be_named_or_ignored():
     assert attributes(workload) == [("3", "", 7)]
     with pytest.raises(UsageError, match="no column named 'store'"):
         tasks.read(records, key="store")
-    with pytest.raises(UsageError, match="'customer' has 'acme', which can't be ranked"):
+    with pytest.raises(UsageError, match="'customer' contains 'acme', which can't be ranked"):
         tasks.read(records, priority="customer")
 
 
