@@ -52,7 +52,7 @@ class _ManualLayout(Figure):
     _body_height: float | None = None  # None if matplotlib lays out the chart
 
     @property
-    def text(self) -> _Sentence:  # type: ignore[override]
+    def text(self) -> _Sentence:
         sentence = _Sentence(self.sentence)
         sentence.write = functools.partial(Figure.text, self)
         return sentence

@@ -60,7 +60,7 @@ NAMES = {
     "labkit.live": {"Replay": "Playback", "replay": "playback"},
     "labkit.loads": {"Meter": "RunningTotal"},
     "labkit.playground": {"Crew": "WorkerPool", "Happening": "ScheduledFault"},
-    "labkit.results.tables": {"Table": "DeliveryTable"},
+    "labkit.results.tables": {"Table": "DeliveryTable", "passport": "task_history"},
     "labkit.results.task_history": {"Passport": "TaskHistory", "passport": "task_history"},
     "labkit.tap": {"Relay": "TcpProxy"},
     "labkit.tap.amqp_events": {

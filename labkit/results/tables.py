@@ -12,10 +12,10 @@ from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
-from labkit.results.task_history import passport, task_history
+from labkit.results.task_history import task_history
 from labkit.words import plural, some
 
-__all__ = ["Cell", "DeliveryTable", "passport", "task_history", "who_had_what"]
+__all__ = ["Cell", "DeliveryTable", "task_history", "who_had_what"]
 
 NO_WORKER = "no worker"  # the row of the tasks that were never delivered
 MOST_CELLS = 60  # in a row; further tasks are counted

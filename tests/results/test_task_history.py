@@ -5,7 +5,7 @@ from support.tapped_runs import ledger as foreign
 
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger, Outcome
-from labkit.results.task_history import passport, task_histories, task_history
+from labkit.results.task_history import task_histories, task_history
 
 
 def told(*events, task="a3f2c1-1"):
@@ -66,11 +66,11 @@ def test_a_label_that_two_tasks_have_is_refused_and_speaking_ids_are_labels():
     assert [run.label(task) for task in run.task_ids()] == [
         "invoice-17", "mail-17", "5", "5", "order-2025-10", "order-1 (2)",
     ]  # fmt: skip
-    assert passport(run, "mail-17").title == "Task mail-17"
+    assert task_history(run, "mail-17").title == "Task mail-17"
     with pytest.raises(UsageError, match="There is no task '17'"):
-        passport(run, "17")
+        task_history(run, "17")
     with pytest.raises(UsageError, match="2 tasks of this run are called '5'") as error:
-        passport(run, "5")
+        task_history(run, "5")
     assert "3f2a9c-5" in error.value.do
 
 
