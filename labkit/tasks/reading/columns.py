@@ -72,7 +72,7 @@ class Columns:
         """Return the error for a table in which no column says ``what``."""
         return ReadingError(
             f"It isn't clear which column says {what}."
-            f" The columns are  {some([repr(name) for name in self.header], 12)}.",
+            f" The columns are {some([repr(name) for name in self.header], 12)}.",
             in_file=f"Name that column {header!r}.",
             options=[f"{option}=COLUMN"],
         )
