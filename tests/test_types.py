@@ -74,6 +74,7 @@ def complaints(errors):
     old_names = {name for table in tables for names in table.values() for name in names}
     restored = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit" / "compat").glob("*.py"))
     old_names.update(renamed.MODULES, re.findall(r"^    def (\w+)", restored, re.MULTILINE))
+    old_names.update(re.findall(r'"(\w+)"', "".join(re.findall(r"replaces\(.*", restored))))
     of_a_name, found = r"has no attribute|Unexpected keyword argument|module named \"labkit", {}
     for name, line in re.findall(rf"[/\\]code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):
         owner, missing = (re.findall(r'"([\w.]+)"', line) * 2)[:2]
@@ -91,7 +92,10 @@ def test_the_types_of_the_package_are_right(errors):
 
 
 def test_every_name_that_notebooks_and_readmes_use_exists(complaints):
-    assert [name for name in complaints if not name.startswith("wrong")] == [], complaints
+    missing = [
+        f"{name}: {line}" for name in complaints if not name.startswith("wrong") for line in complaints[name]
+    ]
+    assert not missing, "\n".join(missing)
 
 
 def test_a_name_that_does_not_exist_is_reported(complaints):
