@@ -65,7 +65,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--time-limit",
         type=arguments.above_zero,
         metavar="SECONDS",
-        help="the worker's own time limit per task; the trial 'hang' waits that long",
+        help="the worker's own time limit per task; the 'hang' trial waits that long",
     )
     parser.add_argument("--trials", metavar="T,…", type=_names, help=f"run only these trials: {TRIALS}")
     parser.add_argument(

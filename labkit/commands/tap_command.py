@@ -1,8 +1,20 @@
-"""Watch any AMQP program, without a change of its code; Ctrl-C saves the run and draws its chart.
+"""Watch any AMQP program through a proxy, without changing its code.
 
-Give your programs the address that is printed. While it runs, type a fault and the name of a connection, or no name for
-all of them: cut, disconnect, silence, release, swallow_ack, swallow_confirm or close_channel NAME; delay SECONDS NAME;
-limit BYTES NAME.
+Point your programs at the address that this command prints. Press Ctrl-C to
+save the run and its timeline.
+
+To inject a fault while the tap is running, type one of these lines. NAME is
+the name of a connection; without it, the fault applies to all connections.
+
+  cut NAME              reset the connection
+  disconnect NAME       close the connection without an AMQP close
+  silence NAME          hold back all traffic in both directions
+  release NAME          end the silence
+  delay SECONDS NAME    add latency in each direction (0 removes it)
+  limit BYTES NAME      limit the bytes per second (none removes the limit)
+  swallow_ack NAME      drop the next ack, then cut the connection
+  swallow_confirm NAME  drop the next confirm, then cut the connection
+  close_channel NAME    make RabbitMQ close the consumer's channels
 """
 
 from __future__ import annotations
@@ -44,11 +56,11 @@ HIDDEN_PASSWORD = "***"
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit tap``."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    port = "where it listens; 5672 for programs that have that written into them (default: any that is free)"
+    port = "the port to listen on; use 5672 for programs that hard-code it (default: any free port)"
     arguments.add_option(parser, "--port P", port, arguments.port, 0)
     queue = (
-        "count only the messages in this queue as tasks: a name, or a pattern such as 'jobs.*'; may be given several"
-        " times (default: every queue but those of a single client; '*': these as well)"
+        "count only this queue's messages as tasks; takes a name or a pattern such as 'jobs.*', and can be repeated"
+        " (default: all queues except those private to one client; '*' includes those too)"
     )
     arguments.add_option(parser, "--queue Q", queue, arguments.name, [], action="append")
     concurrency = (
@@ -56,7 +68,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     arguments.add_option(parser, "--concurrency N", concurrency, arguments.positive)
     parser.add_argument("--at-once", dest="concurrency", type=arguments.positive, help=argparse.SUPPRESS)
-    save = f"where the run is saved; its chart goes beside it (default: a new file in {RUNS}/ of .labkit/)"
+    save = f"where to save the run; the chart is saved next to it (default: a new file in .labkit/{RUNS}/)"
     arguments.add_option(parser, "--save FILE", save, Path)
     arguments.add_url(parser)
 
@@ -90,10 +102,14 @@ def run(args: argparse.Namespace) -> int:
     with tap:
         table = TapTable(tap)
         with ignoring(KeyboardInterrupt, OSError):  # OSError: the terminal was closed
-            say(f" [*] Programs that connect to {address(tap.parameters)} are watched. To leave press Ctrl-C")
+            say(f" [*] Watching programs that connect to {address(tap.parameters)} (press Ctrl-C to stop)")
             if HIDDEN_PASSWORD in address(tap.parameters):
-                where = f"from {broker.password_file}" if broker.password_file else "as in LABKIT_AMQP_URL"
-                say(f"     {HIDDEN_PASSWORD} stands for the password of {broker.address()}, {where}")
+                where = (
+                    f"the one in {broker.password_file}"
+                    if broker.password_file
+                    else "the one in LABKIT_AMQP_URL"
+                )
+                say(f"     Replace {HIDDEN_PASSWORD} with the password for {broker.address()} ({where})")
             lines = _read_typed_lines()
             while True:
                 _run_typed_commands(tap, lines, table)
@@ -157,11 +173,12 @@ def strike(tap: Tap, line: str) -> str:
     if fault not in FAULTS or len(words) < FAULTS[fault]:
         raise UsageError(
             f"Expected a fault, got {line!r}.",
-            do=f"They are {', '.join(FAULTS)}; a delay takes seconds, a limit bytes.",
+            do=f"The faults are {', '.join(FAULTS)}. Give delay a number of seconds, and limit a number of bytes per"
+            " second.",
         )
     values = [_number(word) for word in words[: FAULTS[fault]]]
     name = " ".join(words[FAULTS[fault] :]) or None
-    return f"{fault}: {plural(getattr(tap, fault)(*values, name), 'connection')}"
+    return f"Applied {fault} to {plural(getattr(tap, fault)(*values, name), 'connection')}"
 
 
 def _number(word: str) -> float | None:
@@ -169,7 +186,7 @@ def _number(word: str) -> float | None:
         return None if word == "none" else float(word)
     except ValueError as error:
         raise UsageError(
-            f"Expected a number, got {word!r}.", do="For example: delay 0.1, limit 100000."
+            f"Expected a number, got {word!r}.", do="For example, type 'delay 0.1' or 'limit 100000'."
         ) from error
 
 
@@ -179,12 +196,12 @@ def _checked_path(save: Path | None) -> Path:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         if path.suffix.lower() == ".png":
-            raise FileExistsError(0, "its chart gets that name")
+            raise FileExistsError(0, "the chart needs that file name")
         if path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
-            raise PermissionError(0, "it cannot be written")
+            raise PermissionError(0, "it isn't a writable file")
     except OSError as error:
         raise UsageError(
-            f"The run cannot be saved in {path}: {error.strerror}.", do="Name another file."
+            f"Can't save the run to {path}: {error.strerror}.", do="Choose a different file."
         ) from error
     return path
 
@@ -198,7 +215,7 @@ def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str
         say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")
         return 1
     if not len(ledger):
-        where = f", except in queues that do not count: {some(list(left_out), 5)}" if left_out else ""
+        where = f", except in ignored queues ({some(list(left_out), 5)})" if left_out else ""
         say_if_possible(f" [*] Nothing was published or consumed through the tap{where}")
         return 0
     done = Run(
@@ -206,10 +223,10 @@ def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str
     )
     done.save(path)
     say_if_possible(f" [*] {done!r}")
-    say_if_possible(f"     saved in {path}")
+    say_if_possible(f"     Saved the run to {path}")
     from labkit import charts  # after the run is saved: drawing takes a while, and may be interrupted
 
     picture = path.with_suffix(".png")
     picture.write_bytes(charts.timeline(done).png())
-    say_if_possible(f"     and drawn in {picture}")
+    say_if_possible(f"     Saved the timeline to {picture}")
     return 1 if ledger.gaps else 0

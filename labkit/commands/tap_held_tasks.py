@@ -9,7 +9,7 @@ from labkit.words import duration, plural
 
 LONG_HOLD = 3.0  # seconds without an acknowledgement that are worth mentioning
 REMINDER_FACTOR = 10  # a log mentions the same worker again when the time has grown this much
-HINT = "The task may just be slow. If this goes on, look for a stuck task or a missing ack."
+HINT = "The task may just be slow. If this continues, look for a stuck task or a missing ack."
 
 
 def held_sentence(connection: TappedConnection) -> str:

@@ -11,15 +11,14 @@ from dataclasses import replace
 from labkit.commands.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.worker_record import done_or_acknowledged
-from labkit.results.table_text import text_table
 from labkit.setup.progress import say
 from labkit.tap import Tap, TappedConnection
 from labkit.tap.heartbeats import MISSED_HEARTBEATS
 from labkit.words import called, listed, plain, plural
 
-HEADS = ["connection", "consumes", "prefetch", "sent", "held", "acked", "redelivered"]
-ALIGN = ["left", "left", *["right"] * 5]
-ALL_QUEUES_HINT = "To watch every queue: --queue '*'"
+HEADS = ["Connection", "Queues", "Prefetch", "Published", "Held", "Acked", "Redelivered"]
+ALIGN = [str.ljust, str.ljust, *[str.rjust] * 5]
+ALL_QUEUES_HINT = "To watch every queue, use --queue '*'."
 HEARTBEAT_HINT = (
     "This usually means that a long task blocks the thread that sends the heartbeats. Do the work in another thread, or"
     " raise the heartbeat timeout."
@@ -93,14 +92,14 @@ class TapTable:
         lines += [f"{plural(count, 'task')} lost: {note}" for note, count in lost.items()]
         for queue in set(ledger.circular_queues(since=since)) - self._circular_queues:
             lines.append(
-                f"{queue} dead-letters into itself: a task that is rejected there is delivered again"
+                f"{queue} dead-letters into itself, so any task that is rejected there will be redelivered"
             )
             self._circular_queues.add(queue)
         for queue, reason in self._tap.left_out.items():
             if (
                 reason not in self._reasons_printed and not self._tap.only
             ):  # one queue for each: there may be thousands
-                lines.append(f"What is in {queue} does not count: {reason}. {ALL_QUEUES_HINT}")
+                lines.append(f"Ignoring the queue {queue} because {reason}. {ALL_QUEUES_HINT}")
                 self._reasons_printed.add(reason)
         return lines
 
@@ -139,7 +138,7 @@ class TapTable:
                 self._timed_out.discard(name)
                 del self._printed[name]
             elif name not in current:
-                lines.append(f" [-] {name} is gone")
+                lines.append(f" [-] {name} disconnected")
         for name, worker in current.items():
             if name not in self._printed:
                 lines.append(f" [+] {_line(worker)}")
@@ -185,15 +184,25 @@ def _by_worker(connections: list[TappedConnection]) -> list[TappedConnection]:
 def _table_lines(connections: list[TappedConnection], width: int) -> list[str]:
     """Return the table. If it's too wide, the queue names are shortened so that the counts stay visible."""
     rows = [_row(connection) for connection in connections]
-    lines = text_table(rows, HEADS, style="plain", align=ALIGN).splitlines()
+    lines = _aligned(rows)
     excess = max(map(len, lines)) - width
     if excess <= 0 or not rows:
         return lines
-    column = HEADS.index("consumes")
+    column = HEADS.index("Queues")
     room = max(MIN_QUEUES_WIDTH, max(len(row[column]) for row in rows) - excess)
     for row in rows:
         row[column] = called(row[column], room)
-    return text_table(rows, HEADS, style="plain", align=ALIGN).splitlines()
+    return _aligned(rows)
+
+
+def _aligned(rows: list[list[str]]) -> list[str]:
+    """Return the headings and rows as columns. ``text_table`` pads its headings too much for an 80-column terminal."""
+    table = [HEADS, *rows]
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    return [
+        "  ".join(align(cell, width) for cell, width, align in zip(row, widths, ALIGN, strict=True)).rstrip()
+        for row in table
+    ]
 
 
 def _holding_sentences(connections: list[TappedConnection]) -> list[str]:
@@ -208,7 +217,7 @@ def _holding_sentences(connections: list[TappedConnection]) -> list[str]:
 
 def _row(one: TappedConnection) -> list[str]:
     if one.opaque:
-        return [one.name or "a connection", f"({one.opaque}: passes unseen)", *[""] * 5]
+        return [one.name or "a connection", f"(not recorded: {one.opaque})", *[""] * 5]
     counts = (one.published, one.held, one.acknowledged, one.redelivered)
     consumes = ", ".join(dict.fromkeys(one.consumers))
     return [one.name or "…", consumes, _prefetch(one), *(f"{count:,}" if count else "" for count in counts)]
@@ -224,10 +233,10 @@ def _prefetch(one: TappedConnection) -> str:
 
 def _line(one: TappedConnection) -> str:
     if one.opaque:
-        return f"{one.name or 'a connection'} passes unseen: {one.opaque}"
-    consumes = f"consumes {', '.join(dict.fromkeys(one.consumers))} (prefetch {_prefetch(one)})"
+        return f"{one.name or 'a connection'} is using {one.opaque}, which the tap can't record"
+    consumes = f"is consuming from {', '.join(dict.fromkeys(one.consumers))} (prefetch: {_prefetch(one)})"
     delayed = f" ({one.delayed:,} not due yet)" if one.delayed else ""
     return (
-        f"{one.name} {consumes if one.consumers else 'is connected'}: sent {one.published:,}, "
-        f"held {one.held:,}{delayed}, acked {one.acknowledged:,}, redelivered {one.redelivered:,}"
+        f"{one.name} {consumes if one.consumers else 'is connected'}: {one.published:,} published, {one.held:,}"
+        f" held{delayed}, {one.acknowledged:,} acked, {one.redelivered:,} redelivered"
     )

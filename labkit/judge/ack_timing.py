@@ -218,7 +218,7 @@ def _acknowledged_soon(runner: TrialRunner, answered: float, expected: float | N
         _longer_tasks_delay_the_next(runner, count, answered / expected if expected else 0.0)
         for count in (2, PARALLEL_TASKS)
     ):
-        what = f"{soon} and does the work afterward, since longer tasks keep it busy for longer"
+        what = f"{soon}. Longer tasks keep it busy for longer, which shows that it does the work afterward"
         return _too_early(what, runner.advise("early"))
     elif works_after_acknowledging(runner):
         what = f"{soon}, but one of its threads or processes stays busy for as long as the task takes"

@@ -143,7 +143,7 @@ def _fate_of_others(runner: TrialRunner, history: TriedTask, others: list[TriedT
             return why_unfinished(runner)
         what = (
             f"RabbitMQ gave up on the bad task after {deliveries}, but also on a good task that the worker was holding"
-            f" at the same time ({lost.task})"
+            f" at the same time: {lost.task.summary}"
         )
         return failed(what, do)
     # A good task that arrived just after the first kill is one delivery behind, and survives by luck.

@@ -41,8 +41,13 @@ class SampleTask:
     repeated: bool = False
     from_user: bool = False
 
+    @property
+    def summary(self) -> str:
+        """The body as printable text, shortened to fit in a sentence."""
+        return called(plain(text(self.body)), 80)
+
     def __str__(self) -> str:
-        return f"the task {called(plain(text(self.body)), 80)}"
+        return f"the task {self.summary}"
 
     def for_queue(self, queue: str) -> SampleTask:
         """Fill in {queue}: some frameworks want the queue's name in each message."""

@@ -1,9 +1,13 @@
-"""Observe any AMQP 0-9-1 client, in any language, and let it fail, without a change of its code.
+"""Watch any AMQP 0-9-1 client, written in any language, and inject faults without changing its code.
 
-A byte's way: ``tcp_proxy`` accepts a connection, ``proxied_connection`` forwards it (with its faults, through
-``byte_forwarder``), ``connection_observer`` understands it: ``amqp_frames`` → ``protocol_state`` →
-``connection_recorder`` → the ledger. ``retries`` recognizes a new message as another attempt at a known task.
+A ``Tap`` is a proxy that sits between your programs and RabbitMQ, and records what they publish, consume and
+acknowledge. The easiest way to open one is ``Lab.tap``. A ``TcpProxy`` only forwards the traffic, optionally with added
+latency.
 """
+
+# The path of a byte: tcp_proxy accepts a connection, proxied_connection forwards it (through byte_forwarder, which
+# applies the faults), and connection_observer decodes it: amqp_frames → protocol_state → connection_recorder → the
+# ledger. retries recognizes a new message as another attempt at a known task.
 
 from labkit.tap.tap import Tap
 from labkit.tap.tapped_connection import TapParameters, TappedConnection

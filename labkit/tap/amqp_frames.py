@@ -77,7 +77,7 @@ class FrameSplitter:
             ):
                 if frames:
                     break
-                raise NotAmqpError("bytes that are no AMQP frame")
+                raise NotAmqpError("an unknown frame format")
             if end > last:
                 break
             payload = bytes(buffer[start:end]) if copied else data[start:end]

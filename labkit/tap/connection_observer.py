@@ -89,12 +89,12 @@ class ConnectionObserver:
             kind = Kind.STOPPED if self._closed.by == "client" else Kind.DISCONNECTED
             self.end(by, kind, self._closed.text or None)
         elif by == "client":
-            self.end(by, Kind.CRASHED, "its connection ended without a word")
+            self.end(by, Kind.CRASHED, "its connection dropped without warning")
         elif not self.ended and (reason := self.heartbeats.explain_close(time.monotonic())):
             self._record_missed_heartbeats(reason)
-            self.end(by, Kind.DISCONNECTED, "RabbitMQ missed its heartbeats")
+            self.end(by, Kind.DISCONNECTED, "it missed too many heartbeats")
         else:
-            self.end(by, Kind.DISCONNECTED, "the broker ended the connection")
+            self.end(by, Kind.DISCONNECTED, "the broker dropped the connection")
 
     def _record_missed_heartbeats(self, reason: str) -> None:
         """Record the closure, except for a connection that has been idle since an earlier experiment."""

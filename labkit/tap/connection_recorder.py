@@ -20,7 +20,7 @@ from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, routing_k
 
 MOST_REVOCABLE = 200  # answers, and publishes, that the broker may turn out not to have read
 NOT_DUE = "the broker requeued it before it was due"
-SIBLING_ENDED = "the broker requeued it when one of the worker's connections ended"
+SIBLING_ENDED = "the broker requeued it when one of the worker's connections closed"
 
 
 class ConnectionRecorder:
@@ -288,7 +288,7 @@ class ConnectionRecorder:
         """Record that the broker requeued a delivery that the client still holds; it will ignore its answer."""
         if (held := self._take_held(tag)) is not None:
             if self.recorder.of_cancelled_consumers.pop(held.task_id, None):
-                reason = "the broker cancelled its consumer"
+                reason = "the broker canceled its consumer"
             self._requeue(held)
             self.session.nack(held.task_id, held.number, reason or None)
 

@@ -36,7 +36,7 @@ def checked_step(step: Any) -> Step:
     seconds, fault, name, *values = step if isinstance(step, tuple) and len(step) > 2 else (0, "", None)
     if fault not in FAULTS or len(values) != FAULTS[fault] or not isinstance(name, str | None):
         raise UsageError(
-            f"Expected a step of a schedule, got {step!r}.",
+            f"Expected a schedule step, got {step!r}.",
             do='Use steps like (1.5, "cut", "worker-1") or (2, "delay", None, 0.05).',
             field="steps",
         )
@@ -44,10 +44,10 @@ def checked_step(step: Any) -> Step:
         checks.seconds("The delay", values[0])
     elif fault == "limit":
         check_rate(values[0])
-    return checks.seconds("The time of a step", seconds), fault, (*values, name)
+    return checks.seconds("The step's start time", seconds), fault, (*values, name)
 
 
 def check_rate(bytes_per_second: float | None) -> None:
     """UsageError for anything but a number of bytes above 0, or None."""
     if bytes_per_second is not None:
-        checks.number("The bandwidth", bytes_per_second, above=0, unit="bytes a second, or None")
+        checks.number("The bandwidth", bytes_per_second, above=0, unit="bytes per second, or None")

@@ -43,7 +43,7 @@ class DepthCheck:
         self._parameters = copy.copy(parameters)
         self._parameters.heartbeat = 0  # it is silent for as long as no task waits
         self._parameters.blocked_connection_timeout = ANSWER_TIMEOUT
-        self._parameters.client_properties = {"connection_name": "labkit counts what waits"}
+        self._parameters.client_properties = {"connection_name": "labkit queue depth check"}
         self._connection: pika.BlockingConnection | None = None
         self._missing: dict[str, int] = {}  # by queue, in the check before
         self._closed = threading.Event()
@@ -57,7 +57,7 @@ class DepthCheck:
                     if not self._closed.is_set():
                         self._check()
 
-        threading.Thread(target=check, name="labkit counts what waits", daemon=True).start()
+        threading.Thread(target=check, name="labkit queue depth check", daemon=True).start()
 
     def close(self) -> None:
         """End the checks, and close the connection. Harmless when repeated."""
@@ -136,8 +136,8 @@ class DepthCheck:
             deleted = "" if depths[queue].exists else recorder.queues.deleted_with(queue)
             fate = fate_of(len(left), Clues(deleted_with_queue=bool(deleted)))
             for task_id in left:
-                note = f"RabbitMQ deleted {queue} {deleted}" if deleted else f"it is not in {queue} any more"
-                recorder.record(fate, task_id, note="its time to live was over" if expired(task_id) else note)
+                note = f"RabbitMQ deleted {queue} {deleted}" if deleted else f"it is no longer in {queue}"
+                recorder.record(fate, task_id, note="its time to live expired" if expired(task_id) else note)
             # Unless it was deleted with the queue, it may be delivered after all.
             recorder.ids.remove(queue, left, to=None if deleted else ANY_QUEUE)
         return 0 if deleted else len(left)

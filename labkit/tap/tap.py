@@ -34,20 +34,62 @@ MAX_HEARTBEAT = 65535  # seconds: AMQP has 16 bits for it
 
 @checks.known_settings()
 class Tap(TcpProxy):
-    """A proxy that records what passes in the ``ledger``. The clients need no change but the address.
+    """A proxy that records what its clients publish, consume and acknowledge, and that can inject faults.
 
-    ``port``         where it listens on loopback; 0: any that is free
-    ``concurrency``      how many tasks a consumer does in parallel; without it only a prefetch count of 1 tells
-    ``queues``       names or patterns of the queues with tasks; none: all but those of a single client
-    ``certificate``  clients must use TLS; what they send is recorded all the same
-    ``on_bytes``        is called with all bytes on the clients' side
-    ``on_event``     is called in the tap's thread with a connection's number and what happened (see ``amqp_events``)
-    ``heartbeat``    seconds that are proposed to clients instead of what the broker proposes
-    ``vhosts``       other virtual hosts that clients get, by the one that they ask for
-    ``topology``     returns the broker's queues, exchanges and bindings: some were declared elsewhere, or have a policy
+    The only change that a client needs is the tap's address in place of RabbitMQ's. Use the tap as a context manager,
+    or call ``close()``. ``Lab.tap`` opens a tap that records into the lab's current experiment.
 
-    Faults strike the connections of one ``name``, or all, and return how many that were; UsageError if no connection
-    has that name. ``struck`` lists them. https://www.rabbitmq.com/docs/connections
+    Each fault method applies to the connections with the given ``name``, or to all connections if you omit the name. It
+    returns the number of connections affected, and raises ``UsageError`` if no connection has that name.
+
+    Args:
+        parameters: The connection parameters for the broker.
+        ledger: The ``Ledger`` in which to record what happens to each task.
+        port: The port to listen on, on the loopback interface. The default, 0, picks any free port.
+        concurrency: How many tasks each consumer processes in parallel. Without it, the tap only knows the concurrency
+            of a consumer whose prefetch count is 1.
+        queues: Names or patterns, such as ``"jobs.*"``, of the queues whose messages count as tasks. By default, all
+            queues count except those that are private to one client.
+        topology: A function that returns the broker's queues, exchanges and bindings, so that the tap knows about
+            policies and about anything that was declared without it.
+        bindings: An older alternative to ``topology``, which returns the same information as a list of events.
+        dead_letters: A function that takes a queue name, and returns True if that queue has a dead-letter exchange
+            that ``topology`` doesn't show.
+        certificate: A server-side TLS context. Clients must then use TLS, and the tap still records their traffic.
+        on_bytes: Called with every chunk of bytes that passes between a client and the tap, encrypted or not.
+        on_event: Called in the tap's thread with a connection's number and an event from ``labkit.tap.amqp_events``.
+        heartbeat: The heartbeat timeout to propose to clients in place of the broker's, in seconds.
+        vhosts: A mapping from the virtual host that a client asks for to the one that it gets.
+
+    Attributes:
+        parameters: The ``TapParameters`` that clients use to connect through the tap.
+        port: The port that the tap is listening on.
+        ledger: The ledger that the tap is currently recording in.
+        struck: The faults injected so far, oldest first.
+
+    Raises:
+        PortTakenError: The port is already in use.
+        UsageError: An argument is invalid.
+
+    Example:
+        Record a plain pika client that publishes a message and then fetches it:
+
+        >>> import pika
+        >>> from labkit import brokers
+        >>> from labkit.ledger import Ledger
+        >>> from labkit.tap import Tap
+        >>> ledger = Ledger()
+        >>> with Tap(brokers.find().parameters("example"), ledger, queues=["*"]) as tap:
+        ...     with pika.BlockingConnection(tap.parameters) as connection:
+        ...         channel = connection.channel()
+        ...         channel.confirm_delivery()
+        ...         queue = channel.queue_declare("", exclusive=True).method.queue
+        ...         channel.basic_publish("", queue, b"Send an email")
+        ...         method, properties, body = channel.basic_get(queue)
+        ...         channel.basic_ack(method.delivery_tag)
+        >>> counts = ledger.counts()
+        >>> counts.published, counts.done
+        (1, 1)
     """
 
     _decodes = True
@@ -102,7 +144,7 @@ class Tap(TcpProxy):
         )
 
     def follow(self, ledger: Ledger) -> None:
-        """Record in another ledger from now on; the connected clients go on in it."""
+        """Switch to recording in another ledger. Clients that are already connected carry over."""
 
         def follow() -> None:
             self.ledger = ledger
@@ -114,9 +156,10 @@ class Tap(TcpProxy):
 
     @contextlib.contextmanager
     def work_reported(self) -> Iterator[None]:
-        """Within the block, expect the caller to record when new auto_ack consumers start and finish their tasks.
+        """Return a context manager within which the caller records the work of new auto-ack consumers.
 
-        Their tasks then count as in flight, and as lost after a crash, instead of as handed over.
+        The caller must record when those consumers start and finish their tasks. The tasks then count as in flight, and
+        as lost after a crash, instead of simply as delivered.
         """
         self._recorder.auto_ack_mode = AUTO_ACK
         try:
@@ -128,12 +171,12 @@ class Tap(TcpProxy):
 
     @property
     def connections(self) -> list[TappedConnection]:
-        """The open connections, in the order of their names."""
+        """The open connections, sorted by name."""
         found = self.call(lambda: [TappedConnection.of(one) for one in self.open_connections])
         return sorted(found, key=lambda one: one.name)
 
     def worker(self, consumer_tags: Iterable[str]) -> str | None:
-        """Return the name in the ledger of the client with one of these consumer tags; None if there is none."""
+        """Return the recorded name of the client that has one of these consumer tags, or None if there is none."""
         wanted = set(consumer_tags)
         connections = self.connections if wanted else []
         for connection in connections:
@@ -143,87 +186,98 @@ class Tap(TcpProxy):
 
     @property
     def problems(self) -> list[str]:
-        """What the tap could not record since it was opened, and the first error of each callback.
+        """Everything that the tap has failed to record since it was opened, and the first error from each callback.
 
-        Unless this is empty, the ledger or the events passed to ``on_event`` may be incomplete.
+        If this list isn't empty, the ledger and the events passed to ``on_event`` may be incomplete.
         """
         return [*self._recorder.gaps, *super().problems]
 
     @property
     def undecoded(self) -> int:
-        """The number of frames that could not be decoded; they were forwarded all the same."""
+        """The number of frames that the tap forwarded but couldn't decode."""
         return self._recorder.undecoded
 
     @property
     def left_out(self) -> dict[str, str]:
-        """The queues in use whose messages do not count as tasks, and why not."""
+        """The queues in use whose messages don't count as tasks, each mapped to the reason."""
         return self.call(lambda: dict(self._recorder.queues.left_out))
 
     def update_topology(self) -> None:
-        """Ask the broker for its queues, exchanges and bindings. The tap does so by itself when it needs them."""
+        """Refresh the tap's view of the queues, exchanges and bindings. This also happens automatically."""
         self._recorder.update_topology(self._read_topology())
 
     def find_missing(self) -> int:
-        """Find the tasks that left their queue without a delivery; return the number of those whose fate is unknown.
+        """Look for tasks that have left their queue without being delivered.
 
-        The tap does so by itself about once a second.
+        The tap also does this automatically, about once per second.
+
+        Returns:
+            The number of missing tasks whose fate is unknown.
         """
         return self._missing.check() + self._missing.check()
 
     # --- faults ------------------------------------------------------------------------------
 
     def cut(self, name: str | None = None) -> int:
-        """Reset connections (RST), like a machine that crashed and came back."""
+        """Reset connections with a TCP RST, as if a machine had crashed and rebooted."""
         return self._strike("cut", name, ProxiedConnection.cut)
 
     def disconnect(self, name: str | None = None) -> int:
-        """Close connections (FIN) without AMQP's close, like a process that dies."""
+        """Close connections with a TCP FIN but no AMQP close, as if the process had died."""
         return self._strike("disconnect", name, ProxiedConnection.close)
 
     def silence(self, name: str | None = None) -> int:
-        """Hold everything in both directions, like a broken network path, until ``release``."""
+        """Hold back all traffic in both directions, like a network partition, until you call ``release``."""
         return self._strike_both_ways("silence", name, lambda forwarder: forwarder.set_silent(True))
 
     def release(self, name: str | None = None) -> int:
-        """End a silence: what was held is sent, in order."""
+        """End a ``silence``, and forward the traffic that was held back, in order."""
         return self._strike_both_ways("release", name, lambda forwarder: forwarder.set_silent(False))
 
     def delay(self, seconds: float, name: str | None = None) -> int:
-        """Delay everything by ``seconds`` each way; 0 ends it."""
+        """Add ``seconds`` of latency in each direction. Use 0 to remove the delay."""
         checks.seconds("The delay", seconds)
         return self._strike_both_ways("delay", name, lambda forwarder: forwarder.set_delay(seconds))
 
     def limit(self, bytes_per_second: float | None, name: str | None = None) -> int:
-        """Limit the bandwidth each way; None ends it."""
+        """Limit the bandwidth in each direction. Use None to remove the limit."""
         check_rate(bytes_per_second)
         return self._strike_both_ways("limit", name, lambda forwarder: forwarder.set_rate(bytes_per_second))
 
     def swallow_ack(self, name: str | None = None) -> int:
-        """Drop the next acknowledgement of each connection, and cut the connection then.
+        """Drop each connection's next acknowledgement, and then cut the connection.
 
-        The work is done, but the broker does not know it and redelivers the message: a duplicate on demand.
+        The work has been done, but the broker doesn't know that and redelivers the message. Use this to produce a
+        duplicate on demand.
         """
         return self._strike("swallow_ack", name, lambda one: one.swallow_next_ack(client=True))
 
     def swallow_confirm(self, name: str | None = None) -> int:
-        """Drop the broker's next confirm to each connection, and cut the connection then.
+        """Drop the next publisher confirm on each connection, and then cut the connection.
 
-        The broker has the message, but the publisher does not know it.
+        The broker has the message, but the publisher never finds out.
         """
         return self._strike("swallow_confirm", name, lambda one: one.swallow_next_ack(client=False))
 
     def close_channel(self, name: str | None = None) -> int:
-        """Make the broker close each channel that consumes or fetches, as after a wrong acknowledgement (406).
+        """Make the broker close every channel that consumes or fetches messages, with error 406.
 
-        For that the tap sends the broker an acknowledgement of an unknown delivery.
+        The tap triggers this by acknowledging a delivery tag that doesn't exist.
         """
         return self._strike("close_channel", name, ProxiedConnection.close_channels)
 
     def schedule(self, steps: Iterable[tuple[Any, ...]]) -> None:
-        """Strike later: (seconds from now, the fault's method, a connection's name or None, its value if it has one).
+        """Schedule faults to be injected later, and return immediately.
 
-        ``[(1.5, "cut", "worker-1"), (2, "delay", None, 0.05), (4, "delay", None, 0)]``. If no connection has the name
-        at that time, ``struck`` says so. UsageError for anything else than such steps.
+        If no connection has the given name when a fault is due, its entry in ``struck`` shows 0 connections.
+
+        Args:
+            steps: One tuple per fault, containing the number of seconds from now, the name of the fault method, a
+                connection's name (or None for all), and the value if the fault takes one. For example,
+                ``[(1.5, "cut", "worker-1"), (2, "delay", None, 0.05), (4, "delay", None, 0)]``.
+
+        Raises:
+            UsageError: A step doesn't have this form.
         """
         checked = [checked_step(step) for step in steps]
 
@@ -250,8 +304,8 @@ class Tap(TcpProxy):
             self.struck.append(Struck(self.ledger.now(), fault, name, len(found)))
             if name is not None and not found:
                 names = ", ".join(sorted(one.name for one in self.open_connections)) or "none"
-                do = f"Those through the tap are: {names}."
-                raise UsageError(f"No connection is called {name!r}.", do=do, field="name")
+                do = f"Open connections: {names}."
+                raise UsageError(f"There is no connection named {name!r}.", do=do, field="name")
             for one in found:
                 strike(one)
             return len(found)

@@ -15,9 +15,10 @@ from labkit.tap.proxied_connection import ProxiedConnection
 
 
 class TapParameters(pika.ConnectionParameters):
-    """Connect ``pika.BlockingConnection`` to the tap; ``str()`` is the address for any other client.
+    """The connection parameters for a tap.
 
-    The address has the password in it, the ``repr()`` has not.
+    Pass them to ``pika.BlockingConnection``, or use ``str(parameters)`` to get an AMQP URL for any other client. The
+    URL includes the password, but ``repr(parameters)`` doesn't.
     """
 
     def __str__(self) -> str:
@@ -31,7 +32,27 @@ class TapParameters(pika.ConnectionParameters):
 
 @dataclass(frozen=True)
 class TappedConnection:
-    """A connection through the tap, at this moment."""
+    """A snapshot of one connection through the tap.
+
+    Attributes:
+        name: The connection's name, which is usually the name of its program.
+        pid: The process ID of the program, or None if it is unknown.
+        opaque: The protocol that the tap can't decode, such as "TLS" or "AMQP 1.0". Empty for AMQP 0-9-1.
+        undecoded: The number of frames that couldn't be decoded.
+        swallowed: The number of acknowledgements and confirms that the tap has dropped on purpose.
+        subscriptions: The connection's consumers, each with its queue and prefetch count.
+        prefetch: The prefetch count, or None if there is no limit.
+        held: The number of deliveries that are currently unacknowledged.
+        published: The number of messages published so far.
+        delivered: The number of messages delivered so far.
+        acknowledged: The number of messages acknowledged so far.
+        redelivered: The number of redeliveries so far.
+        consumers: The names of the queues that the connection consumes from.
+        number: A number that identifies the connection. Unlike the name, it is always unique.
+        ended: True if RabbitMQ has closed the connection, but a fault is keeping the client from noticing.
+        delayed: The number of held tasks that aren't due yet, such as Celery tasks with a countdown.
+        longest_held: How long the oldest of the other held tasks has gone unacknowledged, in seconds.
+    """
 
     name: str
     pid: int | None
@@ -61,7 +82,7 @@ class TappedConnection:
 
     @classmethod
     def of(cls, connection: ProxiedConnection, pid: int | None = None) -> TappedConnection:
-        """Return what is known of a connection; call it in the tap's thread."""
+        """Return a snapshot of a connection. This must be called in the tap's thread."""
         observer, client = connection.observer, connection.observer.client
         about = connection.name, pid or connection.pid, observer.opaque, len(observer.undecoded)
         if client is None:

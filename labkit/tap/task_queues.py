@@ -60,20 +60,20 @@ class TaskQueues:
 
     def _reason_to_leave_out(self, queue: str) -> str:
         if not queue:
-            return "no name"
+            return "it has no name"
         if self.only:
             names = {queue, queue.removesuffix(DRAMATIQ_DELAY_SUFFIX)}
             named = any(name == wanted or fnmatchcase(name, wanted) for name in names for wanted in self.only)
-            return "" if named else "not among those that were named"
+            return "" if named else "it isn't one of the selected queues"
         known = self.topology.queues.get(queue, Queue(queue))
         if known.exclusive:
-            return "exclusive to one connection"
+            return "it is exclusive to one connection"
         if queue.startswith("amq."):
-            return "one client's own: the broker made up its name"
+            return "it is a server-named queue, private to one client"
         if known.auto_delete and queue in self._reply_queues:
-            return "for one client's replies"
+            return "it holds one client's replies"
         if any(fnmatchcase(queue, pattern) for pattern in CELERY_CONTROL):
-            return "for Celery's control messages"
+            return "it holds Celery's control messages"
         return ""
 
     def belongs_to_dramatiq(self, queue: str) -> bool:
@@ -89,8 +89,8 @@ class TaskQueues:
         """Return when RabbitMQ deletes the queue by itself; "" if it does not."""
         known = self.topology.queues.get(queue, Queue(queue))
         if known.exclusive:
-            return "with its connection"
-        return "after its last consumer had left" if known.auto_delete else ""
+            return "when its connection closed"
+        return "after its last consumer left" if known.auto_delete else ""
 
     def add_routing_keys(self, queue: str, keys: Iterable[str]) -> None:
         """Add the routing keys with which messages came to the queue: by these the queue may dead-letter them."""

@@ -38,9 +38,29 @@ class _Refusal(asyncio.Protocol):
 
 @checks.known_settings(ProxiedConnection)
 class TcpProxy:
-    """Forward connections to the broker of ``parameters``, with ``delay`` seconds more latency each way.
+    """A proxy that forwards TCP connections to a broker, optionally with added latency.
 
-    Use it as a context manager, or ``close()`` it.
+    Use it as a context manager, or call ``close()``.
+
+    Args:
+        parameters: The connection parameters for the broker.
+        delay: The latency to add in each direction, from 0 to 10 seconds.
+        port: The port to listen on, on the loopback interface. The default, 0, picks any free port.
+        certificate: A server-side TLS context. Clients must then use TLS, as they would with a load balancer in front
+            of the broker.
+        on_bytes: Called in the proxy's thread with every chunk of bytes that passes between a client and the proxy,
+            exactly as an eavesdropper would see it. If it raises an exception, the connection continues, and the error
+            is reported as a ``RuntimeWarning`` and in ``problems``.
+        vhosts: A mapping from the virtual host that a client asks for to the one that it gets. It has no effect on a
+            client that uses TLS all the way to the broker.
+        **options: Passed on to each ``ProxiedConnection``.
+
+    Attributes:
+        port: The port that the proxy is listening on.
+
+    Raises:
+        PortTakenError: The port is already in use.
+        UsageError: An argument is invalid.
     """
 
     _decodes = False  # True: it decodes what passes, and so speaks TLS with a broker that wants that
@@ -56,14 +76,6 @@ class TcpProxy:
         vhosts: Mapping[str, str] | None = None,
         **options: Any,
     ) -> None:
-        """Listen on ``port``, or on any that is free for 0; PortTakenError if it is not free.
-
-        With a ``certificate`` clients must use TLS, as with a load balancer before the broker. ``on_bytes`` is called
-        in the proxy's thread with all bytes on the clients' side: it gets what a listener on the network would get.
-        If it raises, the connection continues, and the error is reported as a RuntimeWarning and in ``problems``.
-        A client that asks for one of the ``vhosts`` gets the one that this is mapped to, unless it uses TLS with the
-        broker. ``options`` are more of ``ProxiedConnection``.
-        """
         if checks.seconds("The delay", delay) > MAX_DELAY:
             raise UsageError(
                 f"The delay is {delay!r}.", do=f"Use 0 to {MAX_DELAY:g} seconds, for example 0.01."
@@ -88,15 +100,15 @@ class TcpProxy:
         if not self._started.wait(START_TIMEOUT) or self._listen_error is not None:
             self.close()
             if port and self._listen_error is not None:
-                do = "Choose another one, or close that program."
+                do = "Choose a different port, or stop that program."
                 raise PortTakenError(
-                    f"Port {port} is taken by another program.", do=do
+                    f"Port {port} is in use by another program.", do=do
                 ) from self._listen_error
-            raise BrokerDownError(f"The {self._thread.name} to the broker could not listen on {LOOPBACK}.")
+            raise BrokerDownError(f"The {self._thread.name} couldn't listen on {LOOPBACK}.")
 
     @property
     def problems(self) -> list[str]:
-        """What has gone wrong since it was opened: the first error of each callback, and refused connections."""
+        """The first error from each callback, and any refused connections, since the proxy was opened."""
         return list(self._problems.values())
 
     def _report(self, source: str, problem: str, error: Exception | None = None) -> None:
@@ -123,7 +135,10 @@ class TcpProxy:
         return call
 
     def parameters_to(self, parameters: pika.ConnectionParameters) -> pika.ConnectionParameters:
-        """Return these connection parameters, but through the proxy; TLS still expects the broker's certificate."""
+        """Return a copy of ``parameters`` that connects through the proxy.
+
+        With TLS, the client still verifies the broker's own certificate.
+        """
         found = copy.copy(parameters)
         found.host, found.port = LOOPBACK, self.port
         if isinstance(found, NodeParameters):
@@ -133,7 +148,11 @@ class TcpProxy:
         return found
 
     def call(self, function: Callable[[], Result], timeout: float = START_TIMEOUT) -> Result:
-        """Call the function in the proxy's thread and return its result; WaitTimeoutError after ``timeout`` seconds."""
+        """Call ``function`` in the proxy's thread, and return its result.
+
+        Raises:
+            WaitTimeoutError: The call didn't finish within ``timeout`` seconds.
+        """
         future: Future[Result] = Future()
 
         def run() -> None:
@@ -152,14 +171,14 @@ class TcpProxy:
             run()
         if not wait([future], timeout).done:
             raise WaitTimeoutError(
-                f"The {self._thread.name} did not answer within {timeout:g} seconds.",
-                do="This computer may be very busy: try again.",
+                f"The {self._thread.name} didn't respond within {timeout:g} seconds.",
+                do="Your computer may be overloaded. Try again.",
                 limit=timeout,
             )
         return future.result()
 
     def close(self) -> None:
-        """Stop listening, and close all connections. Harmless when repeated."""
+        """Stop listening and close all connections. It's safe to call this more than once."""
         with self._loop_lock:
             if not self._loop_ended:
                 self._loop.call_soon_threadsafe(self._stop.set)
@@ -212,7 +231,7 @@ class TcpProxy:
         limit = MAX_SOCKETS // (2 if self._certificate is None else 4)
         if max(len(self.open_connections), len(self._tls_connections)) < limit:
             return accept()
-        self._report("limit", f"a connection was refused, because only {limit} can be open on this system")
+        self._report("limit", f"a connection was refused because this system allows only {limit} at a time")
         return _Refusal()
 
     def _accept(self) -> asyncio.Protocol:

@@ -20,7 +20,7 @@ from labkit.ledger import Kind
 from labkit.results.run import Run
 
 PROGRAMS = ROOT / "tests" / "tap" / "programs"  # RabbitMQ's tutorial two, rewritten
-ADDRESS = r"connect to (amqp://\S+) are watched"
+ADDRESS = r"connect to (amqp://\S+) \(press Ctrl-C"
 
 
 @pytest.fixture
@@ -74,10 +74,10 @@ def test_the_crash_of_a_tutorial_worker_and_the_redelivery_are_shown_and_saved(t
             sent(tutorial, watched.url, "First" + "." * 20)
             one.wait_for("Received First")
             one.process.kill()
-            watched.wait_for(r"\[-\] worker.py is gone")
+            watched.wait_for(r"\[-\] worker.py disconnected")
             two.wait_for("Received First")
             sent(tutorial, watched.url, "Second.", "Third.")
-            watched.wait_for(r"worker.py 2 consumes .*\(prefetch 1\): .* held 0, acked 3, redelivered 1")
+            watched.wait_for(r"worker.py 2 is consuming .*\(prefetch: 1\): .* 0 held, 3 acked, 1 redelivered")
             run = stop_and_load(watched)
     events = [(event.kind, event.worker, event.task_id) for event in run.ledger.events()]
     first = next(task_id for kind, _, task_id in events if kind is Kind.DELIVERED)
@@ -124,7 +124,7 @@ def test_it_says_why_tasks_are_lost(tap, queue):
         for number in range(3):
             channel.basic_publish("", queue, b"%d" % number)
         channel.basic_cancel(channel.basic_consume(queue, lambda *_: None, auto_ack=False))
-    watched.wait_for(f"3 tasks lost: RabbitMQ deleted {re.escape(queue)} after its last consumer had left")
+    watched.wait_for(f"3 tasks lost: RabbitMQ deleted {re.escape(queue)} after its last consumer left")
 
 
 def test_a_tap_knows_bindings_that_were_made_without_it(tap, connection, queue):
@@ -147,18 +147,18 @@ def test_faults_are_typed_line_by_line(tap, tutorial):
 
     with tutorial("worker.py", watched.url) as worker:
         worker.wait_for("Waiting for messages")
-        watched.wait_for("worker.py consumes")
+        watched.wait_for("worker.py is consuming")
         for line, answer in [
-            ("explode", "Expected a fault, got 'explode'. They are cut, disconnect, silence"),
+            ("explode", "Expected a fault, got 'explode'. The faults are cut, disconnect, silence"),
             ("delay soon", "Expected a number, got 'soon'"),
             ("delay", "Expected a fault, got 'delay'"),
             (
                 "cut new_task.py",
-                "No connection is called 'new_task.py'. Those through the tap are: worker.py.",
+                "There is no connection named 'new_task.py'. Open connections: worker.py.",
             ),
-            ("delay 0.01 worker.py", "delay: 1 connection"),
-            ("limit none", "limit: 1 connection"),
-            ("swallow_ack worker.py", "swallow_ack: 1 connection"),
+            ("delay 0.01 worker.py", "Applied delay to 1 connection"),
+            ("limit none", "Applied limit to 1 connection"),
+            ("swallow_ack worker.py", "Applied swallow_ack to 1 connection"),
         ]:
             type_(line)
             watched.wait_for(re.escape(answer))
@@ -167,7 +167,7 @@ def test_faults_are_typed_line_by_line(tap, tutorial):
         assert "Done" in worker.output
     with tutorial("worker.py", watched.url) as worker:
         worker.wait_for("Received twice")
-        watched.wait_for("acked 1, redelivered 1")
+        watched.wait_for("1 acked, 1 redelivered")
         type_("cut worker.py")
         assert worker.end() != 0
     run = stop_and_load(watched)
@@ -206,7 +206,7 @@ def test_on_a_terminal_the_table_is_redrawn_in_its_place(broker, tmp_path, tutor
 
     try:
         url = read_until(ADDRESS).group(1)
-        read_until("connection +consumes +prefetch +sent +held +acked +redeliv")
+        read_until("Connection +Queues +Prefetch +Published +Held +Acked +Redeliv")
         with tutorial("worker.py", url) as worker:
             worker.wait_for("Waiting for messages")
             read_until(r"worker\.py +test-\w+ +1\b")
@@ -214,7 +214,7 @@ def test_on_a_terminal_the_table_is_redrawn_in_its_place(broker, tmp_path, tutor
             read_until(r"\x1b7\x1b\[\d+F")  # up to its first line
             read_until("2 tasks: 2 acknowledged")
         process.terminate()
-        read_until("and drawn in")
+        read_until("Saved the timeline to")
         assert process.wait(30) == 0
     finally:
         process.kill()
@@ -238,14 +238,14 @@ def test_the_error_for_the_brokers_own_port_says_how_to_move_the_broker(broker):
     port = broker.address().rpartition(":")[2]
     answer = labkit("tap", "--port", port)
     assert answer.returncode == 1
-    assert "the lab's own broker's" in answer.stderr
+    assert "in use by the lab's own broker" in answer.stderr
     assert "LABKIT_AMQP_PORT=" in answer.stderr
 
 
 def test_a_port_of_another_program_is_refused(broker):
     with socket.create_server(("127.0.0.1", 0)) as server:
         answer = labkit("tap", "--port", str(server.getsockname()[1]))
-    assert answer.returncode == 1 and "taken by another program" in answer.stderr
+    assert answer.returncode == 1 and "in use by another program" in answer.stderr
 
 
 # Presses Ctrl-C when only some of an event's columns have been stored.
@@ -305,7 +305,7 @@ def test_a_password_is_not_printed(broker, tap, tutorial, queue):
 def test_a_file_that_cannot_be_written_is_refused_before_the_tap_starts(tmp_path, where):
     (tmp_path / "missing.txt").write_text("a file, not a folder")
     answer = labkit("tap", "--save", str(Path(tmp_path, where)))
-    assert answer.returncode == 1 and "The run cannot be saved in" in answer.stderr
+    assert answer.returncode == 1 and "Can't save the run to" in answer.stderr
 
 
 def test_queue_limits_the_recording_to_the_named_queues(tap, tutorial, new_queue):

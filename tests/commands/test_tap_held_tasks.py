@@ -41,7 +41,7 @@ def test_a_held_task_is_mentioned_until_it_is_acknowledged(
     until(lambda: tap.ledger.counts().done, "the acknowledgement")
     output = shown()
     assert "has held" not in output
-    assert ("holding 1 delayed task until it's due" if terminal else "held 1 (1 not due yet)") in output
+    assert ("holding 1 delayed task until it's due" if terminal else "1 held (1 not due yet)") in output
 
 
 def test_the_sentences_fit_the_number_of_tasks():
@@ -73,4 +73,4 @@ def test_a_long_queue_name_does_not_push_the_counts_off_the_terminal(
     TapTable(tap).show()
     output = capsys.readouterr().out
     assert "long" in output
-    assert "redelivered" in output
+    assert "Redelivered" in output

@@ -73,4 +73,4 @@ def test_the_reason_for_which_rabbitmq_4_3_cancels_a_consumer_is_shown(broker, t
         connection.process_data_events(0.3)
         assert tap.ledger.outcome("slow") is Outcome.WAITING
         history = task_history(tap.ledger, "slow")
-        assert any("the broker cancelled its consumer" in entry.note for entry in history.entries)
+        assert any("the broker canceled its consumer" in entry.note for entry in history.entries)

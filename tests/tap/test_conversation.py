@@ -418,7 +418,7 @@ def test_frames_before_other_bytes_are_recorded(loop):
     wire.say(CLIENT, hello() + publish(b"a", message_id="a") + b"\x07nonsense" * 3)
     wire.say(CLIENT, publish(b"b", message_id="b"))
     assert wire.ledger.task_ids() == ["a"]
-    assert "no AMQP frame" in wire.tap.observer.opaque
+    assert "an unknown frame format" in wire.tap.observer.opaque
 
 
 @pytest.mark.parametrize("greeting", HEADERS[1:])

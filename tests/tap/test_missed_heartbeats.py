@@ -38,7 +38,7 @@ def test_programs_that_send_no_heartbeats_are_named_with_the_cause(tap, ledger, 
     for name in names:
         assert f"[!] the broker closed the connection of {name}: {REASON}" in output
     assert "[-] blocking_pika.py was disconnected for missed heartbeats" in output
-    assert "is gone" not in output
+    assert ".py disconnected" not in output
     assert output.count("blocks the thread that sends the heartbeats") == 1
     assert ledger.counts().waiting == 1
     assert "missed heartbeats" in charts.timeline(Run("tap", ledger)).title

@@ -39,7 +39,7 @@ def test_expired_tasks_are_unknown_or_dead_lettered_and_others_stay_in_the_queue
     assert ledger.counts().adds_up, ledger.counts().problems
     notes = {event.task_id: event.note for event in ledger.events({Kind.VANISHED, Kind.DEAD_LETTERED})}
     assert notes == {
-        plain: "its time to live was over",
+        plain: "its time to live expired",
         moving: f"the broker moved it from {moving} to {dead}",
     }
     reader = connect("reader").channel()  # a worker that fetches it there gets the same task
@@ -88,7 +88,7 @@ def test_tasks_that_rabbitmq_deletes_with_their_queue_are_lost(tap, connect, que
     until(lambda: tap.ledger.counts().lost == 2, lambda: f"both to be lost: {tap.ledger.counts()}")
     (note,) = {event.note for event in tap.ledger.events({Kind.LOST})}
     assert note == f"RabbitMQ deleted {queue} " + (
-        "with its connection" if how == "exclusive" else "after its last consumer had left"
+        "when its connection closed" if how == "exclusive" else "after its last consumer left"
     )
 
 

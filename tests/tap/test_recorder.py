@@ -621,7 +621,7 @@ def test_the_ledger_records_how_a_connection_ended(connect, recorder):
     refused = (BROKER, method(spec.Connection.Close(320, "CONNECTION_FORCED", 0, 0), 0))
     assert ended(connect, recorder, lambda tap: tap.side_closed(client=True)) == (
         Kind.CRASHED,
-        "its connection ended without a word",
+        "its connection dropped without warning",
     )
     assert ended(connect, recorder, lambda tap: tap.side_closed(client=True), close) == (
         Kind.STOPPED,

@@ -190,7 +190,7 @@ def test_a_client_beyond_the_socket_limit_is_refused_and_reported(
             assert second.recv(1) == b""
             accepted.sendall(b"x")
             assert first.recv(1) == b"x"
-        assert proxy.problems == ["a connection was refused, because only 1 can be open on this system"]
+        assert proxy.problems == ["a connection was refused because this system allows only 1 at a time"]
         until(lambda: not (proxy.open_connections or proxy._tls_connections), "the first connection to close")
         with open_client() as third, server.accept()[0] as accepted:
             accepted.sendall(b"x")
