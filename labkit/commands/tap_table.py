@@ -81,10 +81,11 @@ class TapTable:
         with ledger.locked():  # an event that arrives in between would be printed twice
             self._event_count = len(ledger)
             closures = ledger.closures(since=since)
-        lines = [problem for problem in self._tap.problems if problem not in self._problems_printed]
-        self._problems_printed.update(lines)
+        problems = [problem for problem in self._tap.problems if problem not in self._problems_printed]
+        self._problems_printed.update(problems)
+        lines = [_capitalized(problem) for problem in problems]
         for closure in closures:
-            lines.append(closure.sentence)
+            lines.append(_capitalized(closure.sentence))
             if closure.reason.startswith(MISSED_HEARTBEATS):
                 self._timed_out |= {closure.name} & self._printed.keys()
                 lines += self._explain_heartbeats()
@@ -92,7 +93,7 @@ class TapTable:
         lines += [f"{plural(count, 'task')} lost: {note}" for note, count in lost.items()]
         for queue in set(ledger.circular_queues(since=since)) - self._circular_queues:
             lines.append(
-                f"{queue} dead-letters into itself, so any task that is rejected there will be redelivered"
+                f"The queue {queue} dead-letters into itself, so any task that is rejected there will be redelivered"
             )
             self._circular_queues.add(queue)
         for queue, reason in self._tap.left_out.items():
@@ -164,6 +165,10 @@ class TapTable:
         ]
         caveat = " (incomplete: some traffic could not be recorded)" if ledger.gaps else ""
         return f"{plural(counts.published, 'task')}{': ' if parts else ''}{listed(parts)}{caveat}"
+
+
+def _capitalized(clause: str) -> str:
+    return clause[:1].upper() + clause[1:]
 
 
 def _by_worker(connections: list[TappedConnection]) -> list[TappedConnection]:

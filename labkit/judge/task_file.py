@@ -95,15 +95,18 @@ def _task(value: Any, where: str) -> UserTask:
     seconds = value.get("seconds")
     fails = value.get("fails", False)
     if seconds is not None and not (is_number(seconds) and seconds >= 0):
-        raise _refused(f'{where}: "seconds" is {brief(seconds)}', "Use a number of seconds, such as 1.5.")
+        raise _refused(
+            f'{where}: "seconds" cannot be {brief(seconds)}', "Use a number of seconds, such as 1.5."
+        )
     if not isinstance(fails, bool):
         raise _refused(
-            f'{where}: "fails" is {brief(fails)}', "Use true for a task that can never succeed, or false."
+            f'{where}: "fails" cannot be {brief(fails)}',
+            "Use true for a task that can never succeed, or false.",
         )
     given = {} if value.get("properties") is None else value["properties"]
     if not isinstance(given, dict):
         raise _refused(
-            f'{where}: "properties" is {brief(given)}', 'Use an object, such as {"type": "order"}.'
+            f'{where}: "properties" cannot be {brief(given)}', 'Use an object, such as {"type": "order"}.'
         )
     for name, each in given.items():
         if name not in PROPERTIES:
@@ -124,7 +127,9 @@ def _task(value: Any, where: str) -> UserTask:
 def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str) -> UserTask:
     ids = description.get("ids", [])
     if not isinstance(ids, list):
-        raise _refused(f'{where}: "ids" is {brief(ids)}', "Use a list of the IDs that appear in the message.")
+        raise _refused(
+            f'{where}: "ids" cannot be {brief(ids)}', "Use a list of the IDs that appear in the message."
+        )
     for task_id in ids:
         if not isinstance(task_id, str) or len(task_id) < MIN_ID_LENGTH or not task.contains(task_id):
             do = f"List strings of at least {MIN_ID_LENGTH} characters that appear in the message."
@@ -132,7 +137,7 @@ def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str)
     for key in ("queue", "exchange", "routing_key"):
         name = description.get(key, "")
         if not isinstance(name, str) or len(name.encode("utf-8", "replace")) > 255:
-            raise _refused(f'{where}: "{key}" is {brief(name)}', "Use a string of at most 255 bytes.")
+            raise _refused(f'{where}: "{key}" cannot be {brief(name)}', "Use a string of at most 255 bytes.")
     routing_key = description.get("routing_key", "" if "exchange" in description else None)
     task = replace(task, ids=tuple(ids), queue=description.get("queue", ""))
     return replace(task, exchange=description.get("exchange", ""), routing_key=routing_key)
@@ -142,7 +147,9 @@ def _binary_message(encoded: Any, where: str) -> UserTask:
     try:
         return replace(_message(""), body=base64.b64decode(encoded, validate=True))
     except (ValueError, TypeError) as error:
-        raise _refused(f'{where}: "body_base64" is {brief(encoded)}', "Use a Base64 string.") from error
+        raise _refused(
+            f'{where}: "body_base64" cannot be {brief(encoded)}', "Use a Base64 string."
+        ) from error
 
 
 def write_tasks(path: str | Path, tasks: Sequence[UserTask]) -> None:

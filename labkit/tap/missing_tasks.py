@@ -43,7 +43,7 @@ class DepthCheck:
         self._parameters = copy.copy(parameters)
         self._parameters.heartbeat = 0  # it is silent for as long as no task waits
         self._parameters.blocked_connection_timeout = ANSWER_TIMEOUT
-        self._parameters.client_properties = {"connection_name": "labkit queue depth check"}
+        self._parameters.client_properties = {"connection_name": "labkit queue monitor"}
         self._connection: pika.BlockingConnection | None = None
         self._missing: dict[str, int] = {}  # by queue, in the check before
         self._closed = threading.Event()
@@ -57,7 +57,7 @@ class DepthCheck:
                     if not self._closed.is_set():
                         self._check()
 
-        threading.Thread(target=check, name="labkit queue depth check", daemon=True).start()
+        threading.Thread(target=check, name="labkit queue monitor", daemon=True).start()
 
     def close(self) -> None:
         """End the checks, and close the connection. Harmless when repeated."""

@@ -110,7 +110,7 @@ class Tap(TcpProxy):
         vhosts: Mapping[str, str] | None = None,
     ) -> None:
         if not isinstance(ledger, Ledger):
-            raise UsageError(f"ledger is {ledger!r}.", do="Use a labkit.ledger.Ledger.")
+            raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger.")
         if concurrency is not None:
             checks.whole("concurrency", concurrency, 1, MAX_CONCURRENCY)
         if heartbeat is not None:

@@ -78,7 +78,8 @@ class TcpProxy:
     ) -> None:
         if checks.seconds("The delay", delay) > MAX_DELAY:
             raise UsageError(
-                f"The delay is {delay!r}.", do=f"Use 0 to {MAX_DELAY:g} seconds, for example 0.01."
+                f"The delay can't be {delay!r}.",
+                do=f"Use a value from 0 to {MAX_DELAY:g} seconds, such as 0.01.",
             )
         self._target = check_parameters(parameters)
         self.port = checks.whole("port", port, 0, 65535)

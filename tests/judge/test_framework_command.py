@@ -73,10 +73,10 @@ def test_arguments_mean_the_same_in_json_as_in_python(args):
 @pytest.mark.parametrize(
     ("command", "options", "message"),
     [
-        ("celery -A shop worker", {"task": "send", "args": "7"}, "args is '7'"),
-        ("celery -A shop worker", {"task": "send", "args": "[7"}, "args is"),
-        ("celery -A shop worker", {"task": "send", "args": [object()]}, "args is"),
-        ("celery -A shop worker", {"task": "send", "failing_kwargs": [7]}, "failing_kwargs is"),
+        ("celery -A shop worker", {"task": "send", "args": "7"}, "args can't be '7'"),
+        ("celery -A shop worker", {"task": "send", "args": "[7"}, "args can't be"),
+        ("celery -A shop worker", {"task": "send", "args": [object()]}, "args can't be"),
+        ("celery -A shop worker", {"task": "send", "failing_kwargs": [7]}, "failing_kwargs can't be"),
         ("celery -A shop worker", {"args": [7]}, "--args only works together with --task"),
         ("celery -A shop worker", {"task": "send", "tasks": "tasks.txt"}, "--task and --tasks"),
         ("celery -A shop worker", {"task": "send", "env": {"PORT": 1}}, "PORT"),

@@ -74,15 +74,15 @@ def test_an_object_of_several_lines_is_one_message(saved):
     ("content", "said"),
     [
         ('one\n\n{"order": 7,}', "Line 3"),
-        ('{"body": "x", "seconds": "long"}', "\"seconds\" is 'long'"),
-        ('{"body": "x", "seconds": NaN}', '"seconds" is nan'),
+        ('{"body": "x", "seconds": "long"}', "\"seconds\" cannot be 'long'"),
+        ('{"body": "x", "seconds": NaN}', '"seconds" cannot be nan'),
         (
             'one\n{"body": "x", "properties": {"colour": "red"}}',
             "Line 2 of tasks.txt has an unknown property, 'colour'",
         ),
         ('{"body": "x", "properties": {"priority": "high"}}', "priority is 'high'"),
         ('{"body": "x", "properties": {"priority": 5000}}', "can't encode"),
-        ('{"body": "x", "properties": []}', '"properties" is []'),
+        ('{"body": "x", "properties": []}', '"properties" cannot be []'),
         (
             "one\nk\u00e4se".encode("latin-1"),
             "Line 2 of tasks.txt isn't valid UTF-8: it contains the byte 0xe4",

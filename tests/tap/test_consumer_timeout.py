@@ -36,9 +36,7 @@ def test_a_consumer_timeout_shows_its_code_and_reason_in_lines_timeline_and_hist
     assert (closure.what, closure.name, closure.code) == ("channel", "worker", 406)
     assert "PRECONDITION_FAILED" in closure.reason and "timed out" in closure.reason
     TapTable(tap).show()
-    assert (
-        f" [!] the broker closed the channel of worker: {closure.code_and_reason}" in capsys.readouterr().out
-    )
+    assert f" [!] The broker closed worker's channel: {closure.code_and_reason}" in capsys.readouterr().out
     chart = charts.timeline(tap.ledger)
     assert closure.code_and_reason in chart.sentence
     assert any("406" in text.get_text() for axes in chart.axes for text in axes.texts)
@@ -64,7 +62,7 @@ def test_the_reason_for_which_rabbitmq_4_3_cancels_a_consumer_is_shown(broker, t
     until(lambda: connection.process_data_events(0.1) or tap.ledger.closures(), "the cancellation")
     (closure,) = tap.ledger.closures()
     reason = f"its queue {queue} was deleted" if deleted else "it took too long to acknowledge"
-    assert closure.sentence == f"the broker cancelled the consumer of worker: {reason}"
+    assert closure.sentence == f"the broker canceled worker's consumer: {reason}"
     if not deleted:
         until(
             lambda: tap.ledger.counts().waiting == 1, lambda: f"it to be in the queue: {tap.ledger.counts()}"

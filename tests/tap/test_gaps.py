@@ -166,7 +166,7 @@ def test_labkit_tap_reports_a_connection_that_it_could_not_record(broker, tmp_pa
         port = int(command.wait_for(r"connect to amqp://\S+:(\d+)/").group(1))
         with socket.create_connection(("127.0.0.1", port)) as client:
             client.sendall(AMQP_1_0)
-            command.wait_for(r"\[!\] the tap could not fully record a connection .*AMQP 1\.0")
+            command.wait_for(r"\[!\] The tap could not fully record a connection .*AMQP 1\.0")
         command.interrupt()
         assert command.end() == 1, command.output
     assert "Nothing was published" not in command.output

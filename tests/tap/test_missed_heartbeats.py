@@ -36,7 +36,7 @@ def test_programs_that_send_no_heartbeats_are_named_with_the_cause(tap, ledger, 
         table.show()
     output = capsys.readouterr().out
     for name in names:
-        assert f"[!] the broker closed the connection of {name}: {REASON}" in output
+        assert f"[!] The broker closed {name}'s connection: {REASON}" in output
     assert "[-] blocking_pika.py was disconnected for missed heartbeats" in output
     assert ".py disconnected" not in output
     assert output.count("blocks the thread that sends the heartbeats") == 1
