@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from operator import attrgetter
 from typing import NamedTuple
 
 from labkit.charts.chart_input import ChartInput
-from labkit.ledger import Kind, Outcome, Span
+from labkit.ledger import Delivery, Kind, Ledger, Outcome, Span
+from labkit.ledger.connections import ConnectionTimes, Disconnect
 from labkit.ledger.evidence import Evidence
 from labkit.words import called, seconds, some
 
 MOST_NAMED = 6  # events in a sentence
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
 SAME_MOMENT = 0.1  # seconds between a disconnect and the end of the deliveries that it took away
+OUTAGE_MARGIN = 1.0  # seconds before and after an outage in which it explains a lost connection
 _IF_REDELIVERED = {
     "finished": "redelivered",
     "acknowledged": "redelivered",
@@ -59,80 +61,99 @@ class RunHistory:
     """
 
     def __init__(self, run: ChartInput) -> None:
-        self.ledger = ledger = run.ledger
-        self.records, deliveries = ledger.worker_records(), ledger.deliveries()
-        earlier = ledger.left_before_first_task()
-        times = {name: each for name, each in ledger.connection_times().items() if name not in earlier}
-        if (zero := ledger.first_task_time()) is None:
-            begins = [one.connected[0][0] for one in times.values() if one.connected]
-            zero = min([*begins, *(sample.time for sample in run.loads.samples)], default=0.0)
-        self.zero = zero
-        self.spans = ledger.spans(deliveries)
-        for span in self.spans:
-            for name in ("delivered", "started", "ended"):
-                setattr(span, name, getattr(span, name) - zero)
-        self.closures = [replace(one, time=max(0.0, one.time - zero)) for one in ledger.closures()]
-        self.downtimes = [
-            (max(start - zero, 0.0), end - zero) for start, end in ledger.downtimes() if end > zero
+        ledger = run.ledger
+        self.ledger = ledger
+        self.records = ledger.worker_records()
+        deliveries = ledger.deliveries()
+        connections = _connections_in_run(ledger)
+        self.zero = _start_time(run, connections)
+        self.spans = _shifted(ledger.spans(deliveries), self.zero)
+        self.closures = [
+            replace(closure, time=max(0.0, closure.time - self.zero)) for closure in ledger.closures()
         ]
-        ended = [(one.time - zero, name, one) for name, each in times.items() for one in each.disconnects]
-        ended = sorted((each for each in ended if each[0] >= 0), key=lambda each: each[0])
-        self.crashes = [(name, at) for at, name, one in ended if one.kind is Kind.CRASHED]
-        ends = [span.ended for span in self.spans] + [one.time for one in self.closures]
-        ends += [at for _, at in self.crashes] + [end for _, end in self.downtimes]
-        if any(record.evidence is Evidence.DELIVERIES for record in self.records.values()):
-            # How long it worked is not seen: until the last event.
-            ends += [at - zero for at in ledger.columns()[0][-1:]]
-        self.end = end = max([*ends, 0.0])
-        self._stopped = [(name, at) for at, name, one in ended if one.kind is Kind.STOPPED]
-        # When, and why; while the broker is down all connections break
-        self.lost_connections = [
-            (name, at, one.reason or "reason unknown")
-            for at, name, one in ended
-            if one.kind is Kind.DISCONNECTED
-            and not any(start - 1 < at < stop + 1 for start, stop in self.downtimes)
-        ]
-        # The worker, from, to
-        self.connected = [
-            (name, start - zero, end if stop == math.inf else stop - zero)
-            for name, each in times.items()
-            for start, stop in each.connected
-        ]
-        self.blind_spots = self._find_blind_spots(
-            [(name, at) for at, name, one in ended if one.kind is Kind.DISCONNECTED and self.is_foreign(name)]
-        )
-        self.paused = [
-            (name, start - zero, min(stop - zero, end))
-            for name, each in times.items()
-            for start, stop in each.paused
-            if start - zero < end
-        ]
+        self.downtimes = _downtimes_since(ledger, self.zero)
+        self._departures = _departures(connections, self.zero)
+        self.crashes = self._departed(Kind.CRASHED)
+        self.end = self._find_end()
+        self.lost_connections = self._find_lost_connections()
+        self.connected = self._connected_periods(connections)
+        self.paused = self._paused_periods(connections)
+        self.blind_spots = self._find_blind_spots()
         self.workers = run.in_order(
             {span.worker for span in self.spans} | {name for name, *_ in self.connected}
         )
-        # By lost task: the worker that had it last
-        self.lost: dict[str, str | None] = dict.fromkeys(ledger.task_ids(Outcome.LOST))
-        names = ledger.workers
-        for one in deliveries if self.lost else ():
-            if (task_id := ledger.task_id(one.task)) in self.lost:
-                self.lost[task_id] = names[one.worker]
-        # Workers that acknowledge before they work: seconds after the delivery
-        foreign = any(record.foreign for record in self.records.values())
-        self.early_acks = ledger.early_acks(deliveries) if foreign else {}
+        self.lost = _last_holders(ledger, deliveries)
+        # By worker that acknowledges before it works: the seconds from delivery to acknowledgement
+        self.early_acks: dict[str, float] = {}
+        if any(record.foreign for record in self.records.values()):
+            self.early_acks = ledger.early_acks(deliveries)
 
-    def _find_blind_spots(self, disconnects: list[tuple[str, float]]) -> list[BlindSpot]:
-        """Return the period from each of these disconnects to the reconnect, if the worker was holding tasks."""
+    def _departed(self, kind: Kind) -> list[tuple[str, float]]:
+        """Return the workers whose connection ended in this way, and when."""
+        return [(name, departure.time) for name, departure in self._departures if departure.kind is kind]
+
+    def _find_end(self) -> float:
+        """Return the time of the last thing that a timeline shows."""
+        ends = [0.0]
+        ends += [span.ended for span in self.spans]
+        ends += [closure.time for closure in self.closures]
+        ends += [at for _, at in self.crashes]
+        ends += [end for _, end in self.downtimes]
+        if any(record.evidence is Evidence.DELIVERIES for record in self.records.values()):
+            # Nothing shows how long such a worker was busy, so the run lasts until its last event.
+            ends += [at - self.zero for at in self.ledger.columns()[0][-1:]]
+        return max(ends)
+
+    def _find_lost_connections(self) -> list[tuple[str, float, str]]:
+        """Return who lost a connection, when and why, except during an outage, which breaks all of them."""
+        return [
+            (name, departure.time, departure.reason or "reason unknown")
+            for name, departure in self._departures
+            if departure.kind is Kind.DISCONNECTED and not self._is_near_outage(departure.time)
+        ]
+
+    def _is_near_outage(self, at: float) -> bool:
+        return any(start - OUTAGE_MARGIN < at < stop + OUTAGE_MARGIN for start, stop in self.downtimes)
+
+    def _connected_periods(
+        self, connections: Mapping[str, ConnectionTimes]
+    ) -> list[tuple[str, float, float]]:
+        """Return the worker, the start and the end of each connection."""
+        return [
+            (name, start - self.zero, self.end if stop == math.inf else stop - self.zero)
+            for name, times in connections.items()
+            for start, stop in times.connected
+        ]
+
+    def _paused_periods(self, connections: Mapping[str, ConnectionTimes]) -> list[tuple[str, float, float]]:
+        """Return the worker, the start and the end of each pause that began before the run ended."""
+        return [
+            (name, start - self.zero, min(stop - self.zero, self.end))
+            for name, times in connections.items()
+            for start, stop in times.paused
+            if start - self.zero < self.end
+        ]
+
+    def _find_blind_spots(self) -> list[BlindSpot]:
+        """Return the periods from a foreign worker's disconnect to its reconnect, if it was holding tasks."""
         unsettled = sorted(
             (span for span in self.spans if span.how in ("back", "unanswered")), key=attrgetter("ended")
         )
         ends = [span.ended for span in unsettled]
         blind_spots = []
-        for worker, at in disconnects:
+        for worker, at in self._departed(Kind.DISCONNECTED):
+            if not self.is_foreign(worker):
+                continue
             nearby = unsettled[bisect_left(ends, at - SAME_MOMENT) : bisect_left(ends, at + SAME_MOMENT)]
-            if task_ids := frozenset(span.task_id for span in nearby if span.worker == worker):
-                reconnects = (start for name, start, _ in self.connected if name == worker and start >= at)
-                blind_spots.append(BlindSpot(worker, at, min(reconnects, default=self.end), task_ids))
-        return [gap for gap in blind_spots if gap.end > gap.start]
+            task_ids = frozenset(span.task_id for span in nearby if span.worker == worker)
+            if task_ids and (end := self._next_connection(worker, at)) > at:
+                blind_spots.append(BlindSpot(worker, at, end, task_ids))
+        return blind_spots
+
+    def _next_connection(self, worker: str, at: float) -> float:
+        """Return when the worker next connects, or the end of the run if it never does."""
+        starts = (start for name, start, _ in self.connected if name == worker and start >= at)
+        return min(starts, default=self.end)
 
     def is_blind(self, worker: str, at: float) -> bool:
         """Return True if this moment is in one of the worker's blind spots."""
@@ -156,7 +177,7 @@ class RunHistory:
     @property
     def left(self) -> list[tuple[str, float]]:
         """The workers that left before the end, and when."""
-        return [(name, at) for name, at in self._stopped if at < self.end - BEFORE_END]
+        return [(name, at) for name, at in self._departed(Kind.STOPPED) if at < self.end - BEFORE_END]
 
     def styles(self) -> set[str]:
         """Return the styles that its bars have."""
@@ -214,3 +235,56 @@ class RunHistory:
             return ""
         after = f"{max(1, round(held * 1000))} ms"
         return f"acknowledges {after} after delivery, so the bars may not show the actual work"
+
+
+def _connections_in_run(ledger: Ledger) -> dict[str, ConnectionTimes]:
+    """Return the connection times by worker, without the workers that only took part in an earlier run."""
+    earlier = ledger.left_before_first_task()
+    return {name: times for name, times in ledger.connection_times().items() if name not in earlier}
+
+
+def _start_time(run: ChartInput, connections: Mapping[str, ConnectionTimes]) -> float:
+    """Return the ledger's time of the first task, or else of the first connection or sample."""
+    first_task = run.ledger.first_task_time()
+    if first_task is not None:
+        return first_task
+    starts = [times.connected[0][0] for times in connections.values() if times.connected]
+    starts += [sample.time for sample in run.loads.samples]
+    return min(starts, default=0.0)
+
+
+def _shifted(spans: list[Span], zero: float) -> list[Span]:
+    """Make the spans' times count from ``zero``, in place, and return the spans."""
+    for span in spans:
+        span.delivered -= zero
+        span.started -= zero
+        span.ended -= zero
+    return spans
+
+
+def _downtimes_since(ledger: Ledger, zero: float) -> list[tuple[float, float]]:
+    """Return the start and the end of each outage, in seconds since ``zero``."""
+    return [(max(start - zero, 0.0), end - zero) for start, end in ledger.downtimes() if end > zero]
+
+
+def _departures(connections: Mapping[str, ConnectionTimes], zero: float) -> list[tuple[str, Disconnect]]:
+    """Return each disconnect with its worker, in order, and in seconds since ``zero``."""
+    departures = [
+        (name, disconnect._replace(time=disconnect.time - zero))
+        for name, times in connections.items()
+        for disconnect in times.disconnects
+        if disconnect.time >= zero
+    ]
+    return sorted(departures, key=lambda departure: departure[1].time)
+
+
+def _last_holders(ledger: Ledger, deliveries: Sequence[Delivery]) -> dict[str, str | None]:
+    """Return the worker that last held each lost task, by task ID; None if the task was never delivered."""
+    holders: dict[str, str | None] = dict.fromkeys(ledger.task_ids(Outcome.LOST))
+    if not holders:
+        return holders
+    names = ledger.workers
+    for delivery in deliveries:
+        if (task_id := ledger.task_id(delivery.task)) in holders:
+            holders[task_id] = names[delivery.worker]
+    return holders

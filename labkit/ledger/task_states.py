@@ -11,7 +11,7 @@ means the worker's oldest delivery of that task.
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
 from labkit.ledger.event_log import Columns
 from labkit.ledger.events import Kind, Outcome
@@ -34,8 +34,11 @@ from labkit.ledger.worker_record import Delivery, WorkerRecord
 _PUBLISHED, _CONFIRMED, _STARTED = int(Kind.PUBLISHED), int(Kind.CONFIRMED), int(Kind.STARTED)
 _IGNORED = int(Kind.IGNORED)
 _RETRIED = int(Kind.RETRIED)
-_DELIVERED, _REDELIVERED = int(Kind.DELIVERED), int(Kind.REDELIVERED)
+_REDELIVERED = int(Kind.REDELIVERED)
+_DELIVERIES = frozenset((int(Kind.DELIVERED), _REDELIVERED))
 _FINISHED, _FAILED, _ACKNOWLEDGED = int(Kind.FINISHED), int(Kind.FAILED), int(Kind.ACKNOWLEDGED)
+
+MAX_TIMES_DONE = 255  # what fits in a byte
 
 # The state of a task after an event that no worker recorded.
 _STATE_OF_MESSAGE = {
@@ -86,99 +89,151 @@ class TaskStates:
         self._spare_key = -(2**40)  # a key that no delivery has yet
 
     def apply(self, columns: Columns, notes: Mapping[int, str], tasks: int, workers: Sequence[str]) -> None:
-        """Apply the events in these columns, which follow on those before. It is the ledger's hot loop.
+        """Apply the next batch of events.
 
-        ``notes`` are by the event's number, ``tasks`` is the number of known tasks, ``workers`` are the known names.
+        Args:
+            columns: The events that follow those already applied, as ``Ledger.columns`` returns them.
+            notes: The events' notes, by event number.
+            tasks: The number of tasks known so far.
+            workers: The names of the workers known so far.
         """
+        self._make_room(tasks, workers)
+        records = self.workers
+        state = self.state
+        numbers = range(self.event_count, self.event_count + len(columns[0]))
+        # This loop runs for every event, so the usual ones take at most one call.
+        for event, at, kind, task, worker_number, tag in zip(numbers, *columns, strict=True):
+            if task < 0:
+                self._apply_to_worker_or_broker(kind, worker_number, at, notes.get(event))
+            elif worker_number < 0:
+                if kind != _CONFIRMED and (kind != _PUBLISHED or state[task] > DONE):
+                    self._apply_to_message(kind, task, notes.get(event))
+            elif kind in _DELIVERIES:
+                self._deliver(worker_number, task, tag, kind, at)
+            else:
+                worker = records[worker_number]
+                delivery = worker.held.get(tag)
+                if delivery is None or delivery.task != task:
+                    self._apply_without_matching_tag(worker, task, tag, kind, at)
+                elif worker.foreign:
+                    self._apply_foreign_answer(worker, tag, delivery, kind, at)
+                else:
+                    _STEPS[kind](self, worker, tag, delivery, kind, at)
+        self.event_count = numbers.stop
+
+    def _make_room(self, tasks: int, workers: Sequence[str]) -> None:
+        """Add the tasks and workers that are new."""
         for column in (self.state, self.delivered_before, self.times_done):
             column.extend(bytes(max(0, tasks - len(column))))
         self.workers.extend(WorkerRecord(name) for name in workers[len(self.workers) :])
-        records, state, times_done, costs = self.workers, self.state, self.times_done, self._costs
-        held_twice, keep = self._held_twice, self.deliveries.append if self._keep_deliveries else None
-        for event, (at, kind, t, w, number) in enumerate(zip(*columns, strict=True), self.event_count):
-            if w < 0 or t < 0:
-                if t < 0:
-                    self._apply_to_worker_or_broker(kind, w, at, notes.get(event))
-                elif kind != _CONFIRMED and (kind != _PUBLISHED or state[t] > DONE):
-                    self._apply_to_message(kind, t, notes.get(event))
-                continue
-            worker = records[w]
-            key = number or -1 - t
-            if kind == _DELIVERED or kind == _REDELIVERED:  # noqa: SIM109 (faster)
-                if key in worker.held:
-                    key = self._free_key(worker, number, at)
-                new = worker.held[key] = Delivery(
-                    t, w, at, kind == _REDELIVERED, worker.auto_ack, worker.mode
-                )
-                worker.delivered += 1
-                if state[t] == IN_FLIGHT:
-                    held_twice.add(t)
-                state[t] = IN_FLIGHT
-                if keep is not None:
-                    keep(new)
-                if new.redelivered:
-                    self.delivered_before[t] = 1
-                    worker.redelivered += 1
-                if worker.auto_ack:
-                    worker.automatic += 1
-                    if worker.evidence is Evidence.DELIVERIES:
-                        self._take_from(worker, key, int(Kind.HANDED_OVER), HANDED_OVER)
-                elif worker.foreign:
-                    worker.start_next(at)
-                continue
-            one = worker.held.get(key)
-            if one is None or (held_twice and not number and t in held_twice):
-                if number or (found := _oldest_delivery(worker, t, kind)) is None:
-                    if kind == _IGNORED:
-                        self._undo_ack(worker, key, t, at)
-                    elif kind == _RETRIED:
-                        self._retry_after_ack(worker, t)
-                    continue  # the worker holds it no longer: a late answer changes nothing
-                key, one = found
-            elif one.task != t:
-                continue
-            if worker.foreign:
-                self._apply_foreign_answer(worker, key, one, kind, at)
-            elif kind == _STARTED:
-                if one.started is None:
-                    one.started, worker.current = at, one
-            elif kind == _FINISHED:
-                if one.result:
-                    continue
-                one.result = kind
-                one.ended = worker.last_done = at
-                if one.started is not None:
-                    worker.busy += at - one.started
-                if worker.current is one:
-                    worker.current = None
-                if times_done[t] < 255:
-                    times_done[t] += 1
-                worker.done += 1
-                if costs is not None:
-                    worker.done_cost += costs[t] or 0.0
-                if one.acked_early:
-                    self._take_from(worker, key, kind, DONE)
-            elif kind == _ACKNOWLEDGED:
-                worker.acknowledged += 1
-                if one.result == _FINISHED and not held_twice:  # the usual case
-                    del worker.held[key]
-                    one.end, state[t] = kind, DONE
-                elif one.result:
-                    self._take_from(worker, key, kind, DONE if one.result == _FINISHED else LOST)
-                elif one.started is None and times_done[t]:  # done before, when the answer came too late
-                    self._take_from(worker, key, kind, DONE)
-                else:
-                    one.acked_early = True
-            elif kind == _FAILED:
-                if not one.result:
-                    one.result = kind
-                    self._end_work(worker, one, at)
-                    if one.acked_early:
-                        self._take_from(worker, key, kind, LOST)
-            elif kind in _STATE_AFTER_NACK:
-                self._end_work(worker, one, at)
-                self._take_from(worker, key, kind, _STATE_AFTER_NACK[kind])
-        self.event_count += len(columns[0])
+
+    # --- deliveries --------------------------------------------------------------------------
+
+    def _deliver(self, worker_number: int, task: int, tag: int, kind: int, at: float) -> None:
+        """Give a worker a new delivery."""
+        worker = self.workers[worker_number]
+        key = tag or _untagged_key(task)
+        if key in worker.held:
+            key = self._free_key(worker, tag, at)
+        redelivered = kind == _REDELIVERED
+        delivery = Delivery(task, worker_number, at, redelivered, worker.auto_ack, worker.mode)
+        worker.held[key] = delivery
+        worker.delivered += 1
+        if self.state[task] == IN_FLIGHT:
+            self._held_twice.add(task)
+        self.state[task] = IN_FLIGHT
+        if self._keep_deliveries:
+            self.deliveries.append(delivery)
+        if redelivered:
+            self.delivered_before[task] = 1
+            worker.redelivered += 1
+        if worker.auto_ack:
+            worker.automatic += 1
+            if worker.evidence is Evidence.DELIVERIES:
+                self._take_from(worker, key, int(Kind.HANDED_OVER), HANDED_OVER)
+        elif worker.foreign:
+            worker.start_next(at)
+
+    def _apply_without_matching_tag(
+        self, worker: WorkerRecord, task: int, tag: int, kind: int, at: float
+    ) -> None:
+        """Apply a worker's event that has no delivery tag, or that is about a delivery it no longer holds."""
+        if tag in worker.held:
+            return  # the tag has been reused for another task
+        key = tag or _untagged_key(task)
+        held = None if tag else self._find_untagged(worker, task, kind)
+        if held is not None:
+            step = TaskStates._apply_foreign_answer if worker.foreign else _STEPS[kind]
+            step(self, worker, *held, kind, at)
+        elif kind == _IGNORED:
+            self._undo_ack(worker, key, task, at)
+        elif kind == _RETRIED:
+            self._retry_after_ack(worker, task)
+
+    def _find_untagged(self, worker: WorkerRecord, task: int, kind: int) -> tuple[int, Delivery] | None:
+        """Return the key and the delivery that an event without a tag is about; None if the worker has none."""
+        key = _untagged_key(task)
+        if key in worker.held and task not in self._held_twice:
+            return key, worker.held[key]
+        return _oldest_delivery(worker, task, kind)
+
+    # --- the lab's own workers: see _STEPS ---------------------------------------------------
+
+    def _start(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        if delivery.started is None:
+            delivery.started = at
+            worker.current = delivery
+
+    def _finish(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        if delivery.result:
+            return
+        task = delivery.task
+        delivery.result = kind
+        delivery.ended = at
+        worker.last_done = at
+        worker.done += 1
+        if delivery.started is not None:
+            worker.busy += at - delivery.started
+        if worker.current is delivery:
+            worker.current = None
+        if self.times_done[task] < MAX_TIMES_DONE:
+            self.times_done[task] += 1
+        if self._costs is not None:
+            worker.done_cost += self._costs[task] or 0.0
+        if delivery.acked_early:
+            self._take_from(worker, key, kind, DONE)
+
+    def _fail(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        if delivery.result:
+            return
+        delivery.result = kind
+        self._end_work(worker, delivery, at)
+        if delivery.acked_early:
+            self._take_from(worker, key, kind, LOST)
+
+    def _acknowledge(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        worker.acknowledged += 1
+        if delivery.result == _FINISHED and not self._held_twice:
+            # A shortcut for the usual case.
+            del worker.held[key]
+            delivery.end = kind
+            self.state[delivery.task] = DONE
+        elif delivery.result:
+            self._take_from(worker, key, kind, DONE if delivery.result == _FINISHED else LOST)
+        elif delivery.started is None and self.times_done[delivery.task]:
+            # An earlier delivery was finished, but its acknowledgement came too late.
+            self._take_from(worker, key, kind, DONE)
+        else:
+            delivery.acked_early = True
+
+    def _nack(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        self._end_work(worker, delivery, at)
+        self._take_from(worker, key, kind, _STATE_AFTER_NACK[kind])
+
+    def _ignore(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
+        """Change nothing."""
+
+    # --- foreign workers ---------------------------------------------------------------------
 
     def _apply_foreign_answer(
         self, worker: WorkerRecord, key: int, one: Delivery, kind: int, at: float
@@ -186,7 +241,7 @@ class TaskStates:
         """Apply the answer of a foreign worker; other events of its work are not evidence."""
         if kind == _ACKNOWLEDGED:
             state = DONE
-            self.times_done[one.task] = min(255, self.times_done[one.task] + 1)
+            self.times_done[one.task] = min(MAX_TIMES_DONE, self.times_done[one.task] + 1)
             worker.acknowledged += 1
             worker.done += 1
             worker.last_done = at
@@ -233,6 +288,8 @@ class TaskStates:
                 break
         if self.state[t] in (DONE, HANDED_OVER) and not self.times_done[t]:
             self.state[t] = WAITING
+
+    # --- shared steps ------------------------------------------------------------------------
 
     def _free_key(self, worker: WorkerRecord, number: int, at: float) -> int:
         """Return a key for a delivery whose own key another one has."""
@@ -338,6 +395,22 @@ class TaskStates:
     @property
     def done_twice(self) -> int:
         return len(self.times_done) - self.times_done.count(0) - self.times_done.count(1)
+
+
+# What each kind of event does to a delivery that one of the lab's own workers holds.
+_STEPS: dict[int, Callable[[TaskStates, WorkerRecord, int, Delivery, int, float], None]] = {
+    **dict.fromkeys(map(int, Kind), TaskStates._ignore),
+    **dict.fromkeys(_STATE_AFTER_NACK, TaskStates._nack),
+    _STARTED: TaskStates._start,
+    _FINISHED: TaskStates._finish,
+    _FAILED: TaskStates._fail,
+    _ACKNOWLEDGED: TaskStates._acknowledge,
+}
+
+
+def _untagged_key(task: int) -> int:
+    """Return the key of a delivery whose tag is unknown. It is negative, so that it can't be mistaken for a tag."""
+    return -1 - task
 
 
 def _oldest_delivery(worker: WorkerRecord, t: int, kind: int) -> tuple[int, Delivery] | None:
