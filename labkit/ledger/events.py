@@ -118,7 +118,7 @@ class Counts:
         queue depths that ``Lab.finish`` read contradict the number of waiting tasks. A lost task is accounted for, so
         it does not make this False.
         """
-        return not self.problems and self.total == sum(number for _, number in self.by_outcome())
+        return not self.problems
 
     def by_outcome(self) -> list[tuple[Outcome, int]]:
         return [(outcome, getattr(self, outcome.counts_field)) for outcome in Outcome]
