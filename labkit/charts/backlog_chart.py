@@ -113,12 +113,12 @@ class _Course:
         return " ".join([text, *self.history.trouble()])
 
     def _in_words(self, values: list[int]) -> str:
-        most = max(values)
-        if not most:
+        peak = max(values)
+        if not peak:
             return "stayed at 0"
-        return (
-            f"peaked at {most:,} after {seconds(self.times[values.index(most)])} and ended at {values[-1]:,}"
-        )
+        peak_time = self.times[values.index(peak)]
+        when = f"after {seconds(peak_time)}" if peak_time else "at the start"
+        return f"peaked at {peak:,} {when} and ended at {values[-1]:,}"
 
 
 def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Chart:

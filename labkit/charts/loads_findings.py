@@ -74,6 +74,9 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     if low == high and len(peaks) == len(runs):
         where = "either run" if len(runs) == 2 else "any run"
         return f"No worker held more than {plural(high, 'task')} at a time in {where}"
+    if len(peaks) == len(runs) == 2:  # short enough for one line, which leaves the lanes their room
+        (before, _), (after, name) = peaks
+        return f"“{name}” {'cut' if after < before else 'raised'} the peak load per worker from {before:,} to {after:,}"
     if len(peaks) > MAX_NAMED:
         if low == high:
             return f"No worker held more than {plural(high, 'task')} at a time"

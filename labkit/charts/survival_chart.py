@@ -141,7 +141,7 @@ def _sentence(matrix: SurvivalMatrix) -> str:
     for row in rows:
         results = {column: result for (queue, column), result in matrix.items() if queue == row}
         parts = [
-            f"{result.kept or 0:,} of {result.sent:,} {' '.join(column.split())}"
+            f"{result.kept or 0:,} of {result.sent:,} {_adjective(column)}"
             for column, result in results.items()
         ]
         if all(result.refused for result in results.values()):
@@ -149,7 +149,7 @@ def _sentence(matrix: SurvivalMatrix) -> str:
         elif all(result.kept is None for result in results.values()):
             sentences.append(f"{row.capitalize()}: the queue was gone, along with all its messages.")
         else:
-            sentences.append(f"{row.capitalize()}: kept {listed(parts)}.")
+            sentences.append(f"{row.capitalize()}: {listed(parts)} messages survived.")
     return " ".join(sentences)
 
 

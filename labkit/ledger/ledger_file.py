@@ -76,7 +76,7 @@ def _subscription_fields(subscription: Subscription) -> dict[str, Any]:
     }
 
 
-def from_lines(lines: Iterable[str], name: str = "the saved run") -> Ledger:
+def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     """Return the ledger that ``to_lines()`` wrote; SavedRunError if it is something else or damaged."""
     number, started_at, complete, file_format = 0, None, False, FORMAT
     tasks: dict[str, Task | None] = {}

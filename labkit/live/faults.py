@@ -14,7 +14,6 @@ from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.notebook import note_intervention
 from labkit.tap import Tap
-from labkit.words import listed
 
 DELAY = 0.2  # seconds, each way
 BANDWIDTH = 500  # bytes a second, each way: about two small messages
@@ -136,7 +135,11 @@ def inject(lab: Lab, fault: str, name: str) -> str:
         raise UsageError(f"There is no fault named {fault!r}.", do=f"Use one of these: {', '.join(FAULTS)}.")
     available = targets(lab)
     if name not in available:
-        do = f"Use {listed(list(available), 'or')}." if available else "Start a worker or a program first."
+        do = (
+            f"Use one of these: {', '.join(available)}."
+            if available
+            else "Start a worker or a program first."
+        )
         raise UsageError(f"There is no connection or program named {name}.", do=do)
     chosen, target = FAULTS[fault], available[name]
     if not chosen.applies_to(target):

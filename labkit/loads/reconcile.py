@@ -103,16 +103,18 @@ def _reason(load: Load, what: str, more: bool, settled: bool) -> str:
 
 
 def _disagreement(rows: list[Difference]) -> str:
-    parts = []
+    amounts: dict[str, list[str]] = {}  # by worker and reason
     for row in rows[:MOST_DIFFERENCES]:
         word = "fewer" if row.broker < row.ledger else "more"
         nouns = (f"{word} {noun}" for noun in _NOUNS[row.what])
-        parts.append(f"{plural(abs(row.broker - row.ledger), *nouns)} for {row.worker} ({row.why})")
-    hidden = len(rows) - MOST_DIFFERENCES
-    more = (
-        f" There {'is' if hidden == 1 else 'are'} {plural(hidden, 'more difference')}." if hidden > 0 else ""
-    )
-    return f"Compared with the lab's record, the broker counted {listed(parts)}.{more}"
+        amounts.setdefault(f"{row.worker} ({row.why})", []).append(
+            plural(abs(row.broker - row.ledger), *nouns)
+        )
+    parts = [f"{listed(differences)} for {whom}" for whom, differences in amounts.items()]
+    sentence = f"Compared with the lab's record, the broker counted {listed(parts)}."
+    if (hidden := len(rows) - MOST_DIFFERENCES) > 0:
+        sentence += f" There {'is' if hidden == 1 else 'are'} {plural(hidden, 'more difference')}."
+    return sentence
 
 
 def _agreement(every: Load, unknown_consumers: list[Load]) -> str:

@@ -333,7 +333,7 @@ def test_drawing_a_chart_does_not_import_pyplot():
 @pytest.mark.parametrize("draw", [charts.loads, charts.timeline, charts.backlog, charts.comparison])
 @pytest.mark.parametrize("nonsense", [None, 7, "run", [1], []])
 def test_anything_but_a_run_is_refused(draw, nonsense):
-    with pytest.raises(UsageError, match="drawn|no run"):
+    with pytest.raises(UsageError, match="Expected a run|no run"):
         draw(nonsense)
 
 
@@ -372,21 +372,22 @@ def bars(axes):
 
 def test_the_title_states_equal_loads_and_every_bar_has_its_value():
     chart = charts.loads(even(3, 4))
-    assert chart.title == "3 workers, 4 tasks each"
+    assert chart.title == "3 workers received 4 tasks each"
     assert bars(chart.axes[0]) == [4] * 6
     assert words(chart).count("4 delivered") == words(chart).count("4 acknowledged") == 3
     assert chart.sentence == (
-        "The broker delivered 4 to each of worker-1, worker-2 and worker-3. "
-        "Broker and ledger agree: 12 deliveries and 12 acknowledgements."
+        "The broker delivered 4 messages each to worker-1, worker-2 and worker-3. "
+        "The broker's counts match the lab's record: 12 deliveries and 12 acknowledgements."
     )
 
 
 def test_redeliveries_and_a_worker_that_left_are_shown():
     chart = charts.loads(crashed())
-    assert chart.title == "worker-1 got 5 deliveries, worker-2 got 3"
+    assert chart.title == "worker-1 received 5 deliveries and worker-2 received 3"
     assert bars(chart.axes[0]) == [1, 2, 3, 5, 5]
     assert {"2 redelivered", "0 redelivered", "1 acknowledged", "worker-2 (gone)"} <= set(words(chart))
-    assert "; gone before the end: worker-2. Broker and ledger agree: 8 deliveries" in chart.sentence
+    assert "worker-2 disconnected before the run ended." in chart.sentence
+    assert "The broker's counts match the lab's record: 8 deliveries" in chart.sentence
 
 
 def test_automatic_acknowledgement_has_no_bars_for_acks():
@@ -394,30 +395,30 @@ def test_automatic_acknowledgement_has_no_bars_for_acks():
     assert not any(
         "acknowledged" in word for word in words(chart) if word != chart.sentence and len(word) < 20
     )
-    assert chart.title == "2 workers, 3 tasks each"
-    assert "all acknowledged automatically" in chart.sentence
+    assert chart.title == "2 workers received 3 tasks each"
+    assert "6 deliveries with auto-ack" in chart.sentence
 
 
 def test_unacknowledged_messages_are_shown_for_each_worker():
     chart = charts.loads(Loads({"a": Load("a", 6, 0, 0, 6), "b": Load("b")}))
-    assert chart.title == "a got 6 tasks, b none"
+    assert chart.title == "a received all 6 tasks, while b received none"
     assert {"6 unacknowledged", "0 unacknowledged"} <= set(words(chart))
-    assert "a holds 6 unacknowledged." in chart.sentence
+    assert "At the end, a still held 6 unacknowledged messages." in chart.sentence
 
 
 @pytest.mark.parametrize(
     ("counts", "title"),
     [
-        ({"a": 1, "b": 0}, "a got 1 task, b none"),
-        ({"a": 20, "b": 0, "c": 0, "d": 0}, "a got all 20 tasks, the others none"),
-        ({"a": 0, "b": 3, "c": 1}, "a got no task, b 3, c 1"),
-        ({"a": 1, "b": 3, "c": 0}, "a got 1 task, b 3, c none"),
-        ({"a": 1, "b": 1}, "2 workers, 1 task each"),
-        ({"a": 1}, "1 worker, 1 task"),
-        ({"a": 0, "b": 0}, "2 workers, nothing delivered"),
-        ({"a": 0}, "1 worker, nothing delivered"),
-        ({"a": 0, "b": 1, "c": 2, "d": 2}, "4 workers, 0 to 2 tasks each"),
-        ({"worker.py": 3, "worker.py-1": 2}, "worker.py got 3 tasks, worker.py-1 got 2"),
+        ({"a": 1, "b": 0}, "a received the only task, while b received none"),
+        ({"a": 20, "b": 0, "c": 0, "d": 0}, "a received all 20 tasks, while the others received none"),
+        ({"a": 0, "b": 3, "c": 1}, "b received 3 tasks, c received 1 and a received none"),
+        ({"a": 1, "b": 3, "c": 0}, "a received 1 task, b received 3 and c received none"),
+        ({"a": 1, "b": 1}, "2 workers received 1 task each"),
+        ({"a": 1}, "a received 1 task"),
+        ({"a": 0, "b": 0}, "Nothing was delivered to any worker"),
+        ({"a": 0}, "Nothing was delivered to a"),
+        ({"a": 0, "b": 1, "c": 2, "d": 2}, "4 workers received 0 to 2 tasks each"),
+        ({"worker.py": 3, "worker.py-1": 2}, "worker.py received 3 tasks and worker.py-1 received 2"),
     ],
 )
 def test_the_loads_sentence_uses_singular_and_plural(counts, title):
@@ -427,13 +428,13 @@ def test_the_loads_sentence_uses_singular_and_plural(counts, title):
 
 
 def test_a_line_below_the_bars_compares_the_ledger_with_the_broker():
-    assert "counted by the broker; the ledger agrees" in words(charts.loads(even(2, 4)))
+    assert "Broker counts match the lab's record" in words(charts.loads(even(2, 4)))
     run = even(2, 4)
     run.loads.final["worker-1"] = Load("worker-1", 3, 3, stale=True)
     differs = charts.loads(run)
-    assert "counted by the broker; the ledger differs" in words(differs)
-    assert "1 fewer delivery for worker-1 (its channel was closed" in differs.sentence
-    assert "messages, as the broker counted" in words(charts.loads(Loads({"a": Load("a", 1, 1)})))
+    assert "Broker counts differ from the lab's record" in words(differs)
+    assert "1 fewer delivery for worker-1 (its channel closed" in differs.sentence
+    assert "Messages, as counted by the broker" in words(charts.loads(Loads({"a": Load("a", 1, 1)})))
 
 
 def test_a_chart_has_the_methods_of_a_matplotlib_figure():
@@ -461,8 +462,10 @@ def test_side_by_side_loads_have_one_scale():
     chart = charts.loads([even(2, 4, "few"), even(2, 8, "more")])
     few, more = (max(patch.get_window_extent().width for patch in axes.patches) for axes in chart.axes)
     assert more == pytest.approx(2 * few, rel=0.02)
-    assert chart.title == "few: 2 workers, 4 tasks each; more: 2 workers, 8 tasks each"
-    assert charts.loads([even(2, 4, "a"), even(2, 4, "b")]).title == "a and b: 2 workers, 4 tasks each"
+    assert chart.title == "few: 2 workers received 4 tasks each; more: 2 workers received 8 tasks each"
+    assert (
+        charts.loads([even(2, 4, "a"), even(2, 4, "b")]).title == "a and b: 2 workers received 4 tasks each"
+    )
 
 
 def test_workers_are_in_the_order_in_which_they_were_created():
@@ -511,7 +514,12 @@ def test_an_idle_worker_is_in_the_title():
         == "2 workers processed 4 tasks in 4.0 s; b was idle 90% of the time"
     )
     title = charts.timeline(builder.joins("c", "d").does("b", 5, 0.5, 4.0).build()).title
-    assert title.endswith("; c and d got none"), "both of them"
+    assert title == "2 of 4 workers processed 5 tasks in 4.0 s; c and d received no tasks"
+
+
+def test_the_title_does_not_credit_several_workers_with_a_single_task():
+    builder = RunBuilder().joins("Ada", "Ben").published(1).does("Ada", 1, 0.1, 1.1)
+    assert charts.timeline(builder.build()).title == "Ada processed 1 task in 1.0 s; Ben received no tasks"
 
 
 def test_a_chart_with_a_question_as_its_title_does_not_show_the_answer():
@@ -527,14 +535,14 @@ def test_a_crash_with_manual_acks_shows_what_was_redelivered():
     assert spans(chart, colours.ORANGE) == [(3.1, 4.1), (4.1, 5.1)]
     assert spans(chart, colours.VERMILLION) == [(0.6, 1.0)]
     assert {"done", "redelivered", "interrupted", "crash"} <= set(words(chart))
-    assert "worker-2 crashed at 1.0 s. Redelivered: tasks 4 and 6. No task was lost." in chart.sentence
+    assert "worker-2 crashed at 1.0 s. Tasks 4 and 6 were redelivered. No task was lost." in chart.sentence
 
 
 def test_a_crash_with_automatic_acks_names_the_lost_tasks():
     chart = charts.timeline(crashed("automatic"))
     assert chart.title == "worker-2 crashed, and 2 of 6 tasks were lost"
     assert "lost: 4, 6" in words(chart)
-    assert "Lost: tasks 4 and 6." in chart.sentence
+    assert "Tasks 4 and 6 were lost." in chart.sentence
 
 
 def test_a_downtime_is_shaded_with_its_length():
@@ -552,7 +560,7 @@ def test_a_restart_without_workers_is_drawn_with_what_it_lost():
     )
     chart = charts.timeline(builder.build())
     assert chart.title == "The broker was down for 3.0 s, and the only task was lost"
-    assert "broker down for 3.0 s" in words(chart) and "Lost: task 1." in chart.sentence
+    assert "broker down for 3.0 s" in words(chart) and "Task 1 was lost." in chart.sentence
 
 
 def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
@@ -629,6 +637,20 @@ def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
 # Backlog.
 
 
+@pytest.mark.parametrize(
+    ("peaks", "title"),
+    [
+        ((5, 1), "Up to 5 messages waited in the queue with “a”, but at most 1 with “b”"),
+        ((0, 1), "Up to 1 message waited in the queue with “b”, but none with “a”"),
+        ((2, 2), "Up to 2 messages waited in the queue in both runs"),
+        ((0, 0), "No messages were waiting in the queue in any sample"),
+    ],
+)
+def test_the_title_of_several_backlogs_compares_their_peaks(peaks, title):
+    runs = [ready((0.1, 0, 0), (1, peak, 1)).build() for peak in peaks]
+    assert charts.backlog(dict(zip("ab", runs, strict=True))).title == title
+
+
 def test_the_curve_has_the_values_of_the_samples():
     run = ready((-0.5, 0, 0), (0.05, 0, 0), (0.6, 5, 3), (1.1, 2, 4), (2.1, 0, 0)).build()
     chart = charts.backlog(run)
@@ -640,7 +662,8 @@ def test_the_curve_has_the_values_of_the_samples():
     assert ready_line == [(0, 0), (0.5, 5), (1, 2), (2, 0)]
     assert held_line == [(0, 0), (0.5, 3), (1, 4), (2, 0)]
     assert chart.sentence == (
-        "Ready: peaked at 5 after 0.5 s and ended at 0. Unacknowledged: peaked at 4 after 1.0 s and ended at 0."
+        "The ready count peaked at 5 after 0.5 s and ended at 0."
+        " The unacknowledged count peaked at 4 after 1.0 s and ended at 0."
     )
 
 
@@ -669,7 +692,7 @@ def test_the_backlog_has_a_gap_while_the_broker_is_down():
         (charts.backlog, ready((0.1, 1, 1)), "The run ended before the queue was sampled a second time."),
         (charts.backlog, ready((0.1, 0, 0), (1, 0, 0)), "No messages were ready or unacknowledged"),
         (charts.comparison, RunBuilder(), "No task was finished in any of these runs."),
-        (charts.loads, RunBuilder().joins("w").counted(problem="Nothing answers."), "for any worker: Nothing answers."),
+        (charts.loads, RunBuilder().joins("w").counted(problem="Nothing answers."), "for any worker. Nothing answers."),
     ],
 )  # fmt: skip
 def test_an_empty_chart_has_the_reason(draw, run, text):

@@ -84,7 +84,7 @@ def test_tasks_are_shown_as_acknowledged_held_or_handed_over(tap, client, new_qu
     chart = charts.timeline(ledger)
     written = {text.get_text() for text in chart.legends[0].get_texts()}
     assert {"acknowledged", "held", "delivered with auto-ack"} <= written
-    assert "greedy held up to 5 tasks at a time. The lab can't see" in chart.sentence
+    assert "greedy held up to 5 tasks at a time. The lab can't tell" in chart.sentence
     assert "automatic received 5 tasks with automatic acks" in chart.sentence
     for word in ("lost", "crash", "busy", "processed"):
         assert word not in f"{chart.title} {chart.sentence}"
@@ -129,7 +129,9 @@ def test_the_timeline_distinguishes_a_killed_program_from_a_swallowed_acknowledg
     sentence = timeline_text.sentence(history_of_run)
     assert f"{name} disconnected unexpectedly at" in sentence
     assert "(cut at the tap)" in sentence
-    assert "Redelivered: task #1; the lab can't see whether the work had already been done." in sentence
+    assert (
+        "Task #1 was redelivered, and the lab can't tell whether the work had already been done." in sentence
+    )
     assert "crash" not in sentence
     assert (
         timeline_text.title(history_of_run)

@@ -185,7 +185,7 @@ def test_the_timeline_marks_a_fault_in_every_band():
 def test_the_load_chart_compares_what_the_management_api_reported():
     chart = charts.loads(simulated_runs.uneven())
     assert chart.title == (
-        "RabbitMQ reported up to 4 tasks at one worker with “round-robin”, but at most 1 with “prefetch 1”"
+        "RabbitMQ reported up to 4 tasks per worker with “round-robin”, but at most 1 with “prefetch 1”"
     )
     assert "too short" not in chart.sentence
 
@@ -201,7 +201,7 @@ def test_the_load_chart_says_so_if_runs_were_too_short_for_the_api():
 def test_without_the_api_the_totals_come_from_the_workers_and_the_chart_says_so():
     result = simulated("alone", workload(1, 1, 1), 2, assign=lambda index, task: 0)
     chart = charts.loads(Comparison((replace(result, run=replace(result.run, loads=Loads())),)))
-    assert chart.title == "With “alone”, one worker got all 3 tasks"
+    assert chart.title == "With “alone”, one worker received all 3 tasks"
     assert "wasn't sampled" in all_text(chart)
     assert "Source: the workers' own records" in all_text(chart)
 

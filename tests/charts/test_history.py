@@ -41,55 +41,55 @@ SAID = {
     "done elsewhere": (
         ledger_after(Kind.DONE_ELSEWHERE, Kind.DONE_ELSEWHERE),
         "1 worker processed 1 task in 1.0 s; other consumers acknowledged 2 tasks",
-        "Acknowledged by other consumers: tasks 2 and 3.",
+        "Tasks 2 and 3 were acknowledged by other consumers.",
     ),
     "a crash, and a task with an unknown fate": (
         ledger_after(Kind.HANDED_OVER, crash=True),
         "Ada crashed; the outcome of 1 task is unknown",
-        "Ada crashed at 1.1 s. Delivered, with an unknown outcome: task 2.",
+        "Ada crashed at 1.1 s. Task 2 was delivered, but the outcome is unknown.",
     ),
     "a crash, and nothing lost": (
         ledger_after(Kind.DONE_ELSEWHERE, crash=True),
         "Ada crashed; other consumers acknowledged 1 task",
-        "No task was lost. Acknowledged by other consumers: task 2.",
+        "No task was lost. Task 2 was acknowledged by other consumers.",
     ),
     "a killed client": (
         tapped_runs.killed(),
         "worker.py 2 disconnected unexpectedly; 1 task was redelivered",
-        "In 6.0 s, worker.py acknowledged 3 tasks and was holding work 100% of the time; worker.py 2 acknowledged "
-        "1 task and was holding work 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
-        "Redelivered: task #4; the lab can't see whether the work had already been done. "
-        "No task is known to be lost.",
+        "In 6.0 s, worker.py acknowledged 3 tasks and was holding tasks 100% of the time; worker.py 2 acknowledged "
+        "1 task and was holding tasks 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
+        "Task #4 was redelivered, and the lab can't tell whether the work had already been done. "
+        "No task is known to have been lost.",
     ),
     "a loop is one task": (
         tapped_runs.ledger(
             (0, "a", "on", "foreign"), (0, None, "publish", 1), (0.5, "a", "to", 1), (0.6, "a", "requeue", 1),
             *((n, "a", *event) for n in range(1, 51) for event in (("again", 1), ("requeue", 1))), (60, "a", "cut"),
         ),
-        "a lost the connection; 1 task was redelivered 50 times",
-        "a lost the connection at 60.0 s (for an unknown reason).",
+        "a lost its connection; 1 task was redelivered 50 times",
+        "a lost its connection at 60.0 s (reason unknown).",
     ),
     "automatic acknowledgements prove nothing": (
         tapped_runs.handed_over(),
         "auto.py disconnected unexpectedly; 1 task was redelivered; the outcome of 14 tasks is unknown",
-        "auto.py received 14 tasks with automatic acks",
+        "auto.py received 14 tasks with auto-ack",
     ),
     "a swallowed acknowledgement": (
         tapped_runs.swallowed(),
-        "a.py lost the connection; 1 task was redelivered and may have been processed twice",
-        "Redelivered: task #2; the lab can't see whether the work had already been done.",
+        "a.py lost its connection; 1 task was redelivered and may have been processed twice",
+        "Task #2 was redelivered, and the lab can't tell whether the work had already been done.",
     ),
     "a rejected task": (
         tapped_runs.ledger(
             (0, "a", "on", "foreign 1"), (0, "a", "to", 1), (1, "a", "reject", 1), (2, "a", "crash"), published=1
         ),
         "The only task was lost, and a disconnected unexpectedly",
-        "Lost: task #1. 1 delivery was rejected.",
+        "Task #1 was lost. 1 delivery was rejected.",
     ),
     "nothing is acknowledged": (
         tapped_runs.forgetful(),
-        "1 worker acknowledged no tasks in",
-        "003.py acknowledged no tasks and was holding work 100% of the time.",
+        "No task was acknowledged in",
+        "003.py acknowledged no tasks and was holding tasks 100% of the time.",
     ),
     "what a crashed client had": (
         tasks_of_two((1, "one", "crash"), (2, "two", "to", 7)),
@@ -103,13 +103,13 @@ SAID = {
             (3, "b", "ack", 2), published=3,
         ),
         "a stopped, and 1 task was redelivered",
-        "a stopped at 1.1 s. Redelivered: task #2",
+        "a stopped at 1.1 s. Task #2 was redelivered",
     ),
     "the lab's clean-up": (tapped_runs.cleared_away(), "1 worker acknowledged 1 task in 2.0 s", "of the time."),
     "workers of both kinds": (
         tapped_runs.two_at_once(),
         "2 workers processed or acknowledged 4 tasks in 3.0 s",
-        "Ada processed 1 task and was busy 100% of the time; node acknowledged 3 tasks and was holding work",
+        "Ada processed 1 task and was busy 100% of the time; node acknowledged 3 tasks and was holding tasks",
     ),
     "a redelivery loop": (
         tapped_runs.ledger(
@@ -162,12 +162,12 @@ def test_times_of_tasks_that_wait_in_a_client_are_on_the_charts_time_axis():
 
 
 def test_the_sentence_has_the_parallelism_that_the_acknowledgements_prove():
-    held = "celery held up to 5 tasks at a time and worked on at least 2 in parallel. The lab can't see"
+    held = "celery held up to 5 tasks at a time and worked on at least 2 in parallel. The lab can't tell"
     assert held in texts_of(tapped_runs.several())[1]
     in_turn = tapped_runs.ledger(
         (0, "a", "on", "foreign"), (0, "a", "to", 1), (0, "a", "to", 2), (1, "a", "ack", 1)
     )
-    assert "a held up to 2 tasks at a time. The lab can't see" in texts_of(in_turn)[1]
+    assert "a held up to 2 tasks at a time. The lab can't tell" in texts_of(in_turn)[1]
 
 
 def test_a_disconnected_worker_that_holds_tasks_is_shown_as_unknown_and_not_as_idle():
@@ -191,7 +191,7 @@ def test_a_worker_that_holds_nothing_during_an_outage_is_not_shown_as_unknown():
         published=1,
     )
     chart = timeline(ledger)
-    assert chart.title == "The broker was down for 3.0 s, but no task is known to be lost"
+    assert chart.title == "The broker was down for 3.0 s, but no task is known to have been lost"
     assert "unknown" not in words(chart)
 
 
@@ -222,7 +222,7 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
     chart = comparison({"a": tapped_runs.killed(), "b": tapped_runs.swallowed()})
     assert "Holding tasks: 50% to 100% with “a”" in chart.sentence
-    assert "a task counts as finished when it is acknowledged" in chart.sentence
+    assert "a task counts as finished once it is acknowledged" in chart.sentence
     written = words(chart)
     assert "Holding tasks" in written and "Workers busy" not in written
     assert "done" not in f"{chart.title} {chart.sentence}"
@@ -230,7 +230,7 @@ def test_a_comparison_of_clients_outside_the_lab_never_says_done():
 
 @pytest.mark.parametrize(
     ("run", "words"),
-    [(tapped_runs.killed, "disconnected unexpectedly"), (tapped_runs.swallowed, "lost the connection")],
+    [(tapped_runs.killed, "disconnected unexpectedly"), (tapped_runs.swallowed, "lost its connection")],
 )
 def test_a_backlog_does_not_say_that_a_client_outside_the_lab_crashed(run, words):
     samples = [Sample(0.0 + at, (), 1, 0) for at in range(8)]
@@ -268,9 +268,7 @@ def test_the_timeline_has_the_reason_of_every_closure_also_for_publishers():
     written = set(words(chart))
     assert {"a.py", "sender", "403 ACCESS_REFUSED"} <= written
     assert any(text.startswith("406 PRECONDITION_FAILED") for text in written)
-    assert (
-        "At 1.0 s the broker closed the channel of a.py: 406 PRECONDITION_FAILED - unknown" in chart.sentence
-    )
+    assert "At 1.0 s, the broker closed a.py's channel: 406 PRECONDITION_FAILED - unknown" in chart.sentence
 
 
 def test_a_worker_that_acknowledges_at_once_is_marked_on_the_timeline():
@@ -293,7 +291,7 @@ def test_a_task_that_two_workers_did_is_counted_once_and_called_done_twice():
     events += [(2.0, Kind.DISCONNECTED, None, "Ada", None), (4.0, Kind.ACKNOWLEDGED, "t-1", "Ben", None)]
     events.sort(key=lambda event: event[0])
     chart = timeline(Ledger.from_events(events))
-    assert chart.title == "Ada lost the connection; 1 task was redelivered and processed twice"
+    assert chart.title == "Ada lost its connection; 1 task was redelivered and processed twice"
     assert chart.sentence.endswith("1 task was processed twice.")
 
 

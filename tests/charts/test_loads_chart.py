@@ -48,7 +48,7 @@ def test_each_lane_is_as_high_as_the_number_that_the_api_reported():
 
 
 def test_ready_comes_from_the_management_api_and_not_from_amqp():
-    assert "Ready in the queue: up to 13 " in charts.loads(prefetch_one()).sentence
+    assert "The queue peaked at 13 ready messages" in charts.loads(prefetch_one()).sentence
 
 
 def test_the_totals_are_beside_the_curves():
@@ -60,14 +60,16 @@ def test_the_totals_are_beside_the_curves():
 @pytest.mark.parametrize(
     ("run", "title"),
     [
-        (no_limit, "Equal counts, but Ada held 7 tasks while Ben had none"),
+        (no_limit, "The totals were equal, but Ada held 7 tasks while Ben held none"),
         (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept nothing to redeliver"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),
-        (lambda: [no_limit(), prefetch_one()], "Peak load per worker: 8 (no limit) vs. 1 (prefetch 1)"),
+        (lambda: [no_limit(), prefetch_one()], "“prefetch 1” cut the peak load per worker from 8 to 1"),
+        (lambda: [prefetch_one(), no_limit()], "“no limit” raised the peak load per worker from 1 to 8"),
+        (lambda: [no_limit(), no_limit()], "No worker held more than 8 tasks at a time in either run"),
         (lambda: sampled(Ada=[3] * 6, Ben=[2] * 6), "No worker held more than 3 tasks at a time"),
         (lambda: sampled(Ada=[1] * 6), "Ada held up to 1 task at a time"),
-        (lambda: sampled(Ada=[0] * 6), "No worker was holding a task whenever RabbitMQ reported"),
+        (lambda: sampled(Ada=[0] * 6), "RabbitMQ never reported a worker holding a task"),
     ],
 )
 def test_the_title_states_what_the_numbers_show(run, title):
@@ -131,7 +133,10 @@ def test_totals_that_were_never_reported_are_not_shown_as_zero():
 
 def test_a_worker_that_never_reported_got_nothing_if_the_others_got_everything():
     final = {"Ada": Load("Ada", 20, 20), "Ben": Load("Ben", late=True)}
-    assert charts.loads(Loads(final, total=Load("", 20, 20))).title == "Ada got 20 tasks, Ben none"
+    assert (
+        charts.loads(Loads(final, total=Load("", 20, 20))).title
+        == "Ada received all 20 tasks, while Ben received none"
+    )
 
 
 def test_several_runs_share_their_axes():
@@ -143,7 +148,7 @@ def test_several_runs_share_their_axes():
 
 
 def test_a_short_run_is_compared_only_if_the_api_reported_some_load():
-    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.endswith(" vs. 1 (short)")
+    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.startswith("“short” cut the peak")
     assert "short" not in charts.loads([no_limit(), sampled("short", Ada=[0, 0])]).title
 
 
@@ -158,14 +163,14 @@ def test_each_of_several_runs_says_where_its_backlog_waited():
 def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
     twenty = charts.loads(crowd(20))
     assert len(drawn_at(twenty.axes[0], 3.5)) == 21 and "peak" in words(twenty)
-    assert "up to 20 workers" in " ".join(words(charts.loads(crowd(21))))
+    assert "more than 20 workers" in " ".join(words(charts.loads(crowd(21))))
 
 
 @pytest.mark.parametrize(
     ("run", "caveat"),
     [
-        (lambda: sampled(Ada=[0] * 5 + [4] * 5, age=DEFAULT_AGE), "they refresh about every 5 s"),
-        (lambda: sampled(Ada=[SILENT] * 20), "statistics were too slow for this run"),
+        (lambda: sampled(Ada=[0] * 5 + [4] * 5, age=DEFAULT_AGE), "refreshes its statistics only about every 5 s"),
+        (lambda: sampled(Ada=[SILENT] * 20), "statistics were too slow: it had no data"),
         (lambda: sampled(Ada=[0, 0]), "too short to show load over time"),
         (lambda: [no_limit(), sampled("quick", Ada=[0, 0])], "quick: This run was too short"),
     ],
@@ -192,4 +197,4 @@ def test_a_saved_run_gives_the_same_picture(tmp_path):
 def test_a_run_saved_by_an_earlier_release_is_drawn_and_names_its_other_source():
     chart = charts.loads(Run.load(Path(__file__).parents[1] / "released" / "run-format-3-tap.jsonl"))
     assert chart.title == "Ben disconnected, and 1 task was redelivered to Ada"
-    assert "Ready was read over AMQP." in " ".join(" ".join(words(chart)).split())
+    assert "The ready count was read over AMQP." in " ".join(" ".join(words(chart)).split())

@@ -15,7 +15,8 @@ def test_the_sentence_has_the_range_of_each_amount():
         {"auto": [9000, 10_000, 12_000], "one by one": [900, 1000, 1100]}, "messages a second"
     )
     assert chart.sentence == (
-        "In messages a second: auto: 10,000 (from 9,000 to 12,000); one by one: 1,000 (from 900 to 1,100). "
+        "Measured in messages a second, the result was 10,000 (range: 9,000 to 12,000) for “auto” "
+        "and 1,000 (range: 900 to 1,100) for “one by one”. "
         "Each value is the median of 3 measurements."
     )
     assert chart.title == "“auto” was 10 times as fast as “one by one”"
@@ -24,7 +25,7 @@ def test_the_sentence_has_the_range_of_each_amount():
 
 def test_a_single_number_has_no_range():
     chart = charts.amounts({"auto": 30.25, "limited": 0.5}, "MB", title="Memory")
-    assert chart.sentence == "In MB: auto: 30.2; limited: 0.5."
+    assert chart.sentence == "Measured in MB, the result was 30.2 for “auto” and 0.5 for “limited”."
     assert chart.title == "Memory"
 
 
@@ -32,16 +33,16 @@ def test_a_single_number_has_no_range():
     ("measured", "title"),
     [
         ({"classic": [90, 91], "quorum": [89, 92]}, "“classic” and “quorum” are about the same"),
-        ({"a": 100, "b": 101, "c": 99}, "All 3 are about the same"),
+        ({"a": 100, "b": 101, "c": 99}, "All 3 results are about the same"),
         (
             {"classic": 90, "quorum": 100},
             "“quorum” had 1.1 times as many tasks as “classic”",
         ),  # never 0.9 times
         ({"a": 9.96, "b": 1}, "“a” had 10 times as many tasks as “b”"),
         ({"a": [2, 5, 6], "b": [1, 1, 3]}, "No clear difference: the measurements for “b” and “a” overlap"),
-        ({"a": 3, "b": 0}, "“a” measured 3 tasks, and “b” measured zero"),
+        ({"a": 3, "b": 0}, "The result was 3 tasks for “a” and zero for “b”"),
         ({"a": 0, "b": [0, 0]}, "“a” and “b” are about the same"),
-        ({"a": [1, 2, 3]}, "a: 2 tasks"),
+        ({"a": [1, 2, 3]}, "The result for “a” was 2 tasks"),
     ],
 )
 def test_the_title_has_the_ratio_and_never_one_below_1(measured, title):
@@ -68,15 +69,15 @@ def test_the_number_stands_at_the_end_of_its_bar_and_the_dots_below_it():
 # Detection.
 
 
-QUICK = Detection("a wrong name", "Unroutable", true=10.0, visible=10.4, raised=10.4)
-SLOW = Detection("a forgotten acknowledgement", "NothingAcknowledged", true=0.0, visible=2.5, raised=6.0)
+QUICK = Detection("a wrong name", "Unroutable", started=10.0, visible=10.4, raised=10.4)
+SLOW = Detection("a forgotten acknowledgement", "NothingAcknowledged", started=0.0, visible=2.5, raised=6.0)
 
 
 def test_the_sentence_has_the_times_of_each_failure():
     chart = charts.detection([QUICK, SLOW])
-    assert chart.title == "The slowest alert took 6.0 s to fire: a forgotten acknowledgement"
+    assert chart.title == "The slowest alert, for a forgotten acknowledgement, took 6.0 s to fire"
     assert (
-        "A wrong name: it showed up in the metrics after 0.4 s, and Unroutable fired after 0.4 s."
+        "With a wrong name, the metrics showed the problem after 0.4 s, and Unroutable fired after 0.4 s."
         in chart.sentence
     )
     assert "after 2.5 s, and NothingAcknowledged fired after 6.0 s." in chart.sentence

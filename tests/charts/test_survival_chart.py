@@ -23,7 +23,9 @@ def test_the_title_and_the_sentence_have_the_results():
     chart = charts.survival(matrix())
     assert chart.title == "After a graceful restart, 300 of 600 messages survived"
     assert "Non-durable classic: the queue was gone" in chart.sentence
-    assert "Durable classic: kept 0 of 100 transient and 100 of 100 persistent." in chart.sentence
+    assert (
+        "Durable classic: 0 of 100 transient and 100 of 100 persistent messages survived." in chart.sentence
+    )
     assert words(chart).count("100 of 100") == 3
     assert words(chart).count("0 of 100") == 1
     assert words(chart).count("queue lost") == 2
@@ -37,7 +39,7 @@ def test_a_refused_queue_is_shown_as_refused_and_not_counted():
         chart.title
         == "After a graceful restart, only transient messages in the durable classic queue were lost"
     )
-    assert "Non-durable classic: refused by this RabbitMQ." in chart.sentence
+    assert "Non-durable classic: this broker doesn't allow it." in chart.sentence
     assert words(chart).count("refused") == 2
     assert "queue lost, with all its messages" not in words(chart)
 
@@ -90,8 +92,8 @@ def test_a_prediction_is_shown_beside_the_outcome():
     said = dict.fromkeys(matrix(), "kept") | {("durable classic", "transient"): "messages lost"}
     chart = charts.survival(matrix(), predicted=said)
     assert words(chart).count("✔ as you predicted") == 4
-    assert words(chart).count("✘ you: kept") == 2
-    assert chart.sentence.endswith("4 of 6 predictions came true.")
+    assert words(chart).count("✘ you said: kept") == 2
+    assert chart.sentence.endswith("You got 4 of 6 predictions right.")
     assert charts.survival(matrix(), predicted=None).sentence == charts.survival(matrix()).sentence
 
 

@@ -31,7 +31,7 @@ def test_a_sweep_without_a_difference_says_so_and_one_with_different_prefetches_
     one = comparison[0]
     same = Comparison((one, replace(one, settings={**one.settings, "prefetch": 7})))
     chart = charts.sweep(same, same)
-    assert chart.title == "The prefetch made no difference"
+    assert chart.title == "The prefetch count made no difference"
     assert [sum("best" in one.get_text() for one in panel.texts) for panel in chart.axes] == [1, 1]
     with pytest.raises(UsageError):
         charts.sweep(comparison, Comparison(comparison.results[:1]))

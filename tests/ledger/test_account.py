@@ -318,7 +318,9 @@ def test_a_handed_over_task_is_neither_lost_nor_done_whatever_happens_to_the_cli
     assert expected_loads(ledger)["Ada"].automatic == 1
     table = tables.who_had_what(ledger)
     assert [cell.result for cell in table.rows["Ada"]] == ["handed over"]
-    assert table.text == "1 task: 0 known to be done, 1 handed over. Handed over: 1."
+    assert (
+        table.text == "1 task: 0 known to be done, 1 handed over (outcome unknown). Task 1 was handed over."
+    )
     assert seen_live(ledger) == counted(ledger)
 
 
@@ -335,5 +337,5 @@ def test_long_task_ids_have_short_labels():
 def test_outcome_needs_a_known_id():
     with pytest.raises(KeyError):
         Ledger().outcome("nobody-1")
-    with pytest.raises(ValueError, match="The task's id is {}"):
+    with pytest.raises(ValueError, match="The task ID can't be {}"):
         Ledger().outcome({})

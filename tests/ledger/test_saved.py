@@ -37,7 +37,7 @@ def test_a_saved_ledger_is_the_same_when_it_is_loaded(tmp_path):
     [
         (lambda lines: [], "not a saved run"),
         (lambda lines: lines[1:], "not a saved run"),
-        (lambda lines: lines[:-2], "too early"),
+        (lambda lines: lines[:-2], "is incomplete"),
         (lambda lines: [*lines[:-1], lines[-1][:5]], "damaged at line"),
         (lambda lines: [*lines[:2], '[1.0, "EXPLODED", null, "w", null]'], "damaged at line 3"),
         (lambda lines: [*lines[:2], '[1.0, "FINISHED", "nobody-9", "w", null]'], "damaged at line 3"),

@@ -65,7 +65,7 @@ def test_the_current_task_of_a_worker_with_prefetch_one_is_shown():
 def test_tasks_with_automatic_acknowledgement_are_only_said_to_be_handed_over():
     scene = scene_of(tapped_runs.handed_over(), now=9, final=True)
     assert {look.split()[0] for look in looks(scene).values()} == {"handed"}
-    assert scene["caption"] == "All 14 tasks were handed over."
+    assert scene["caption"] == "All 14 tasks were handed over, so the outcome is unknown."
 
 
 @pytest.mark.parametrize("run", tapped_runs.ALL)
@@ -149,7 +149,7 @@ def test_a_task_that_was_done_twice_is_shown_with_both_workers():
     scene = scene_of(ledger_of(tasks.equal(1), *events), final=True)
     assert ["twice" in worker["tray"][0].look for worker in scene["workers"]] == [True, True]
     assert re.fullmatch(
-        r"After Ada crashed, the task was done in .*s; task 1 was done twice\.", scene["caption"]
+        r"After Ada crashed, the only task was done in .*s; task 1 was done twice\.", scene["caption"]
     )
 
 

@@ -95,15 +95,18 @@ def test_the_broker_counts_equal_loads_for_equal_workers(system):
     assert loads.settled
     comparison = loads.reconcile(system.ledger)
     assert comparison.agrees and comparison.rows == ()
-    assert comparison.sentence == "Broker and ledger agree: 30 deliveries and 30 acknowledgements."
+    assert (
+        comparison.sentence
+        == "The broker's counts match the lab's record: 30 deliveries and 30 acknowledgements."
+    )
 
 
 @pytest.mark.parametrize(
     ("ack", "load", "answered"),
     [
-        ("manual", Load("a", 5, 5), "5 acknowledgements"),
-        ("automatic", Load("a", 5, automatic=5), "all acknowledged automatically"),
-        ("forgotten", Load("a", 5, unacknowledged=5), "0 acknowledgements"),
+        ("manual", Load("a", 5, 5), "and 5 acknowledgements"),
+        ("automatic", Load("a", 5, automatic=5), "with auto-ack"),
+        ("forgotten", Load("a", 5, unacknowledged=5), "and 0 acknowledgements"),
     ],
 )
 def test_final_returns_the_counts_as_soon_as_they_are_as_the_ledger_has_them(system, ack, load, answered):
@@ -116,7 +119,10 @@ def test_final_returns_the_counts_as_soon_as_they_are_as_the_ledger_has_them(sys
     loads = sampler.final(timeout=PATIENCE)
     assert loads.settled
     assert loads.final["a"] == load and loads.samples[-1].unacknowledged == load.unacknowledged
-    assert loads.reconcile(system.ledger).sentence == f"Broker and ledger agree: 5 deliveries and {answered}."
+    assert (
+        loads.reconcile(system.ledger).sentence
+        == f"The broker's counts match the lab's record: 5 deliveries {answered}."
+    )
 
 
 def test_a_worker_without_deliveries_is_shown_with_zeros(system):
@@ -209,7 +215,7 @@ def test_a_worker_in_a_terminal_is_listed_under_the_name_of_its_connection(syste
     assert loads.final["terminal"].acknowledged > 0
     comparison = loads.reconcile(system.ledger)
     assert comparison.agrees
-    assert f"workers of other programs: terminal {loads.final['terminal'].delivered}." in comparison.sentence
+    assert f"also delivered {loads.final['terminal'].delivered} messages to terminal," in comparison.sentence
 
 
 def test_workers_on_other_queues_are_not_counted(system, new_queue):
@@ -238,7 +244,7 @@ def test_a_sampler_reports_that_the_management_api_does_not_answer():
         sampler.start()
         loads = sampler.final()
         sampler.stop()
-    assert loads.final == {} and "management plugin is off" in loads.problem
+    assert loads.final == {} and "management plugin is disabled" in loads.problem
     comparison = loads.reconcile(Ledger())
     assert not comparison.agrees and loads.problem in comparison.sentence
 
@@ -359,7 +365,7 @@ def test_an_api_that_stops_answering_during_a_run_is_reported():
     broker.channels = fail
     loads = sampler.final(timeout=0)
     assert loads.final["a"].delivered == 5 and loads.problem == "It timed out."
-    assert "stopped answering before the run ended" in charts.loads(loads).sentence
+    assert "stopped responding before the run ended" in charts.loads(loads).sentence
 
 
 def test_counts_from_before_the_run_are_subtracted():
@@ -384,7 +390,7 @@ def test_every_worker_has_a_load_even_if_its_counts_are_late():
     assert not loads.settled
     comparison = loads.reconcile(ledger)
     assert not comparison.agrees
-    assert "3 fewer deliveries for Ada (the broker never showed it)" in comparison.sentence
+    assert "3 fewer deliveries for Ada (the broker never reported this worker)" in comparison.sentence
     assert "Cleo" not in comparison.sentence, "nothing was sent to it"
     assert Loads.from_dict(json.loads(json.dumps(loads.to_dict()))) == loads
 
@@ -466,34 +472,36 @@ def test_expected_loads_follow_from_the_ledger():
         (
             Load("a", 2, 2),
             False,
-            "1 fewer delivery for a (the broker's statistics lag behind); "
-            "1 fewer acknowledgement for a (the broker's statistics lag behind)",
+            "1 fewer delivery and 1 fewer acknowledgement for a (the broker's statistics are lagging)",
         ),
         (
             Load("a", 1, 1, stale=True),
             True,
-            "2 fewer deliveries for a (its channel was closed before the broker's last count); "
-            "2 fewer acknowledgements for a (its channel was closed before the broker's last count)",
+            "2 fewer deliveries and 2 fewer acknowledgements for a (its channel closed before the broker's last update)",
         ),
         (
             Load("a", 3, 0, automatic=3),
             True,
-            "3 fewer acknowledgements for a (deliveries with automatic acknowledgement count no acks)",
+            "3 fewer acknowledgements for a (auto-ack deliveries aren't counted as acknowledgements)",
         ),
-        (Load("a", 5, 3), True, "2 more deliveries for a (sent, but not read by the worker before it left)"),
+        (
+            Load("a", 5, 3),
+            True,
+            "2 more deliveries for a (the worker disconnected before reading everything that was sent to it)",
+        ),
     ],
     ids=["lag", "gone", "automatic", "unread"],
 )
 def test_the_sentence_states_the_size_and_the_reason_of_a_difference(load, settled, sentence):
     comparison = Loads({"a": load}, settled=settled).reconcile(recorded(*worked("a")))
     assert not comparison.agrees
-    assert comparison.sentence == f"Compared with the ledger, the broker counted {sentence}."
+    assert comparison.sentence == f"Compared with the lab's record, the broker counted {sentence}."
 
 
 def test_the_sentence_says_if_differences_cancel_out():
     ledger = recorded(*worked("a"), *worked("b"))
     loads = Loads({"a": Load("a", 1, 1, stale=True), "b": Load("b", 2, 2, stale=True)}, total=Load("", 6, 6))
-    assert loads.reconcile(ledger).sentence.endswith("Over all workers together the two agree.")
+    assert loads.reconcile(ledger).sentence.endswith("The totals across all workers do match.")
 
 
 def test_loads_are_saved_and_loaded_as_plain_json():

@@ -64,8 +64,8 @@ def test_the_chart_shows_what_an_independent_loop_sees_of_a_learners_programs(la
     assert [curve.values[series.times.index(both_running)] for curve in curves] == [4, 3, 5]
     assert [curve.values[series.times.index(ben_gone)] for curve in curves] == [9, 3, None]
     sentence = charts.loads(run).sentence
-    assert "Ada, up to 3 " in sentence and "Ben, up to 5 " in sentence
-    assert "The broker delivered 3 to Ada and 5 to Ben" in sentence
+    assert "Ada peaked at 3 " in sentence and "Ben peaked at 5 " in sentence
+    assert "The broker delivered 3 messages to Ada and 5 to Ben" in sentence
 
 
 def test_a_worker_that_stays_connected_does_not_carry_its_totals_into_the_next_run(lab):

@@ -40,7 +40,7 @@ def test_a_click_on_a_bar_opens_the_history_of_its_task_and_a_second_click_close
     assert bars.count() == 2, "both attempts lead to it"
     bars.last.click()
     (told,) = histories(page)
-    assert "Ada cannot do it" in told and "x-delivery-count: 1" in told and "Ben is done" in told
+    assert "Ada fails to process it" in told and "x-delivery-count: 1" in told and "Ben is done" in told
     picture, below = page.locator(".lk-light").bounding_box(), page.locator("details[open]").bounding_box()
     assert below["y"] >= picture["y"] + picture["height"], "it covers nothing"
     bars.first.click()
@@ -55,7 +55,7 @@ def test_with_the_keyboard_alone_every_task_can_be_opened_those_without_a_bar_to
     for _ in range(2):
         page.keyboard.press("Tab")
     page.keyboard.press("Enter")
-    assert histories(page)[1].startswith("Task #3") and histories(page)[1].endswith("Now: waiting.")
+    assert histories(page)[1].startswith("Task #3") and histories(page)[1].endswith("Status: waiting.")
 
 
 def test_an_unknown_task_number_is_refused_and_markup_in_a_name_stays_text(ledger):

@@ -27,31 +27,31 @@ def csv_rows(comparison, folder):
 
 def test_the_table_shows_what_the_comparison_is_about():
     classes = cells(simulated_runs.short_behind_long())
-    assert classes["median wait, short tasks"] == ("1.6 s", "0.53 s", "0 s")
-    assert classes["95% wait, long tasks"] == ("2.0 s", "2.2 s", "3.0 s")
-    assert classes["tasks per worker"][2] == "4/4/4/60"
-    assert "out of order" not in classes
-    assert cells(simulated_runs.flood())["median wait, other customers"] == ("1.7 s", "0 s")
-    assert cells(simulated_runs.order())["out of order"] == ("6", "0", "0")
+    assert classes["Median wait, short tasks"] == ("1.6 s", "0.53 s", "0 s")
+    assert classes["p95 wait, long tasks"] == ("2.0 s", "2.2 s", "3.0 s")
+    assert classes["Tasks per worker"][2] == "4/4/4/60"
+    assert "Out of order" not in classes
+    assert cells(simulated_runs.flood())["Median wait, other customers"] == ("1.7 s", "0 s")
+    assert cells(simulated_runs.order())["Out of order"] == ("6", "0", "0")
 
 
 def test_an_incomplete_run_has_no_total_time_wait_or_throughput():
     comparison = simulated_runs.crash()
     table = cells(comparison)
-    assert table["lost"] == ("10", "0", "0")
-    assert table["stranded"] == ("0", "0", "5")
-    assert table["total time"] == ("incomplete", "6.00 s", "incomplete")
-    assert table["median wait"] == ("–", "2.5 s", "–")
+    assert table["Lost"] == ("10", "0", "0")
+    assert table["Stranded"] == ("0", "0", "5")
+    assert table["Total time"] == ("incomplete", "6.00 s", "incomplete")
+    assert table["Median wait"] == ("–", "2.5 s", "–")
     values = {row.heading: row.values for row in comparison.rows}
-    assert values["total time"] == (None, 6.0, None)
-    assert values["throughput"] == (None, 4.0, None)
+    assert values["Total time"] == (None, 6.0, None)
+    assert values["Throughput"] == (None, 4.0, None)
 
 
 def test_the_ideal_is_left_out_if_a_run_beat_it_or_a_fault_changed_the_team():
-    assert cells(took(3.0, 1.99, 1.0, bound=2.0))["over the ideal"] == ("50%", "0%", "–")
+    assert cells(took(3.0, 1.99, 1.0, bound=2.0))["Over the ideal"] == ("50%", "0%", "–")
     joined = took(3.0, bound=2.0)
     joined[0].run.about["faults"] = [{"what": "join", "worker": None, "after": 1.0}]
-    assert "over the ideal" not in cells(joined)
+    assert "Over the ideal" not in cells(joined)
 
 
 def test_names_and_classes_stay_text():
@@ -62,7 +62,7 @@ def test_names_and_classes_stay_text():
     assert "&lt;i&gt;{} tasks" in page
     assert "<i>" not in page
     assert "\x1b" not in repr(comparison)
-    assert "<b>total time</b>: " in page.split("<details>")[1]
+    assert "<b>Total time</b>: " in page.split("<details>")[1]
 
 
 @pytest.mark.parametrize("count", [1, 2, 4, 9])

@@ -56,7 +56,7 @@ def test_a_task_lost_in_a_crash_is_marked(ledger):
         "Ada": [("1", "done"), ("3", "done")],
         "Ben": [("2", "lost"), ("4", "lost")],
     }
-    assert tables.who_had_what(ledger).text == "4 tasks: 2 done, 2 lost. Lost: 2, 4."
+    assert tables.who_had_what(ledger).text == "4 tasks: 2 done, 2 lost. Tasks 2 and 4 were lost."
 
 
 def test_a_requeued_task_that_another_worker_did_is_in_both_rows(ledger):
@@ -73,7 +73,7 @@ def test_a_requeued_task_that_another_worker_did_is_in_both_rows(ledger):
         "no worker": [("3", "open")],
     }
     text = tables.who_had_what(ledger).text
-    assert text == "4 tasks: 3 done, 1 waiting. Done more than once: 2."
+    assert text == "4 tasks: 3 done, 1 waiting. Task 2 was done more than once."
 
 
 def test_a_task_acknowledged_before_the_work_is_lost_in_a_crash_and_the_others_go_back(ledger):
@@ -133,7 +133,7 @@ def test_the_table_has_the_answers_of_foreign_workers():
         "a": [("#1", "acked"), ("#2", "rejected"), ("#3", "rejected"), ("#1", "acked twice")]
     }
     assert tables.who_had_what(said).text == (
-        "3 tasks: 1 acknowledged, 1 dead-lettered, 1 lost. Lost: #2. Acknowledged more than once: #1."
+        "3 tasks: 1 acknowledged, 1 dead-lettered, 1 lost. Task #2 was lost. Task #1 was acknowledged more than once."
     )
 
 
@@ -141,7 +141,7 @@ def test_a_run_says_acknowledged_of_work_that_is_not_seen_and_no_time_where_ther
     assert repr(Run("a", tapped_runs.killed())) == "<Run 'a': 4 of 4 tasks acknowledged; 2 workers, 6.0 s>"
     assert (
         repr(Run("a", tapped_runs.handed_over()))
-        == "<Run 'a': 0 of 14 tasks known to be done, 14 handed over; 1 worker>"
+        == "<Run 'a': 0 of 14 tasks known to be done, 14 handed over (outcome unknown); 1 worker>"
     )
 
 

@@ -34,7 +34,7 @@ def published_twice(ack):
 
 @pytest.mark.parametrize(
     ("ack", "outcome", "last"),
-    [("automatic", Outcome.DONE, "was done before"), ("manual", Outcome.WAITING, "goes back to the queue")],
+    [("automatic", Outcome.DONE, "was already done"), ("manual", Outcome.WAITING, "goes back to the queue")],
 )
 def test_a_task_that_was_published_twice_ends_in_its_history_as_it_does_in_the_tables(ack, outcome, last):
     life = published_twice(ack)
@@ -43,8 +43,8 @@ def test_a_task_that_was_published_twice_ends_in_its_history_as_it_does_in_the_t
 
 def test_a_crash_with_automatic_acks_takes_the_task_with_it():
     life = told((Kind.CONNECTED, "Ada", 0, "automatic"), (Kind.DELIVERED, "Ada", 1), (Kind.CRASHED, "Ada", 0))
-    assert life.outcome is Outcome.LOST and life.entries[-1].what.endswith("the task goes with it")
-    assert "forgotten by the broker" in life.entries[0].what
+    assert life.outcome is Outcome.LOST and life.entries[-1].what.endswith("the task is lost")
+    assert "with auto-ack, so the broker deletes it" in life.entries[0].what
 
 
 def test_the_brokers_reason_is_in_the_history_of_the_task_that_was_held():
@@ -55,8 +55,11 @@ def test_the_brokers_reason_is_in_the_history_of_the_task_that_was_held():
         (Kind.REQUEUED, "Ada", 1, why),
         (Kind.ACKNOWLEDGED, "Ada", 1),
     )
-    assert life.entries[1].what == "it goes back to the queue from Ada" and life.entries[1].note == why
-    assert life.entries[2].what.endswith("comes too late to count") and life.outcome is Outcome.WAITING
+    assert life.entries[1].what == "taken back from Ada and requeued" and life.entries[1].note == why
+    assert (
+        life.entries[2].what.endswith("acknowledges it, but too late to count")
+        and life.outcome is Outcome.WAITING
+    )
 
 
 def test_a_label_that_two_tasks_have_is_refused_and_speaking_ids_are_labels():
@@ -69,7 +72,7 @@ def test_a_label_that_two_tasks_have_is_refused_and_speaking_ids_are_labels():
     assert task_history(run, "mail-17").title == "Task mail-17"
     with pytest.raises(UsageError, match="There is no task '17'"):
         task_history(run, "17")
-    with pytest.raises(UsageError, match="2 tasks of this run are called '5'") as error:
+    with pytest.raises(UsageError, match="2 tasks in this run have the label '5'") as error:
         task_history(run, "5")
     assert "3f2a9c-5" in error.value.do
 

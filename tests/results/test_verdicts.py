@@ -218,7 +218,7 @@ def test_nobody_wins_if_every_strategy_misses_tasks():
     assert comparison.winners == []
     assert comparison.text.startswith("No strategy finished every task. “auto-ack” lost 10 of 24 tasks; ")
     assert Comparison((lossy,)).headline == "“auto-ack” lost 10 of 24 tasks"
-    assert Comparison(()).text == "Nothing was compared."
+    assert Comparison(()).text == "There were no tasks to compare."
 
 
 # Circumstances.
@@ -281,7 +281,7 @@ def test_turns_notes_and_doubts_are_mentioned_once_each():
     for sentence in (
         "They ran in turn.",
         "hashed the keys.",
-        "at 20 times the real speed",
+        "at 20× speed",
         "5 of 6 tasks took less",
     ):
         assert comparison.text.count(sentence) == 1
