@@ -1,20 +1,11 @@
-"""Draw a run for a projector: one function for each chart, which also says in a sentence what it shows.
+"""Charts of runs, comparisons and measurements, sized for a projector.
 
-``loads``       each worker's load over time and its totals, from the management API
-``timeline``    which worker worked on what, and when
-``backlog``     how many messages were ready, and how many unacknowledged
-``comparison``  strategies side by side; ``comparison_charts`` has all the charts of a comparison
-``survival``    which messages survived a restart or a crash of the broker
-``amounts``     measured numbers side by side, with their spread
-``detection``   how long it took until a failure was visible, and until its alert
-``effects``     how often each effect of each job exists
-``failover``    which node led a queue of a cluster, and how long the queue had no leader
-``limits``      after how many deliveries a message leaves its queue, by how it is given back and by version
-``plan``        how long tasks wait, for each number of workers and each prefetch
-``sweep``       a prefetch for long tasks and for tiny ones: both sides of the trade-off
+Most scripts need ``loads`` (each worker's load over time), ``timeline`` (which worker processed which task, and when),
+``backlog`` (the queue's depth over time) or ``comparison`` (strategies side by side). The other charts belong to
+individual lessons and to the planner.
 
-Each returns a ``Chart``, which shows itself in a notebook; ``savefig`` writes it to a file, and ``to_bytes``
-returns that file's contents.
+Each chart function returns a ``Chart``, whose title states the finding. A notebook displays it automatically. In a
+script, call its ``savefig`` method to write a file, or pass it to ``to_bytes``.
 """
 
 from labkit.charts.amounts_chart import amounts

@@ -20,10 +20,17 @@ _COLOURS = [(BLUE, ""), (ORANGE, "//"), (GREEN, "xx"), (PURPLE, ".."), (SKY, "\\
 
 
 def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: str = "") -> Chart:
-    """Draw a bar for each name, as long as the median of its measurements in this ``unit``.
+    """Draw a bar chart that compares a few measurements.
 
-    Several measurements are dots on the lower half of the bar, which show the spread. UsageError for nothing, or for a
-    number below 0.
+    If a name has several measurements, its bar shows the median, and dots show the individual values.
+
+    Args:
+        measured: A number or a list of numbers for each name.
+        unit: The unit, such as "seconds" or "messages per second".
+        title: The title. By default, it compares the largest value with the smallest.
+
+    Raises:
+        UsageError: If there are no measurements, or if one of them is negative or not a number.
     """
     rows = {
         str(name): [

@@ -25,10 +25,13 @@ LABEL_DISTANCE = 0.27  # inches between two labels
 
 
 def backlog(runs: Any) -> Chart:
-    """Draw how many messages were ready, and how many were delivered and not yet acknowledged.
+    """Draw the number of ready and unacknowledged messages over time. Each dot is one sample from the broker.
 
-    ``runs`` is one run, or several to be drawn below each other with the same axes. Every dot is a sample of the
-    broker's counts. UsageError for something that is no run.
+    Args:
+        runs: A run, or a list or dictionary of runs to draw one below the other on the same axes.
+
+    Raises:
+        UsageError: If ``runs`` is anything else.
     """
     given = chart_inputs(runs)
     courses = [_Course(run) for run in given]

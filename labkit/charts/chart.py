@@ -150,10 +150,22 @@ class Panel(Axes):
 
 
 class Chart(Figure):
-    """A figure with a title that says what is seen, and a ``sentence`` that says everything in words.
+    """A matplotlib figure with a title that states the finding and a full description in words.
 
-    A notebook shows it in the colours of a light or a dark page; the sentence is the alternative text, and unfolds
-    below the picture. ``print`` shows both texts. ``savefig`` writes the picture to a file, always the light one.
+    In a notebook, the chart follows the light or dark theme. The description serves as the image's alt text, and can
+    be expanded below the chart. ``print(chart)`` shows the title and the description, and ``savefig`` always saves the
+    light version.
+
+    Args:
+        title: The title.
+        sentence: The description.
+        body: For a chart that is laid out manually, the height below the title, in inches.
+        compact: If True, the chart is smaller and its title isn't drawn.
+        compact_size: The width and the maximum height of a compact chart, in inches.
+
+    Attributes:
+        title: The title. Use ``titled`` to change it.
+        sentence: The description, which includes the chart's numbers.
     """
 
     def __init__(
@@ -164,7 +176,6 @@ class Chart(Figure):
         compact: bool = False,
         compact_size: tuple[float, float] = (COMPACT_WIDTH, COMPACT_MAX_HEIGHT),
     ) -> None:
-        """A ``compact`` chart doesn't draw its title, and has the width and maximum height of ``compact_size``."""
         self.compact = compact
         width, self._max_height = compact_size if compact else (WIDTH, MAX_HEIGHT)
         self._footer_height = 0.0  # inches
@@ -181,7 +192,7 @@ class Chart(Figure):
         return {**super().__getstate__(), "playable_runs": ()}  # type: ignore[dict-item]  # a ledger has locks
 
     def titled(self, title: str) -> Chart:
-        """Return the chart with another title, for a question that its own title would answer."""
+        """Replace the title and return the chart, for example to ask a question without giving away the answer."""
         self.title = title
         if self.compact:
             return self
@@ -192,12 +203,12 @@ class Chart(Figure):
         return self
 
     def panels(self, rows: int = 1, columns: int = 1, **grid: Any) -> list[Panel]:
-        """Return new panels, row by row; ``grid`` are arguments of ``Figure.subplots``."""
+        """Add a grid of panels and return them row by row. Other keyword arguments go to ``Figure.subplots``."""
         made = self.subplots(rows, columns, squeeze=False, subplot_kw={"axes_class": Panel}, **grid)
         return list(made.flat)
 
     def footnote(self, text: str, colour: str = GREY) -> None:
-        """Write a note at the bottom, above any earlier notes. Add the key afterward, and it goes above them all."""
+        """Add a note at the bottom, above any earlier notes. Call ``key`` afterward to put the legend above them."""
         self._footer_height = self._footer_height or PAD / 2
         style: dict[str, Any] = {"fontsize": SMALL, "color": colour, "family": FONT, "parse_math": False}
         for line in reversed(fit(text, self.get_figwidth() - 3 * PAD)):
@@ -205,7 +216,13 @@ class Chart(Figure):
             self._footer_height += FOOTER_LINE
 
     def key(self, entries: Iterable[Style | Artist]) -> None:
-        """Write below the panels what colours and hatches mean, in as few lines as possible."""
+        """Add a legend below the panels, using as few lines as possible.
+
+        Args:
+            entries: The styles or matplotlib artists to explain.
+            left: For a chart that is laid out manually, the legend's distance from the left edge, in inches.
+            bottom: For such a chart, the legend's distance from the bottom, in inches.
+        """
         handles = [entry.in_key() if isinstance(entry, Style) else entry for entry in entries]
         style: dict[str, Any] = {
             "loc": "outside lower left", "frameon": False, "labelcolor": INK, "borderpad": 0.2, "handleheight": 1.0,
@@ -229,9 +246,12 @@ class Chart(Figure):
             legend.remove()
 
     def arrange(self, height: float, min_height: float | None = None) -> Chart:
-        """Find the room for all texts around the panels, which get ``height`` inches together; return the chart.
+        """Lay out the panels and the text around them, and return the chart.
 
-        The panels shrink as far as ``min_height`` if the chart would otherwise be too tall for a screen.
+        Args:
+            height: The combined height of the panels, in inches.
+            min_height: How far the panels may shrink so that the chart fits on a screen, in inches. By default, they
+                don't shrink.
         """
         for axis in (axis for axes in self.axes for axis in (axes.xaxis, axes.yaxis)):
             if (
@@ -256,7 +276,7 @@ class Chart(Figure):
         self._engine.execute(self)
 
     def png(self) -> bytes:
-        """Return the picture as the bytes of a PNG file."""
+        """Return the chart as a PNG image, with a reduced palette to keep it small."""
         # The same canvas again, because it remembers the sizes of texts.
         canvas = self.canvas if isinstance(self.canvas, FigureCanvasAgg) else FigureCanvasAgg(self)
         with without_glyph_warnings():
@@ -309,7 +329,15 @@ def _in_words(sentence: str) -> str:
 
 
 def to_bytes(figure: Figure, format: str = "png") -> bytes:
-    """Return a chart as the contents of a "png" or an "svg" file, in the colors for a light page."""
+    """Return a chart as the contents of an image file, in its light theme.
+
+    Args:
+        figure: A chart, or any other matplotlib figure.
+        format: "png" or "svg".
+
+    Raises:
+        UsageError: If the format is anything else.
+    """
     checks.one_of("format", format, FORMATS)
     file = io.BytesIO()
     with without_glyph_warnings():

@@ -49,11 +49,19 @@ MIN_BAR_LENGTH = 1.1  # for the longest bar; in a narrower column, the labels go
 def comparison(
     runs: Any, ideal: float | Sequence[float] | Mapping[str, float] | None = None, *, compact: bool = False
 ) -> Chart:
-    """Draw what a comparison is about: total time, waits per class or customer, tasks out of order, or lost tasks.
+    """Draw strategies side by side, with the verdict as the title.
 
-    ``runs`` is what ``compare()`` returned, a list of runs, or a dictionary of runs by name. ``ideal`` is a total time
-    in seconds to compare them with: one for all, one each, or by name. A comparison has its own, which no schedule can
-    beat. A ``compact`` chart is smaller and has no title. Raises UsageError for anything else.
+    Depending on the comparison's focus, the columns show the total time, the waits per class or customer, the tasks
+    that finished out of order, or the lost tasks.
+
+    Args:
+        runs: A comparison, a list of runs, or a dictionary of runs by name.
+        ideal: An ideal total time to mark on the bars, in seconds. Pass one time for all runs, a list with one per
+            run, or a dictionary by name. For a comparison, the default is its calculated lower bound.
+        compact: If True, the chart is smaller and has no title.
+
+    Raises:
+        UsageError: If ``runs`` or ``ideal`` is anything else.
     """
     results = as_comparison(runs)
     ideals = _ideals(results, ideal)

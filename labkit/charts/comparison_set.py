@@ -14,12 +14,18 @@ from labkit.charts.comparison_timeline import comparison_timeline
 
 
 def comparison_charts(results: Any, compact: bool = False) -> dict[str, Callable[[], Chart]]:
-    """Return a function that draws each chart: "Verdict", "Timeline", "Worker load" and "Tasks per worker".
+    """Return the four charts of a comparison as functions, so that you draw only the ones you need.
 
-    ``results`` is what ``compare()`` returned, or a list or dictionary of runs. A ``compact`` chart has no title, and
-    fits 840 by 300 CSS pixels with up to four strategies. Raises UsageError for anything else.
+    Args:
+        results: A comparison, or a list or dictionary of runs.
+        compact: If True, the charts have no title, and up to four strategies fit into 840 by 300 CSS pixels.
 
-    >>> comparison_charts(results)["Timeline"]().savefig("timeline.svg")  # doctest: +SKIP
+    Returns:
+        A dictionary with the keys "Verdict", "Timeline", "Worker load" and "Tasks per worker". Call a value to draw
+        that chart, as in ``comparison_charts(results)["Timeline"]()``.
+
+    Raises:
+        UsageError: If ``results`` is anything else.
     """
     compared = as_comparison(results)
     return {

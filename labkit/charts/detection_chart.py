@@ -20,9 +20,13 @@ ALERT_MARK = 0.22  # inches between an alert's mark and its label
 
 
 def detection(detections: Sequence[Detection]) -> Chart:
-    """Draw a bar for each failure, from the moment at which it was true to its alert.
+    """Draw how long each failure took to show up in the metrics and to trigger its alert.
 
-    UsageError for anything but a list of detections.
+    Args:
+        detections: One ``labkit.alerts.Detection`` per failure.
+
+    Raises:
+        UsageError: If the list is empty or contains anything else.
     """
     given = list(detections)
     if not given or not all(isinstance(timing, Detection) for timing in given):

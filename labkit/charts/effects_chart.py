@@ -19,10 +19,15 @@ MOST_JOBS = 30
 
 
 def effects(counts: Mapping[str, Mapping[str, int]], jobs: Sequence[str]) -> Chart:
-    """Draw a row for each kind of effect and a column for each job, with how often the effect exists.
+    """Draw a grid that shows whether each side effect of each job happened once, more than once or not at all.
 
-    ``counts`` has for each kind, in the singular ("email"), how often it exists by job. ``jobs`` are all jobs, at most
-    30. UsageError for none, or too many.
+    Args:
+        counts: For each kind of effect, how often it happened per job, as in ``{"email": {"1": 1, "2": 2}}``. Name
+            each kind in the singular.
+        jobs: All jobs, including those that had no effects.
+
+    Raises:
+        UsageError: If there are no effects, no jobs or more than 30 jobs.
     """
     jobs = [str(job) for job in jobs]
     if not counts or not 0 < len(jobs) <= MOST_JOBS:

@@ -18,9 +18,13 @@ HEIGHTS = (0.6, 1.5, 1.5)  # inches of the leaders, the confirmed messages and t
 
 
 def failover(run: Run) -> Chart:
-    """Draw the leaders, the confirmed messages and the done tasks over time; the gap without a leader is shaded.
+    """Draw a queue's leader, its publisher confirms and its finished tasks over time, with the failover shaded.
 
-    UsageError for a run in which nothing was confirmed.
+    Args:
+        run: A run on a cluster, with publisher confirms.
+
+    Raises:
+        UsageError: If fewer than two messages were confirmed.
     """
     found = Failover.of(run)
     confirmed = [event.time for event in run.ledger.events({Kind.CONFIRMED})]

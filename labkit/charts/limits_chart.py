@@ -16,13 +16,17 @@ ROW_HEIGHT, BOX_SIZE, BOX_GAP = 0.62, 0.26, 0.05  # inches
 
 
 def limits(counts: Mapping[tuple[str, str], int | None]) -> Chart:
-    """Draw a row for each way to give a message back, a column for each version, and a box for each delivery.
+    """Draw how many deliveries it takes to hit the delivery limit, by RabbitMQ version and way of requeuing.
 
-    ``counts`` is what ``limits.matrix`` returned; None is a message that never leaves its queue. UsageError for
-    nothing.
+    Args:
+        counts: The number of deliveries for each pair of way and version, as ``delivery_limits.matrix`` returns it.
+            None means that the message is redelivered forever.
+
+    Raises:
+        UsageError: If ``counts`` is empty.
     """
     if not counts:
-        raise checks.refused("counts", counts, "Pass the result of limits.matrix(lab).")
+        raise checks.refused("counts", counts, "Pass the result of delivery_limits.matrix(lab).")
     ways, versions = (list(dict.fromkeys(cell[part] for cell in counts)) for part in (0, 1))
     chart = Chart(_title(counts, versions), _sentence(counts))
     (panel,) = chart.panels()

@@ -22,14 +22,32 @@ NOT_SAMPLED = (
 
 
 def loads(runs: Any, *, compact: bool = False) -> Chart:
-    """Draw how many unacknowledged messages each worker held over time, how many were ready, and each worker's totals.
+    """Draw each worker's load over time, next to its totals and below the number of ready messages.
 
-    ``runs`` is a run, a comparison, or a list or dictionary of runs to draw on shared axes. All numbers come from
-    RabbitMQ's management API, which lags by a second or two, so a run should last at least five seconds. Periods for
-    which the API had no number are hatched. If a run is too short or the broker's statistics are too slow, the chart
-    says so; without any numbers over time, or with more than 20 workers, it shows the totals alone.
+    A worker's load is its number of unacknowledged messages. All numbers come from RabbitMQ's management API, which
+    lags by a second or two, so a run should last at least five seconds. Periods without data are hatched.
 
-    A ``compact`` chart of load over time is smaller and has no title. Raises UsageError for anything that is not a run.
+    If the run is too short or the broker's statistics are too slow, the chart says so. If there is no data over time,
+    or if there are more than 20 workers, it shows only the totals.
+
+    Args:
+        runs: A run, its ``loads``, a comparison, or a list or dictionary of runs to draw on the same axes.
+        compact: If True, a chart of load over time is smaller and has no title.
+
+    Raises:
+        UsageError: If ``runs`` is anything else.
+
+    Example:
+        You would normally pass a run, as in ``charts.loads(run)``. This example uses made-up totals, so it doesn't
+        need a broker.
+
+        >>> from labkit import charts
+        >>> from labkit.loads import Load, Loads
+        >>> totals = Loads({"Ada": Load("Ada", delivered=9), "Ben": Load("Ben", delivered=3)})
+        >>> chart = charts.loads(totals)
+        >>> chart.title
+        'Ada received 9 tasks and Ben received 3'
+        >>> chart.savefig("loads.png")
     """
     if isinstance(runs, Comparison):
         return comparison_loads(runs, compact=compact)

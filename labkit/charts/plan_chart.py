@@ -43,9 +43,13 @@ class Planned(Protocol):
 
 
 def plan(result: Planned) -> Chart:
-    """Draw how long tasks wait with each setting of a plan; the title is the decision.
+    """Draw how long tasks wait with each prefetch count and number of workers, with the recommendation as the title.
 
-    Below it are the hours with the best setting, of a week if the workload has dates.
+    If the workload spans several hours, a second panel shows the wait in each hour with the recommended setting. For
+    a workload with dates that spans more than a day, that panel covers a week.
+
+    Args:
+        result: A ``labkit.plan.Plan``.
     """
     several, hours = len(result.numbers) > 1, result.by_hour(result.best)
     heights = [LINES_HEIGHT if several else ROW_HEIGHT * len(result.prefetches)]

@@ -21,10 +21,14 @@ REFUSED = Style("this broker doesn't allow this kind of queue", PALE, "..")
 def survival(
     matrix: SurvivalMatrix | Sequence[SurvivalMatrix], predicted: Mapping[tuple[str, str], str] | None = None
 ) -> Chart:
-    """Draw a cell for each kind of queue and message, with how many messages were kept.
+    """Draw how many messages survived a broker restart or crash, for each kind of queue and message.
 
-    ``matrix`` is what ``survival.survivors`` or ``Survival`` returned, or several of these. ``predicted`` is a
-    prediction's ``answer``, to be written beside the outcome. UsageError for something else.
+    Args:
+        matrix: The result of ``survival.survivors``, ``Survival.restart`` or ``Survival.kill``, or a list of them.
+        predicted: The ``answer`` of a prediction, which is shown next to each outcome.
+
+    Raises:
+        UsageError: If ``matrix`` is anything else.
     """
     if (
         isinstance(matrix, list | tuple)

@@ -17,10 +17,15 @@ EQUAL_FACTOR = 1.1  # within it of the best a prefetch did as well, because each
 
 
 def sweep(long: Comparison, tiny: Comparison) -> Chart:
-    """Draw the seconds for ``long``, uneven tasks beside the throughput of ``tiny`` ones, for the same prefetches.
+    """Draw both sides of the prefetch trade-off, with one bar per prefetch count on each side.
 
-    The dashed line is the ideal: calculated, no schedule can take less. UsageError if the two comparisons were not made
-    with the same prefetches.
+    Args:
+        long: A comparison on long, uneven tasks. The chart shows its total times, and a dashed line marks the
+            calculated minimum.
+        tiny: A comparison on tiny tasks. The chart shows its throughput.
+
+    Raises:
+        UsageError: If the two comparisons don't use the same prefetch counts.
     """
     names = [_prefetch(result) for result in long]
     if not names or names != [_prefetch(result) for result in tiny]:

@@ -32,10 +32,14 @@ SHORTEST_AXIS = 0.001  # seconds
 
 
 def timeline(runs: Any, *, compact: bool = False) -> Chart:
-    """Draw a row for each worker, a bar for each task with its number, and what went wrong.
+    """Draw a row for each worker and a bar for each task, and mark any crashes, outages and lost tasks.
 
-    ``runs`` is one run or ledger, several to be drawn below each other with one time axis, or a comparison. A
-    ``compact`` chart is smaller and has no title. Raises UsageError for anything that is not a run.
+    Args:
+        runs: A run, a ledger, a comparison, or a list or dictionary of runs to draw on the same time axis.
+        compact: If True, the chart is smaller and has no title.
+
+    Raises:
+        UsageError: If ``runs`` is anything else.
     """
     if isinstance(runs, Comparison):
         return comparison_timeline(runs, compact=compact)

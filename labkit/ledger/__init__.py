@@ -1,7 +1,10 @@
-"""Record what happens to every task: events, what they add up to, and files of them.
+"""The lab's own record of what happened to every task.
 
-``Session`` records with RabbitMQ's verbs, ``Ledger`` answers questions. ``TaskStates`` is the one place that says what
-an event changes: tables, charts, histories and expected loads read its deliveries and worker records.
+A run's record is ``run.ledger``. Producers, workers and taps append events to a ``Ledger``, which derives the counts,
+outcomes and timings from them. Unless noted otherwise, times are in seconds since the ledger was created.
+
+A *foreign* worker is one that the lab sees only through a tap, such as your own program. The lab sees its deliveries
+and acknowledgements but not its work, so a task counts as done once the worker acknowledges it.
 """
 
 from labkit.ledger.connections import Closure

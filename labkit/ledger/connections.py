@@ -23,34 +23,40 @@ LIFECYCLE = {Kind.CONNECTED, Kind.PAUSED, Kind.RESUMED, *map(Kind, DISCONNECTS)}
 
 @dataclass(frozen=True)
 class Closure:
-    """What the broker closed, and why; ``time`` in seconds since the ledger began.
+    """A connection or channel that the broker closed, or a consumer that it canceled.
 
-    ``code`` is AMQP's reply code; it is 0 for a consumer, which the broker cancels without one.
+    Attributes:
+        time: Seconds since the ledger was created.
+        name: The name of the client, which can be a worker or any other client that a tap observed.
+        what: "connection", "channel" or "consumer".
+        code: The AMQP reply code, or 0 if there is none, as for a canceled consumer.
+        reason: The broker's explanation, such as "PRECONDITION_FAILED - unknown delivery tag 1".
+        channel: The channel number, or 0 for the connection itself.
     """
 
     time: float
-    name: str  # of the client: a worker, or any other that a tap observed
-    what: str  # "connection", "channel" or "consumer"
+    name: str
+    what: str
     code: int
-    reason: str  # "PRECONDITION_FAILED - unknown delivery tag 1"
-    channel: int = 0  # 0: the connection
+    reason: str
+    channel: int = 0
 
     @property
     def code_and_reason(self) -> str:
-        """Return the code and the reason as the broker sent them."""
+        """The reply code followed by the reason, as the broker sent them."""
         return f"{self.code} {self.reason}" if self.code else self.reason
 
     @property
     def sentence(self) -> str:
-        """Return what happened, without a full stop."""
+        """A description that starts in lowercase and has no final period, for use inside a sentence."""
         verb = "canceled" if self.what == "consumer" else "closed"
         return f"the broker {verb} {self.name}'s {self.what}: {self.code_and_reason}"
 
     @classmethod
     def from_event(cls, event: Event) -> Closure:
-        """Return the closure that an event of one of the kinds above records.
+        """Create a closure from a ``CONNECTION_CLOSED``, ``CHANNEL_CLOSED`` or ``CONSUMER_CANCELLED`` event.
 
-        Its note is the code and the reason, and then the name of a client that is not a worker.
+        The event's note holds the code and the reason. If the client isn't a worker, its name is on a second line.
         """
         text, _, client = (event.note or "").partition("\n")
         code, _, reason = text.partition(" ")

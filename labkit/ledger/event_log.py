@@ -135,7 +135,7 @@ class EventLog:
         self._crashed: set[str | None] = set()  # workers; what they record after that does not count
 
     def now(self) -> float:
-        """Return the seconds since the ledger began."""
+        """Return the current time, in seconds since the ledger was created."""
         return time.perf_counter() - self._began if self._ended is None else self._ended
 
     # --- writing -----------------------------------------------------------------------------
@@ -151,10 +151,16 @@ class EventLog:
         *,
         _clock: Callable[[], float] = time.perf_counter,
     ) -> None:
-        """Append one event of now, or of the ``moment`` that ``locked()`` returned.
+        """Append an event.
 
-        ``kind`` is a Kind. ``delivery`` is the number of a delivery among those that the worker holds, such as its
-        delivery tag; it begins again with every CONNECTED. 0 is the worker's oldest delivery of this task.
+        Args:
+            kind: What happened, as a ``Kind``.
+            task_id: The task involved, if any.
+            worker: The worker involved, if any.
+            note: Additional detail, such as an error message.
+            delivery: A number that identifies the delivery at its worker, such as the delivery tag. The numbers start
+                over with every connection. 0 stands for the worker's oldest delivery of this task.
+            moment: The timestamp of a ``locked()`` batch. The default is now.
         """
         unstored = self._unstored
         unstored.append((moment or _clock(), kind, task_id, worker, note, delivery))
@@ -162,16 +168,16 @@ class EventLog:
             self._store_if_unlocked()
 
     def record_all(self, kinds: Iterable[int], task_id: str, worker: str, delivery: int) -> None:
-        """Append several events of one moment in this order, for a task that takes no time."""
+        """Append several events with the same timestamp, in order, for a task that takes no time."""
         now, unstored = time.perf_counter(), self._unstored
         unstored.extend([(now, kind, task_id, worker, None, delivery) for kind in kinds])
         if len(unstored) >= MOST_UNSTORED:
             self._store_if_unlocked()
 
     def locked(self) -> LockedLog:
-        """Lock the ledger in a ``with`` statement, so that readers never see half of a batch.
+        """Return a reusable context manager that locks the ledger, so that readers never see half of a batch.
 
-        Its ``record`` gives all events of the batch the same moment; it can be entered again.
+        Entering it returns a timestamp, which its ``record`` method gives to every event in the batch.
         """
         return LockedLog(self)
 
@@ -228,7 +234,12 @@ class EventLog:
             return len(store)
 
     def events(self, kinds: Iterable[int] | None = None, *, since: int = 0) -> Iterator[Event]:
-        """Yield the events so far, oldest first; only those of these kinds, from event number ``since`` on."""
+        """Yield the events recorded so far, oldest first.
+
+        Args:
+            kinds: The kinds of events to include. By default, all are included.
+            since: The number of the first event to consider.
+        """
         with self._reading() as store:
             count, task_ids, names = len(store), store.tasks.names, store.workers.names
         wanted = None if kinds is None else {int(kind) for kind in kinds}
@@ -247,28 +258,29 @@ class EventLog:
                 )
 
     def columns(self, since: int = 0) -> Columns:
-        """Return the events from number ``since`` on as columns, many times faster than ``events``.
+        """Return the events as five arrays, starting at event number ``since``. This is much faster than ``events``.
 
-        They are times, kinds, and the numbers of tasks, workers and deliveries; -1 is no task, or no worker. For the
-        names use ``task_id``, ``workers`` and ``notes``.
+        The arrays hold the times, the kinds, the task numbers, the worker numbers and the delivery tags. A task or
+        worker number of -1 means that there is none. Use ``task_id``, ``workers`` and ``notes`` to look up the rest.
         """
         with self._reading() as store:
             times, kinds, tasks, workers, deliveries = store.columns
             return times[since:], kinds[since:], tasks[since:], workers[since:], deliveries[since:]
 
     def task_id(self, number: int) -> str:
+        """Return the ID for a task number, as used by ``columns`` and ``Delivery``."""
         found = self._store.tasks.by_number[number]
         return found.id if isinstance(found, Task) else found
 
     @property
     def workers(self) -> list[str]:
-        """The workers' names in the order of their first appearance; by their numbers in ``columns``."""
+        """The workers' names in order of first appearance. A worker's number is its index in this list."""
         with self._reading() as store:
             return store.workers.names
 
     @property
     def notes(self) -> Mapping[int, str]:
-        """The notes by the numbers of their events."""
+        """The events' notes, by event number."""
         return self._store.notes
 
 

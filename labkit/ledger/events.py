@@ -7,7 +7,7 @@ from enum import Enum, IntEnum
 
 
 class Kind(IntEnum):
-    """What happened to a task, to a worker, or to the broker."""
+    """The type of an event, which says what happened to a task, a worker or the broker."""
 
     PUBLISHED = 0
     CONFIRMED = 1  # by the broker, to the publisher
@@ -54,7 +54,7 @@ INTO_ITSELF = (
 
 
 class Outcome(Enum):
-    """Where a task is now. Every known task has exactly one."""
+    """The current state of a task. Every recorded task has exactly one, and ``Counts`` explains each of them."""
 
     WAITING = "waiting"
     IN_FLIGHT = "in flight"
@@ -69,30 +69,54 @@ class Outcome(Enum):
 
     @property
     def counts_field(self) -> str:
+        """The name of the ``Counts`` attribute for this outcome."""
         return self.name.lower()
 
 
 @dataclass(frozen=True)
 class Event:
-    """One thing that happened; ``time`` in seconds since the ledger began."""
+    """One thing that happened during a run.
+
+    Attributes:
+        time: Seconds since the ledger was created.
+        kind: What happened.
+        task_id: The task involved, if any.
+        worker: The worker involved, if any.
+        note: Additional detail, such as an error message.
+        delivery: A number that identifies the delivery at its worker, such as the delivery tag, or 0 if it is unknown.
+    """
 
     time: float
     kind: Kind
     task_id: str | None = None
     worker: str | None = None
     note: str | None = None
-    delivery: int = 0  # the number of the delivery among those that the worker holds; 0: unknown
+    delivery: int = 0
 
 
 @dataclass(frozen=True)
 class Counts:
-    """How many tasks have each outcome; those ``done_twice`` are also among the done or the unfinished ones.
+    """The number of tasks with each outcome.
 
-    ``problems`` lists the reasons why these numbers are not the whole story; see ``adds_up``.
+    Attributes:
+        published: Tasks that were published.
+        waiting: Tasks that are waiting in a queue.
+        in_flight: Tasks that a worker is holding.
+        done: Tasks that were finished, or that a foreign worker acknowledged.
+        dead_lettered: Tasks that were dead-lettered.
+        unroutable: Tasks that the broker returned because no queue matched.
+        lost: Tasks that were never finished, and that neither the broker nor any worker has.
+        handed_over: Tasks that went to a client whose work the lab can't see, typically with automatic
+            acknowledgement. Their outcome is unknown.
+        done_elsewhere: Tasks that were acknowledged by a consumer that the lab didn't observe.
+        unknown: Tasks that disappeared from their queue for an unknown reason.
+        done_twice: Tasks that were finished more than once. They are also counted under their current outcome.
+        unpublished: Tasks whose producer stopped before publishing them.
+        problems: The reasons why these numbers may be incomplete. See ``adds_up``.
     """
 
     published: int
-    waiting: int  # from here on in the order of Outcome
+    waiting: int
     in_flight: int
     done: int
     dead_lettered: int
@@ -102,7 +126,7 @@ class Counts:
     done_elsewhere: int = 0
     unknown: int = 0
     done_twice: int = 0
-    unpublished: int = 0  # tasks whose producer stopped before publishing them
+    unpublished: int = 0
     problems: tuple[str, ...] = ()
 
     @property
@@ -112,29 +136,43 @@ class Counts:
 
     @property
     def adds_up(self) -> bool:
-        """Return True if the record agrees with the workload and with the broker; otherwise see ``problems``.
+        """True if the record is consistent with the workload and with the broker. If not, ``problems`` says why.
 
-        It is False if part of the workload has not been published, if a tap could not record a connection, or if the
-        queue depths that ``Lab.finish`` read contradict the number of waiting tasks. A lost task is accounted for, so
-        it does not make this False.
+        It is False if part of the workload wasn't published, if a tap couldn't record a connection, or if the queue
+        depths that ``Lab.finish`` read contradict the number of waiting tasks. A lost task is accounted for, so it
+        doesn't make this False.
         """
         return not self.problems
 
     def by_outcome(self) -> list[tuple[Outcome, int]]:
+        """Return each outcome with its number of tasks, including outcomes that have none."""
         return [(outcome, getattr(self, outcome.counts_field)) for outcome in Outcome]
 
 
 @dataclass
 class Span:
-    """One attempt at a task, in seconds since the ledger began; ``how`` says how it ended.
+    """One attempt at a task, which a timeline draws as a bar. Times are in seconds since the ledger was created.
 
-    Of a worker whose work is not seen, a delivery that it answered is "acknowledged" or "rejected", and ``started`` is
-    when that work can have begun. Without an answer it is "held", or "unanswered" if the worker has left. It went
-    "back" to the queue if the worker requeued it, or if the broker did because it had closed the channel. If it is
-    unknown how many tasks the worker does in parallel, ``started`` equals ``delivered`` and every answered delivery was
-    just "held". A delivery with automatic acknowledgement is "handed over" and takes no time.
+    For the lab's own workers, ``how`` is "finished", "failed", "crashed", "stopped" or "running". For a foreign
+    worker, it is one of these:
 
-    ``lane`` separates the tasks that a worker has at the same time; None if the task still waited at the worker.
+    - "acknowledged", "rejected" or "delayed" if the worker answered.
+    - "held" if the worker hasn't answered yet. Answered deliveries are also just "held" if they overlapped and the
+      worker's concurrency is unknown.
+    - "unanswered" if the worker disconnected without answering.
+    - "back" if the worker requeued the message, or if the broker did after closing the channel.
+    - "handed over" for a delivery with automatic acknowledgement. Such a span has no duration.
+
+    Attributes:
+        task_id: The task's ID.
+        worker: The worker's name.
+        delivered: When the task was delivered.
+        started: When the work started. For a foreign worker, this is the earliest time at which it could have
+            started, which is the time of delivery if the worker's concurrency is unknown.
+        ended: When the attempt ended.
+        how: How the attempt ended.
+        redelivered: True if the delivery had the ``redelivered`` flag.
+        lane: A number that tells a worker's concurrent tasks apart, or None if the task never left its buffer.
     """
 
     task_id: str
@@ -142,6 +180,6 @@ class Span:
     delivered: float
     started: float
     ended: float
-    how: str  # "finished" | "failed" | "crashed" | "stopped" | "running", or see above
+    how: str
     redelivered: bool = False
     lane: int | None = 0

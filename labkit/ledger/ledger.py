@@ -38,10 +38,24 @@ MAX_GAPS = 100  # a client that reconnects forever must not fill the memory
 
 
 class Ledger(EventLog):
-    """The events of one experiment, and what they add up to. It is safe to use from any thread."""
+    """The events of one experiment, with methods that tell you what happened to each task. It is thread-safe.
+
+    Args:
+        message_ids: The ``message_ids`` of an earlier ledger whose messages are still in the broker.
+
+    Example:
+        >>> from labkit.ledger import Kind, Ledger
+        >>> ledger = Ledger()
+        >>> ledger.record(Kind.PUBLISHED, "email-1")
+        >>> ledger.record(Kind.DELIVERED, "email-1", "Ada")
+        >>> ledger.outcome("email-1").value
+        'in flight'
+        >>> ledger.record(Kind.CRASHED, worker="Ada")
+        >>> ledger.outcome("email-1").value
+        'waiting'
+    """
 
     def __init__(self, message_ids: MessageIds | None = None) -> None:
-        """``message_ids``: those of an earlier ledger, whose messages are still in the broker."""
         self.message_ids = MessageIds(message_ids, self._body)
         self.gaps: tuple[str, ...] = ()  # see ``record_gap``
         self.depths: QueueDepths | None = None  # see ``record_depths``
@@ -51,9 +65,10 @@ class Ledger(EventLog):
 
     @classmethod
     def from_events(cls, events: Iterable[tuple[Any, ...]]) -> Ledger:
-        """Return a ledger of these events; its clock stands at the last one.
+        """Create a ledger from past events. Its clock is stopped at the last one.
 
-        They are (time, kind, task id, worker, note), and the delivery's number if it is known.
+        Args:
+            events: Tuples of time, kind, task ID, worker and note, optionally followed by the delivery tag.
         """
         ledger = cls()
         rows = ((*event, 0)[:6] for event in events)
@@ -67,31 +82,35 @@ class Ledger(EventLog):
     # --- writing: see also EventLog ----------------------------------------------------------
 
     def add(self, tasks: Iterable[Task]) -> None:
-        """Add tasks to the workload. The counts do not add up until each of them has an event.
+        """Add tasks to the workload, so that tables and charts can show their costs.
 
-        Tables and charts can then show their cost. Of two tasks with the same id, the first one is kept.
+        The counts don't add up until every added task has an event. If two tasks have the same ID, the first is kept.
         """
         with self._lock:
             for task in tasks:
                 self._store.tasks.add(task)
 
     def record_unpublished(self, tasks: Iterable[Task], reason: str) -> None:
-        """Record that a producer will never publish these tasks, except for those that another client has published."""
+        """Record that a producer will never publish these tasks. Tasks that already have an event are skipped."""
         with self._reading() as store:
             task_ids = [task.id for task in tasks if task.id not in store.tasks]
         for task_id in task_ids:
             self.record(Kind.UNPUBLISHED, task_id, note=reason)
 
     def record_gap(self, description: str) -> None:
-        """Record that something could not be observed, so that the counts no longer add up. Repeats are ignored."""
+        """Record that something couldn't be observed, which makes ``Counts.adds_up`` False. Repeats are ignored."""
         with self._lock:
             if description not in self.gaps and len(self.gaps) < MAX_GAPS:
                 self.gaps += (description,)
 
     def record_depths(self, ready: Mapping[str, int], *, earlier: int = 0) -> None:
-        """Record how many messages are ready in each queue, which ``counts`` then checks against the waiting tasks.
+        """Record the final queue depths, which ``counts`` checks against the number of waiting tasks.
 
-        Call it once the clients have stopped. ``earlier`` is how many messages the queues had before the ledger began.
+        Call this after all clients have stopped.
+
+        Args:
+            ready: The number of ready messages in each queue.
+            earlier: The number of messages that were already in the queues when the ledger was created.
         """
         self.depths = QueueDepths(dict(ready), earlier + self._max_copies())
 
@@ -114,9 +133,11 @@ class Ledger(EventLog):
         return copies + sum(max(worker.done, worker.acknowledged) for worker in interrupted)
 
     def session(self, worker: str, record: Callable[..., object] | None = None) -> Session:
-        """Return the session of a worker, which records what it receives and answers.
+        """Return a ``Session`` that records one worker's deliveries and acknowledgements.
 
-        ``record`` replaces the ledger's own, for example to record with the moment of ``locked()``.
+        Args:
+            worker: The worker's name.
+            record: A function to use instead of the ledger's ``record``, such as that of a ``locked()`` batch.
         """
         return Session(worker, record or self.record, self.record_all)
 
@@ -131,9 +152,16 @@ class Ledger(EventLog):
         worker: bool = True,
         moment: float | None = None,
     ) -> None:
-        """Record that the broker closed a "connection" or "channel", or cancelled a "consumer", of ``name``.
+        """Record that the broker closed a connection or a channel, or canceled a consumer.
 
-        ``worker`` is False for a client that only publishes: it gets no row among the workers.
+        Args:
+            what: "connection", "channel" or "consumer".
+            name: The client's name.
+            code: The AMQP reply code, or 0 if there is none.
+            reason: The broker's explanation.
+            channel: The channel number, or 0 for the connection itself.
+            worker: False for a client that only publishes, so that it isn't listed as a worker.
+            moment: The timestamp of a ``locked()`` batch. The default is now.
         """
         kind = next(kind for kind, closed in CLOSED_BY_BROKER.items() if closed == what)
         note = f"{code} {reason}".removeprefix("0 ") + ("" if worker else f"\n{name}")
@@ -150,7 +178,7 @@ class Ledger(EventLog):
     # --- tasks -------------------------------------------------------------------------------
 
     def counts(self) -> Counts:
-        """Return how many tasks have each outcome now, and any problems with these numbers."""
+        """Return the current number of tasks with each outcome, along with any problems with these numbers."""
         with self._reading() as store:
             states = self._states
             numbers = dict(zip(_COUNTS_FIELDS, states.counts(), strict=True))
@@ -174,18 +202,23 @@ class Ledger(EventLog):
             return list(store.tasks.without_event.values())
 
     def outcome(self, task_id: str) -> Outcome:
-        """Return where the task is now; KeyError if nothing was recorded of it."""
+        """Return the current state of a task.
+
+        Raises:
+            KeyError: If nothing has been recorded for this ID.
+            UsageError: If the ID isn't a valid string.
+        """
         checks.text("The task ID", task_id)
         return self.outcomes_of([task_id])[task_id]
 
     def outcomes(self) -> dict[str, Outcome]:
-        """Return the outcome of every task, in the order of their first events."""
+        """Return every task's outcome by task ID, in the order in which the tasks first appeared."""
         with self._reading() as store:
             task_ids, states = store.tasks.names, bytes(self._states.state)
         return {task_id: _OUTCOMES[state] for task_id, state in zip(task_ids, states, strict=True)}
 
     def outcomes_of(self, task_ids: Iterable[str]) -> dict[str, Outcome]:
-        """Return the outcomes of these tasks, without those of which nothing was recorded."""
+        """Return the outcomes of these tasks by task ID, skipping any task that has no events."""
         with self._reading() as store:
             numbers, states = store.tasks, self._states.state
             return {
@@ -193,7 +226,7 @@ class Ledger(EventLog):
             }
 
     def task_ids(self, outcome: Outcome | None = None) -> list[str]:
-        """Return the ids of all tasks, or of those with this outcome."""
+        """Return the IDs of all recorded tasks, or only of those with the given outcome."""
         with self._reading() as store:
             task_ids = store.tasks.names
             if outcome is None:
@@ -203,34 +236,34 @@ class Ledger(EventLog):
             return [task_id for task_id, state in pairs if state == wanted]
 
     def task(self, task_id: str) -> Task | None:
-        """Return the task that was added with this id; None if there is none."""
+        """Return the task that was added with this ID, or None if there is none."""
         with self._lock:
             return self._store.tasks.find(task_id)
 
     def label(self, task_id: str) -> str:
-        """Return a short name of the task for tables and charts."""
+        """Return the short name that tables and charts use for a task."""
         return (self.task(task_id) or Task(task_id, b"")).label
 
     def lost(self) -> list[str]:
-        """Return the ids of the lost tasks."""
+        """Return the IDs of the lost tasks."""
         return self.task_ids(Outcome.LOST)
 
     def done_twice(self) -> list[str]:
-        """Return the ids of the tasks that were finished more than once."""
+        """Return the IDs of the tasks that were finished more than once."""
         with self._reading() as store:
             task_ids, times_done = store.tasks.names, bytes(self._states.times_done)
         return [task_id for task_id, times in zip(task_ids, times_done, strict=True) if times > 1]
 
     def first_task_time(self) -> float | None:
-        """Return when the first task was published, or else started; None if there was none."""
+        """Return the first time that a task was published or started, or None if that hasn't happened yet."""
         with self._reading() as store:
             times, kinds, *_ = store.columns
         return next((at for at, kind in zip(times, kinds, strict=False) if kind in _TASK_BEGINS), None)
 
     def makespan(self) -> float:
-        """Return the seconds from the first publish (or start) to the last finish; 0 if no task was finished.
+        """Return the total time in seconds, from ``first_task_time`` until the last task finished, or 0 if none has.
 
-        A foreign worker's acknowledgement counts as a finish.
+        For a foreign worker, a task counts as finished once it is acknowledged.
         """
         first = self.first_task_time()
         ends = [worker.last_done for worker in self.worker_records().values() if worker.last_done is not None]
@@ -239,7 +272,7 @@ class Ledger(EventLog):
     # --- workers -----------------------------------------------------------------------------
 
     def worker_records(self) -> dict[str, WorkerRecord]:
-        """Return a copy of what each worker holds and has done now, by its name."""
+        """Return a snapshot of what each worker is holding and has done, by worker name."""
         with self._reading():
             records = {worker.name: copy.copy(worker) for worker in self._states.workers}
             for worker in records.values():
@@ -247,11 +280,11 @@ class Ledger(EventLog):
             return records
 
     def connection_times(self) -> dict[str, ConnectionTimes]:
-        """Return by worker when it was connected and paused, and how its connections ended."""
+        """Return, for each worker, when it was connected or paused and how its connections ended."""
         return connection_times(self.events(LIFECYCLE))
 
     def left_before_first_task(self) -> set[str]:
-        """Return the workers that only took part in an earlier run: they left before anything happened to a task."""
+        """Return the names of the workers that disconnected before the first task, and so belong to an earlier run."""
         with self._reading() as store:
             times, _, tasks, *_ = store.columns
         first = next((at for at, task in zip(times, tasks, strict=False) if task >= 0), None)
@@ -260,23 +293,24 @@ class Ledger(EventLog):
         return {name for name, worker in self.connection_times().items() if worker.left_before(first)}
 
     def busy_seconds(self, until: float | None = None) -> dict[str, float]:
-        """Return by worker how long it worked; a running task counts up to ``until``, or now.
+        """Return how many seconds each worker spent working, or holding messages in the case of a foreign worker.
 
-        Of a foreign worker: how long it held anything.
+        Args:
+            until: The time up to which a task in progress is counted. The default is now.
         """
         now = self.now() if until is None else until
         return {name: worker.busy_seconds(now) for name, worker in self.worker_records().items()}
 
     def delivered_to(self, worker: str) -> list[str]:
-        """Return the ids of the tasks that were delivered to the worker, in order, with every redelivery."""
+        """Return the IDs of the tasks that were delivered to a worker, in order and including redeliveries."""
         return self._tasks_of(worker, {Kind.DELIVERED, Kind.REDELIVERED})
 
     def finished_by(self, worker: str) -> list[str]:
-        """Return the ids of the tasks that the worker finished, in order; none for a foreign worker."""
+        """Return the IDs of the tasks that a worker finished, in order. For a foreign worker, the list is empty."""
         return self._tasks_of(worker, {Kind.FINISHED})
 
     def acknowledged_by(self, worker: str) -> list[str]:
-        """Return the ids of the tasks that the worker acknowledged, in order."""
+        """Return the IDs of the tasks that a worker acknowledged, in order."""
         return self._tasks_of(worker, {Kind.ACKNOWLEDGED})
 
     def _tasks_of(self, worker: str, kinds: set[Kind]) -> list[str]:
@@ -286,7 +320,7 @@ class Ledger(EventLog):
     # --- deliveries --------------------------------------------------------------------------
 
     def deliveries(self) -> list[Delivery]:
-        """Return every delivery so far, oldest first; ``task`` and ``worker`` are their numbers in ``columns``."""
+        """Return every delivery so far, oldest first."""
         states = TaskStates(keep_deliveries=True)
         with self._lock:
             columns, tasks, workers = self.columns(), len(self._store.tasks.by_number), self.workers
@@ -294,12 +328,19 @@ class Ledger(EventLog):
         return states.deliveries
 
     def spans(self, deliveries: list[Delivery] | None = None) -> list[Span]:
-        """Return every attempt at a task in the order of their starts; a running one ends now."""
+        """Return every attempt at a task, ordered by start time. An attempt that is still running ends now.
+
+        If you already have the result of ``deliveries()``, pass it in to save time.
+        """
         deliveries, now = self.deliveries() if deliveries is None else deliveries, self.now()
         return worker_record.spans(deliveries, self.task_ids(), self.workers, now)
 
     def early_acks(self, deliveries: list[Delivery] | None = None) -> dict[str, float]:
-        """Return the foreign workers that acknowledge at once, with the seconds after which they do."""
+        """Find the foreign workers that seem to acknowledge a task before they process it.
+
+        Returns:
+            The median time from delivery to acknowledgement, in seconds, by worker name.
+        """
 
         def cost(number: int) -> float | None:
             return None if (task := self.task(self.task_id(number))) is None else task.cost
@@ -310,7 +351,7 @@ class Ledger(EventLog):
     # --- the broker --------------------------------------------------------------------------
 
     def closures(self, *, since: int = 0) -> list[Closure]:
-        """Return what the broker closed, oldest first, with its code and reason; from event number ``since`` on."""
+        """Return everything that the broker closed or canceled, oldest first, starting at event number ``since``."""
         with self._reading() as store:
             kinds = store.columns[1][since:].tobytes()
         if not any(kind in kinds for kind in CLOSED_BY_BROKER):  # much faster than a look at each event
@@ -318,12 +359,12 @@ class Ledger(EventLog):
         return [Closure.from_event(event) for event in self.events(CLOSED_BY_BROKER, since=since)]
 
     def circular_queues(self, *, since: int = 0) -> list[str]:
-        """Return the queues that dead-letter into themselves, so that a rejected task is delivered forever."""
+        """Return the queues that dead-letter into themselves, so that a rejected task is redelivered forever."""
         notes = {event.note or "" for event in self.events({Kind.REQUEUED}, since=since)}
         return sorted(note.removesuffix(INTO_ITSELF) for note in notes if note.endswith(INTO_ITSELF))
 
     def downtimes(self) -> list[tuple[float, float]]:
-        """Return when the broker was down, as (from, to) in seconds since the ledger began."""
+        """Return the start and the end of each broker outage, in seconds since the ledger was created."""
         found: list[tuple[float, float]] = []
         down: float | None = None
         for event in self.events({Kind.BROKER_DOWN, Kind.BROKER_UP}):
@@ -335,6 +376,6 @@ class Ledger(EventLog):
         return found + ([(down, self.now())] if down is not None else [])
 
     def downtime(self) -> float:
-        """Return for how many seconds the broker was down after the first task began."""
+        """Return how many seconds the broker was down in total, counting from the first task."""
         first = self.first_task_time() or 0.0
         return sum(up - max(down, first) for down, up in self.downtimes() if up > first)

@@ -70,10 +70,16 @@ DISCONNECTS = {
 
 
 class TaskStates:
-    """Where every task is and what every worker holds, after the events that were applied so far."""
+    """The state of every task and worker after the events applied so far.
+
+    This is the only class that decides what an event changes. Counts, tables, charts and the picture all rely on it.
+
+    Args:
+        keep_deliveries: If True, every delivery is also kept in ``deliveries``, even after it has ended.
+        costs: Each task's cost in dots, by task number.
+    """
 
     def __init__(self, *, keep_deliveries: bool = False, costs: Sequence[float | None] | None = None) -> None:
-        """``keep_deliveries`` also keeps those that are over; ``costs`` of the tasks are in dots."""
         self.event_count = 0
         self.state = bytearray()  # by task: WAITING, IN_FLIGHT, …
         self.delivered_before = bytearray()  # by task: 1 if it was requeued or redelivered
@@ -389,11 +395,12 @@ class TaskStates:
     # --- totals ------------------------------------------------------------------------------
 
     def counts(self) -> list[int]:
-        """Return how many tasks have each outcome, in the order of Outcome."""
+        """Return the number of tasks with each outcome, in the order of ``Outcome``."""
         return [self.state.count(state) for state in range(len(Outcome))]
 
     @property
     def done_twice(self) -> int:
+        """The number of tasks that were finished more than once."""
         return len(self.times_done) - self.times_done.count(0) - self.times_done.count(1)
 
 

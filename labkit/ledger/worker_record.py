@@ -27,7 +27,21 @@ _DEFAULT_MODE = Mode()
 
 
 class Delivery:
-    """One delivery of a task to a worker; times in seconds since the ledger began, None for what has not happened."""
+    """One delivery of a task to a worker. Times are in seconds since the ledger was created.
+
+    Attributes:
+        task: The task's number. ``Ledger.task_id`` returns its ID.
+        worker: The worker's index in ``Ledger.workers``.
+        delivered: When the task was delivered.
+        started: When the work started, or None if it hasn't.
+        ended: When the work ended, or None if it hasn't.
+        redelivered: True if the delivery had the ``redelivered`` flag.
+        acked_early: True if it was acknowledged automatically or before the work was done, so a crash loses the task.
+        result: ``Kind.FINISHED`` or ``Kind.FAILED`` once the work has ended, and 0 until then.
+        end: The ``Kind`` of event that took the delivery away from the worker, or 0 while the worker holds it.
+        mode: How much the lab could see of the worker at the time.
+        lane: For a foreign worker, a number that tells its concurrent tasks apart.
+    """
 
     __slots__ = (
         "acked_early",
@@ -66,14 +80,27 @@ class Delivery:
 
     @property
     def status(self) -> str:
-        """How the work ended: "finished", "failed", "crashed", "stopped", or "running"."""
+        """The state of the work, which is "finished", "failed", "crashed", "stopped" or "running"."""
         if self.result:
             return "finished" if self.result == Kind.FINISHED else "failed"
         return "crashed" if self.end == Kind.CRASHED else "stopped" if self.end else "running"
 
 
 class WorkerRecord:
-    """What a worker holds and has done, and so what the broker should have counted for it."""
+    """What one worker is holding and has done, according to the ledger.
+
+    Attributes:
+        name: The worker's name.
+        state: "connecting", "connected", "reconnecting", "crashed" or "stopped".
+        connections: How many times the worker has connected.
+        held: The deliveries that the worker is holding, oldest first.
+        current: The delivery that it is processing, or None.
+        delivered: The number of deliveries, including redeliveries.
+        redelivered: The number of redeliveries.
+        automatic: The number of deliveries with automatic acknowledgement.
+        acknowledged: The number of acknowledgements.
+        done: The number of tasks that the worker has finished.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -103,17 +130,17 @@ class WorkerRecord:
 
     @property
     def evidence(self) -> Evidence:
-        """What is seen of it."""
+        """Whether the lab sees this worker's work, only its deliveries and acknowledgements, or only its deliveries."""
         return self.mode.evidence
 
     @property
     def work_hidden(self) -> bool:
-        """True if only its deliveries and answers are seen."""
+        """True if the lab can't see when this worker starts and finishes a task."""
         return self.mode.evidence is not Evidence.WORK
 
     @property
     def status(self) -> str:
-        """What it does now, in one word; for a worker whose work is not seen the word claims less."""
+        """What the worker is doing, such as "working" or "idle", or "holding" if the lab can't see its work."""
         if self.work_hidden:
             if self.paused and self.state == "connected":
                 return "frozen"
@@ -124,16 +151,16 @@ class WorkerRecord:
 
     @property
     def unacknowledged(self) -> int:
-        """The number of deliveries for which the broker waits for an answer."""
+        """The number of deliveries that the worker hasn't acknowledged or rejected yet."""
         return sum(not one.acked_early for one in self.held.values())
 
     @property
     def prefetched(self) -> int:
-        """The number of deliveries that it holds beside the one that it works on."""
+        """The number of deliveries that the worker is holding in addition to the one it is processing."""
         return len(self.held) - (self.current is not None)
 
     def busy_seconds(self, now: float) -> float:
-        """Return the seconds of work up to ``now``; of a foreign worker the seconds in which it held anything."""
+        """Return the seconds spent working up to ``now``, or spent holding messages in the case of a foreign worker."""
         if self.foreign:
             return self.busy + (0.0 if self.holding_since is None else max(0.0, now - self.holding_since))
         running = (one.started for one in self.held.values() if one.started is not None and one.ended is None)
@@ -143,7 +170,7 @@ class WorkerRecord:
     # It is taken to do its tasks in the order of delivery, and to start one when it has answered another.
 
     def change_mode(self, mode: str) -> None:
-        """Set the mode; what is known of the deliveries that it holds begins again."""
+        """Switch to another mode, and forget which of the held deliveries had been started."""
         self.mode = now = mode_of(mode)
         self.auto_ack, self.foreign = now.auto_ack, now.evidence is Evidence.ANSWERS
         self.lanes = [None] * (now.parallel or 0)
@@ -153,7 +180,7 @@ class WorkerRecord:
             one.mode = now
 
     def start_next(self, at: float) -> None:
-        """Update what a foreign worker works on, after a delivery or an answer."""
+        """Update the estimate of what a foreign worker is processing, after a delivery or an acknowledgement."""
         if self.held:
             self.holding_since = at if self.holding_since is None else self.holding_since
             self.most_held = max(self.most_held, len(self.held))
@@ -168,20 +195,22 @@ class WorkerRecord:
                 one.started, one.lane, self.lanes[lane] = at, lane, one
         self.current = self.lanes[0] if len(self.lanes) == 1 else None
 
-    def record_answer(self, one: Delivery, at: float) -> None:
-        """Update what a foreign worker has worked on, before an answered delivery is taken from it."""
-        one.ended = at
+    def record_answer(self, delivery: Delivery, at: float) -> None:
+        """Record when a foreign worker acknowledged or rejected a delivery. Call this before removing the delivery."""
+        delivery.ended = at
         if not self.lanes:
-            position = next(number for number, held in enumerate(self.held.values(), 1) if held is one)
+            position = next(number for number, held in enumerate(self.held.values(), 1) if held is delivery)
             self.least_parallel = max(self.least_parallel, position)
-        elif one.started is None:  # out of turn: it worked on this one, and not on the one that it got last
+        elif (
+            delivery.started is None
+        ):  # out of turn: it worked on this one, and not on the one that it got last
             lane, other = max(
                 ((number, taken) for number, taken in enumerate(self.lanes) if taken is not None),
                 key=lambda pair: pair[1].started or 0.0,
             )
-            one.started, one.lane = max(one.delivered, other.started or 0.0), lane
+            delivery.started, delivery.lane = max(delivery.delivered, other.started or 0.0), lane
             other.started = other.lane = None
-            self.lanes[lane] = one
+            self.lanes[lane] = delivery
 
 
 def done_or_acknowledged(workers: Iterable[WorkerRecord]) -> str:

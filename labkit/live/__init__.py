@@ -1,14 +1,15 @@
-"""Show the producer, the queue and the workers: live, while an experiment runs, or as a playback of a run.
+"""An animated picture of the producer, the queues and the workers.
 
-``watch(lab)`` shows what happens in a lab. ``playback(run)`` plays a run, saved or not, and needs no broker.
-``export(run, "run.html")`` writes a page that plays the run in any browser, without a kernel.
-A comparison is shown as a race, with a lane for each strategy: by ``watch``, by a ``RaceView`` inside another widget,
-or by ``race_html`` without a kernel.
+``watch(lab)`` shows an experiment while it runs. ``playback(run)`` replays a finished or saved run without a broker,
+and ``export(run, "run.html")`` writes a page that replays it in any browser.
 
-Worker threads only append to the ledger. One thread reads the new events (``run_state``), describes each moment as a
-scene (``picture``), and hands it to the notebook or the terminal (``display``). The scripts in ``front`` lay the scenes
-out and animate them.
+All three show a comparison as a race, with one lane per strategy. To embed a race, use ``RaceView`` in a widget or
+``race_html`` in a page.
 """
+
+# Worker threads only append to the ledger. One thread reads the new events (run_state), describes each moment as a
+# scene (picture), and hands it to the notebook or the terminal (display). The scripts in front/ lay the scenes out and
+# animate them.
 
 from labkit.live.html_player import export, race_films, race_html
 from labkit.live.live_view import Watch, watch

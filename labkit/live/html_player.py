@@ -54,11 +54,15 @@ def player_html(scenes: Sequence[Scene]) -> str:
 
 
 def race_html(runs: Runs, height: int | None = None) -> str:
-    """Return HTML that replays these runs side by side, on one clock, without a kernel or a network.
+    """Return HTML that replays several runs side by side on one clock, without a kernel or a network.
 
-    ``runs`` is a comparison, or a list of runs or of their files. ``height`` is in CSS pixels; by default it follows
-    from the width and the number of runs. Raises UsageError if there is no run or one has no events, and SavedRunError
-    for a file that is not a run.
+    Args:
+        runs: A comparison, a list of runs or a list of saved run files.
+        height: The height in CSS pixels, at least 150. By default, it depends on the width and the number of runs.
+
+    Raises:
+        SavedRunError: If a file isn't a saved run.
+        UsageError: If there are no runs, a run has no events or the height is invalid.
     """
     height = valid_height(height)
     scene = Film().replace_take(*recorded_race(runs))
@@ -68,7 +72,15 @@ def race_html(runs: Runs, height: int | None = None) -> str:
 
 
 def race_films(runs: Runs) -> list[str]:
-    """Return a compressed film of each run, for ``playRace`` in ``front/page.js``. Raises what ``race_html`` does."""
+    """Return a compressed recording of each run, which a web page can pass to the JavaScript function ``playRace``.
+
+    Args:
+        runs: A comparison, a list of runs or a list of saved run files.
+
+    Raises:
+        SavedRunError: If a file isn't a saved run.
+        UsageError: If there are no runs, or if a run has no events.
+    """
     return [_pack(json.dumps(lane_film(run), separators=(",", ":"))) for run in as_runs(runs)]
 
 
@@ -92,11 +104,19 @@ def scenes_of(run: Run) -> list[Scene]:
 
 
 def export(run: Run | str | Path | Runs, path: str | Path) -> Path:
-    """Write a run, or a saved one by its file's name, to an HTML file that plays it; return the path.
+    """Write an HTML file that replays a run without a kernel, a broker or a network.
 
-    A comparison or a list of runs is played as a race. The file needs no kernel, no broker and no network.
-    Raises SavedRunError for a file that is not a run, UsageError for a run without events, and
-    SetupError if the file cannot be written.
+    Args:
+        run: A run, or the path of a saved run. A comparison or a list of runs is shown as a race.
+        path: The file to write.
+
+    Returns:
+        The path of the file.
+
+    Raises:
+        SavedRunError: If a file isn't a saved run.
+        UsageError: If a run has no events.
+        SetupError: If the file can't be written.
     """
     if isinstance(run, Iterable) and not isinstance(run, str | bytes):
         page = PAGE.format(title="A comparison of dispatch strategies", player=race_html(run))

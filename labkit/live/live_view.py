@@ -56,9 +56,20 @@ class _LabRaces(Races):
 
 
 class Watch:
-    """The live picture of a ``lab``; ``watch`` makes one.
+    """The live picture of a lab. Create one with ``watch``, which describes the other arguments.
 
-    A ``screen`` of your own only gets scenes of single experiments, so the lab's comparisons then run in turn.
+    Args:
+        screen: A custom object to draw on, in place of the notebook or the terminal. It can't show races, so the lab
+            runs the strategies of a comparison one after another.
+        follow: If True, the picture moves on to each new experiment until you stop it, as it does in a ``with``
+            block.
+
+    Attributes:
+        title: The title above the picture. You can change it at any time.
+        scene: The latest frame, as plain data.
+        frames: The number of frames drawn so far.
+        seconds: The CPU time spent on drawing, in seconds.
+        problem: The exception that stopped the picture, or None.
     """
 
     scene: Scene  # the last picture as plain data
@@ -268,7 +279,7 @@ class Watch:
         return scene_text(self.scene)
 
     def stop(self, timeout: float = 10) -> None:
-        """Draw the last picture, which stays. Harmless when repeated."""
+        """Draw the final frame and stop updating, waiting up to ``timeout`` seconds. It is safe to call this again."""
         self._stopping.set()
         if self._thread is not threading.current_thread():
             self._thread.join(timeout)
@@ -285,18 +296,23 @@ class Watch:
 
 
 def watch(lab: Lab, *, title: str = "", fps: float = FPS, faults: Iterable[str] | None = None) -> Watch:
-    """Show an animated picture of what happens in the lab from now on, and return immediately.
+    """Start an animated picture of the lab's experiment, and return immediately.
 
-    ``title`` is written above the picture, and ``fps`` is the number of scenes per second. ``faults`` are the fault
-    buttons to offer, such as ``["kill", "freeze"]``; by default, those that the lab's lesson has introduced.
-    The picture ends with the experiment, or with ``stop()``. It then rests on the result and can be replayed.
-    As a context manager it shows every experiment in the block::
+    The picture runs until the experiment ends or you call ``stop()``. It then shows the result, and you can replay it.
+    A comparison is shown as a race, with one lane per strategy. Used as a context manager, the picture shows every
+    experiment in the block::
 
         with live.watch(lab):
             run = lab.run(tasks.equal(20), queue)
 
-    A comparison is shown as a race, with a lane for each strategy.
+    Args:
+        lab: The lab to watch.
+        title: A title to show above the picture.
+        fps: The number of frames per second that Python sends, up to 60. The browser animates between them.
+        faults: The fault buttons to offer, such as ``["kill", "freeze"]``. By default, a lesson offers the ones it
+            has introduced, and any other lab offers all of them.
 
-    Raises UsageError if ``lab`` is not a Lab, or for an unknown fault.
+    Raises:
+        UsageError: If ``lab`` isn't a ``Lab``, ``fps`` is out of range or a fault is unknown.
     """
     return Watch(lab, title=title, fps=fps, faults=faults)

@@ -26,12 +26,18 @@ SLOWEST, FASTEST = 0.5, 10.0
 
 
 class Playback(PlayedRun):
-    """A run that is played; ``playback`` makes one.
+    """The replay of a finished run. Create one with ``playback``.
 
-    In a notebook the browser plays the run. The methods steer it, but its own controls don't change this object.
+    In a notebook, the browser plays the run. These methods control the player, but using the player's own buttons
+    doesn't update this object. All times are in seconds since recording began.
 
-    ``began`` and ``length`` are its first and its last moment, ``clock_start`` the one that is 0 s on the clock, in
-    seconds since the run's ledger began.
+    Attributes:
+        began: The time of the run's first event.
+        length: The time at which the replay ends.
+        position: The time that is currently shown.
+        clock_start: The time that the picture's clock shows as 0 s.
+        playing: False if the replay is paused or has ended.
+        scene: The latest frame, as plain data.
     """
 
     scene: Scene  # the last picture as plain data
@@ -62,7 +68,7 @@ class Playback(PlayedRun):
 
     @property
     def speed(self) -> float:
-        """Return how many seconds of the run pass in a second: 0.5 to 10."""
+        """The playback speed, from 0.5 to 10 times real time. Setting any other value raises ``UsageError``."""
         return self._speed
 
     @speed.setter
@@ -73,7 +79,7 @@ class Playback(PlayedRun):
         self._cue()
 
     def play(self) -> None:
-        """Continue; at the end, begin again."""
+        """Resume playing, or start over if the replay has ended."""
         with self._lock:
             if self.position >= self.length:
                 self.seek(self.began)
@@ -82,13 +88,13 @@ class Playback(PlayedRun):
         self._wake.set()
 
     def pause(self) -> None:
-        """Pause at the present moment."""
+        """Pause at the current position."""
         self.playing = False
         self._draw()
         self._cue()
 
     def step(self) -> None:
-        """Pause at the next event."""
+        """Advance to the next event and pause there."""
         with self._lock:
             self.playing = False
             self.seek_next()
@@ -96,21 +102,25 @@ class Playback(PlayedRun):
         self._cue()
 
     def go_to(self, seconds: float) -> None:
-        """Show this moment of the run, in seconds since its ledger began."""
+        """Jump to a position, given in seconds since recording began."""
         with self._lock:
             self.seek(seconds)
         self._draw()
         self._cue()
 
     def stop(self, timeout: float = 10) -> None:
-        """End the playback: the picture stays. Harmless when repeated."""
+        """Stop playing, waiting up to ``timeout`` seconds. The picture stays, and it is safe to call this again."""
         self._stopping.set()
         self._wake.set()
         if self._thread is not threading.current_thread():
             self._thread.join(timeout)
 
     def wait(self, timeout: float | None = None) -> bool:
-        """Wait until it has played to the end, at most ``timeout`` seconds; whether it has."""
+        """Wait for the replay to reach its end, and return whether it did.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. By default, there is no limit.
+        """
         deadline = None if timeout is None else time.monotonic() + timeout
         while self.position < self.length and self._thread.is_alive():
             if deadline is not None and time.monotonic() > deadline:
@@ -123,7 +133,7 @@ class Playback(PlayedRun):
         return scene_text(self.scene)
 
     def buttons(self) -> Any:
-        """Return an empty widget, for programs that display it: the picture has its own controls."""
+        """Return an empty widget. The picture has its own controls, so there is no need to call this."""
         import ipywidgets
 
         return ipywidgets.HBox()
@@ -177,12 +187,20 @@ def playback(run: Run | str | Path, *, speed: float = 1.0) -> Playback: ...
 @overload
 def playback(run: Iterable[Run | Result | Path] | list[str]) -> None: ...
 def playback(run: Run | str | Path | Runs, *, speed: float = 1.0) -> Playback | None:
-    """Play a run, or a saved one by its file's name, at 0.5 to 10 times its ``speed``, and return at once.
+    """Start replaying a finished run, and return immediately. No broker is needed.
 
-    In a notebook it has controls to pause, step and scrub. No broker is needed. Raises SavedRunError for a
-    file that is not a run, and UsageError for another speed or a run without events.
+    In a notebook, the picture has controls to pause, step and scrub. In a terminal, it is printed as text.
 
-    A comparison or a list of runs is shown as a race, which only the picture's own controls steer.
+    Args:
+        run: A run, or the path of a saved run. A comparison or a list of runs is shown as a race.
+        speed: The playback speed, from 0.5 to 10 times real time. It doesn't apply to a race.
+
+    Returns:
+        An object that controls the replay, or None for a race, which you control in the picture itself.
+
+    Raises:
+        SavedRunError: If a file isn't a saved run.
+        UsageError: If the speed is invalid or a run has no events.
     """
     if isinstance(run, Iterable) and not isinstance(run, str | bytes):
         if speed != 1:

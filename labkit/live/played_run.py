@@ -38,13 +38,13 @@ class PlayedRun:
         self.seek(self.began)
 
     def observed_times(self) -> list[float]:
-        """Return the moments at which a live view saw something that the ledger doesn't have."""
+        """Return the times of things that only the live picture saw, such as a program's output."""
         seen = observations_of(self.run.ledger)
         reported = [report.time for report in seen.reports]
         return [*reported, *seen.lost_in_restart.values(), *seen.gone_in_restart.values()]
 
     def seek(self, seconds: float) -> None:
-        """Go to this moment of the run. To go back, the ledger is read again from the beginning."""
+        """Move to a position, in seconds since recording began, without redrawing the picture."""
         seconds = min(max(float(seconds), self.began), self.length)
         if seconds < self.position:
             self.state = RunState(self.run.ledger)
@@ -52,12 +52,12 @@ class PlayedRun:
         self.state.read(seconds)
 
     def seek_next(self) -> None:
-        """Go on to the next event."""
+        """Move to the next event without redrawing the picture."""
         more = self.state.event_count < len(self.times)
         self.seek(max(self.position, self.times[self.state.event_count]) if more else self.length)
 
     def picture(self) -> Picture:
-        """Return the picture of this moment."""
+        """Return the picture at the current position."""
         samples = [sample for sample in self.run.loads.samples if sample.time <= self.position]
         latest = samples[-1] if samples else None
         return Picture(
@@ -70,7 +70,7 @@ class PlayedRun:
         )
 
     def pace(self, worker: WorkerRecord) -> tuple[float, float]:
-        """Return how much of its task the worker has done, and how much more it does each second."""
+        """Return the fraction of its current task that a worker has done, and the fraction it does per second."""
         since = 0.0 if worker.current is None or worker.current.started is None else worker.current.started
         seconds = self._ends.get((worker.name, since), self.position) - since
         if seconds <= 0:

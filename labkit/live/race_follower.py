@@ -146,14 +146,17 @@ class Races(RaceObserver):
         self._next_draw = 0.0  # monotonic
 
     def race_begins(self, race: Race) -> None:
+        """Start following a race."""
         self._latest = RaceFollower(race, self._faults)
         self._pending.append(self._latest)
 
     def lane_begins(self, lane: Lane) -> None:
+        """Start following one strategy's lane. ``Lab.compare`` calls this."""
         if self._latest is not None:
             self._latest.lanes[lane.number - 1].begin()
 
     def lane_ends(self, lane: Lane) -> None:
+        """Prepare the final frame of a lane that has finished. ``Lab.compare`` calls this."""
         # Here rather than in the drawing thread, where a large run would disturb the next strategy's turn.
         if self._latest is not None and lane.result is not None:
             try:
@@ -162,12 +165,13 @@ class Races(RaceObserver):
                 logger.debug("The result of %s could not be drawn", lane.strategy.label, exc_info=True)
 
     def race_ends(self, race: Race) -> None:
+        """Mark the latest race as finished."""
         if self._latest is not None:
             self._latest.over = True
 
     @property
     def pending(self) -> bool:
-        """True if a race is running, or its end has yet to be drawn."""
+        """True if a race is still running, or if its result hasn't been drawn yet."""
         return bool(self._pending)
 
     @property
@@ -181,7 +185,7 @@ class Races(RaceObserver):
             self._latest.buttons.press(fault, worker)
 
     def draw_next(self, film: Film, draw: Callable[[Scene], object], *, last: bool = False) -> None:
-        """Pass the next scene of the oldest pending race to ``draw``, if there is one; with ``last``, its recording."""
+        """Pass the oldest pending race's next frame to ``draw``, if one is due. With ``last``, pass its recording."""
         follower = self._pending[0]
         if follower.over or last:
             self._pending.popleft()

@@ -22,15 +22,27 @@ DEFAULT_HEIGHT = 400  # CSS pixels
 
 
 class RaceView(Races):
-    """A ``widget`` that shows each race it observes, and then replays it::
+    """A widget that shows a race while it runs and can replay it afterward.
+
+    Use it to embed a race in your own widgets::
 
         view = live.RaceView()
         display(view.widget)
         lab.compare(scenario="flood", observers=[view])
 
-    ``height`` is in CSS pixels; with None, the widget fills its parent. ``caption`` is shown until the first race.
-    ``faults`` are the buttons to offer, such as ``["crash", "join"]``; by default, all. ``heading=False`` leaves out
-    the workload's title and description. Raises UsageError for an unknown fault or an invalid height.
+    Args:
+        height: The height in CSS pixels, at least 150, or None to fill the parent.
+        caption: The text to show until the first race starts.
+        faults: The fault buttons to offer, such as ``["crash", "join"]``. By default, all of them are offered.
+        heading: If False, the workload's title and description are hidden.
+
+    Attributes:
+        widget: The widget to display.
+        scene: The latest frame, as plain data.
+        problem: The exception that stopped the picture, or None.
+
+    Raises:
+        UsageError: If a fault is unknown or the height is invalid.
     """
 
     scene: Scene  # the last picture as plain data
@@ -67,6 +79,7 @@ class RaceView(Races):
         self.widget.options = json.dumps({"height": self._height or "100%", "heading": self._heading})
 
     def race_begins(self, race: Race) -> None:
+        """Start showing a race. ``Lab.compare`` calls this."""
         super().race_begins(race)
         self.problem = None
         self._race_over.clear()
@@ -74,6 +87,7 @@ class RaceView(Races):
         self._thread.start()
 
     def race_ends(self, race: Race) -> None:
+        """Show the race's result. ``Lab.compare`` calls this."""
         super().race_ends(race)
         self._race_over.set()
         if self._thread is not None:
@@ -99,16 +113,21 @@ class RaceView(Races):
         self._view.draw(scene, self.text)
 
     def show(self, runs: Runs) -> None:
-        """Show the result of a comparison, or of a list of runs or their files, ready to be replayed.
+        """Show finished runs as a race that is ready to be replayed.
 
-        Raises UsageError if there is no run or one has no events, and SavedRunError for a file that is not a run.
+        Args:
+            runs: A comparison, a list of runs or a list of saved run files.
+
+        Raises:
+            SavedRunError: If a file isn't a saved run.
+            UsageError: If there are no runs, or if a run has no events.
         """
         loaded = as_runs(runs)
         self._view.lane_ledgers = [run.ledger for run in loaded]
         self._draw(Film().replace_take(*recorded_race(loaded)))
 
     def clear(self, caption: str = "") -> None:
-        """Show only this caption."""
+        """Remove the race, and show only ``caption``."""
         self._draw(Film().stamp(race_scene([], "", caption)))
 
     def text(self) -> str:

@@ -1,4 +1,8 @@
-"""Read what the broker counted for every worker, and compare it with the ledger."""
+"""Each worker's load, as reported by RabbitMQ's management API.
+
+A run's counts are in ``run.loads``. They come from the broker rather than from the workers, so they cover programs in
+any language, and ``Loads.reconcile`` can check them against the lab's own record.
+"""
 
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Loads, Sample

@@ -10,17 +10,25 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-COUNTED = ("delivered", "acknowledged", "redelivered")  # what channels, queues and the ledger all count
+#: The ``Load`` attributes that channels, queues and the ledger all count.
+COUNTED = ("delivered", "acknowledged", "redelivered")
 ALL_COUNTS = (*COUNTED, "unacknowledged", "automatic")  # what queues do not count as well
 
 
 @dataclass(frozen=True)
 class Load:
-    """What was counted for one worker; all in messages.
+    """The broker's message counts for one worker. Adding two loads adds up their counts.
 
-    ``automatic`` are the deliveries that need no acknowledgement. ``stale`` means that a channel of this worker was
-    closed at the end: the counts are the last ones that the broker showed. ``late`` means that it had not shown any
-    yet: the zeros are not counts. ``prefetch`` is the prefetch count of its consumers; 0: no limit, or not known.
+    Attributes:
+        worker: The worker's name, which is the name of its connection.
+        delivered: The number of deliveries, including redeliveries.
+        acknowledged: The number of acknowledgements.
+        redelivered: The number of redeliveries.
+        unacknowledged: The number of messages that the worker is holding.
+        automatic: The number of deliveries with automatic acknowledgement.
+        stale: True if one of the worker's channels has closed, so its counts are the last ones that were reported.
+        late: True if the broker hasn't reported on this worker yet, so the zeros aren't real counts.
+        prefetch: The prefetch count of the worker's consumers, or 0 if it is unlimited or unknown.
     """
 
     worker: str
@@ -35,7 +43,7 @@ class Load:
 
     @classmethod
     def of(cls, worker: str, source: object, prefetch: int = 0) -> Load:
-        """Return the counts of an object that has them as attributes, such as a channel."""
+        """Create a load from any object that has the counts as attributes, such as a channel."""
         return cls(worker, **{count: getattr(source, count) for count in ALL_COUNTS}, prefetch=prefetch)
 
     def __add__(self, other: Load) -> Load:
@@ -44,14 +52,18 @@ class Load:
         return replace(self, **sums, stale=stale, late=late, prefetch=max(self.prefetch, other.prefetch))
 
     def agrees(self, other: Load, counts: tuple[str, ...] = COUNTED) -> bool:
-        """Return True if these counts are equal in both."""
+        """Return True if both loads have the same value for each attribute named in ``counts``."""
         return all(getattr(self, count) == getattr(other, count) for count in counts)
 
 
 class RunningTotal:
-    """The counts of a channel or a queue, added up over restarts from zero.
+    """The total for a channel or a queue, which keeps growing even when the broker's counters reset to zero.
 
-    ``zero`` is what the broker had counted before, which is left out.
+    Args:
+        baseline: The counts from before the run, which are subtracted from the total.
+
+    Attributes:
+        present: False once the channel has closed.
     """
 
     def __init__(self, baseline: Load) -> None:
@@ -67,7 +79,7 @@ class RunningTotal:
         self._updated_at = time.monotonic()
 
     def update(self, counts: Load, *, restarted: bool = False) -> None:
-        """Take the counts of now; they began again at zero if they are lower, or if the broker has ``restarted``."""
+        """Record the latest counts. The counters are treated as reset if they went down or if ``restarted`` is True."""
         if restarted or counts.delivered < self._now.delivered:
             self._before += replace(self._now, unacknowledged=0, late=False)
         self._now = counts
@@ -75,17 +87,17 @@ class RunningTotal:
 
     @property
     def age(self) -> float:
-        """The seconds since the last update."""
+        """The time since the last update, in seconds."""
         return time.monotonic() - self._updated_at
 
     @property
     def load(self) -> Load:
-        """The sum up to now."""
+        """The total so far."""
         load = self._before + self._now
         # What a closed channel had not acknowledged was requeued.
         return load if self.present else replace(load, unacknowledged=0, stale=True)
 
 
 def total(loads: Iterable[Load]) -> Load:
-    """Return the sum of all loads."""
+    """Return the sum of the loads, with an empty worker name."""
     return sum(loads, Load(""))

@@ -21,13 +21,19 @@ class Depth(NamedTuple):
 
 @dataclass(frozen=True)
 class Sample:
-    """The counts at one moment: ``time`` in seconds since the ledger began, the rest in messages.
+    """The broker's counts at one point in time.
 
-    ``loads`` and ``api_depth`` come from the management API; ``api_depth`` is None if a queue has not reported yet.
-    ``ready`` is more recent, because the lab asks the queues for it over AMQP.
-
-    In a cluster ``leader`` is the node that leads the first quorum queue in Raft's ``term``, ``committed`` is the
-    length of its log, and ``online`` are the nodes that have a replica.
+    Attributes:
+        time: Seconds since recording began.
+        loads: Each worker's counts, from the management API.
+        ready: The number of ready messages. The lab reads it over AMQP, so it is more current than the API's.
+        unacknowledged: The number of unacknowledged messages across all workers.
+        leader: In a cluster, the node that leads the first quorum queue.
+        term: That leader's Raft term.
+        committed: The length of the leader's committed Raft log.
+        online: The nodes that have a running replica of that queue.
+        api_depth: The ready and unacknowledged messages according to the management API, or None if a queue hasn't
+            reported yet.
     """
 
     time: float
@@ -43,13 +49,16 @@ class Sample:
 
 @dataclass
 class Loads:
-    """The broker's counts of a run.
+    """Everything that the broker counted during a run.
 
-    ``final`` has the last counts of every worker that consumed; a worker that the broker had not shown yet is marked
-    ``late``. ``total`` is the queues' own count, which outlives channels. ``settled`` means that the counts did not
-    change any more, or were as expected, before the timeout. ``problem`` says why the last sample failed, if so.
-    ``statistics_age`` is how many seconds old this broker's numbers can be. It is None in runs that were saved without
-    it, whose samples also lack ``api_depth``.
+    Attributes:
+        final: The last counts for each worker, by name. A worker that the broker never reported is marked ``late``.
+        samples: The counts over time.
+        total: The queues' own totals, which are kept even after a channel closes.
+        settled: True if the counts matched the lab's record or stopped changing before the timeout.
+        problem: Why the last sample failed, or "" if it didn't.
+        statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
+            releases, whose samples also have no ``api_depth``.
     """
 
     final: dict[str, Load] = field(default_factory=dict)
@@ -60,13 +69,13 @@ class Loads:
     statistics_age: float | None = None
 
     def reconcile(self, ledger: Ledger) -> Reconciliation:
-        """Compare the broker's final counts with what the ledger recorded."""
+        """Check the broker's final counts against the lab's own record, which is ``run.ledger``."""
         if self.problem and not self.final:
             return Reconciliation(False, f"The broker reported no counts to compare with. {self.problem}")
         return reconcile(self.final, expected_loads(ledger), self.total, self.settled)
 
     def to_dict(self) -> dict[str, Any]:
-        """Return it as plain dictionaries and lists, for a JSON file."""
+        """Return the counts as dictionaries and lists that can be saved as JSON."""
         return {
             "final": [asdict(load) for load in self.final.values()],
             "total": asdict(self.total) if self.total else None,
@@ -85,7 +94,11 @@ class Loads:
 
     @classmethod
     def from_dict(cls, saved: Mapping[str, Any]) -> Loads:
-        """Return what ``to_dict`` was called on; SavedRunError for anything else."""
+        """Rebuild the counts from the result of ``to_dict``.
+
+        Raises:
+            SavedRunError: If the data is damaged.
+        """
         try:
             finals = [_load(**load) for load in saved["final"]]
             samples = [_sample(*row) for row in saved["samples"]]

@@ -30,7 +30,14 @@ class Difference:
 
 @dataclass(frozen=True)
 class Reconciliation:
-    """The result: ``agrees`` is True if all counts are equal, ``sentence`` says it in words."""
+    """The result of checking the broker's counts against the lab's record.
+
+    Attributes:
+        agrees: True if all counts match.
+        sentence: The result in words, including the likely reasons for differences.
+        rows: The counts that differ. Each row has the ``worker``, ``what`` was counted, the ``broker`` and ``ledger``
+            values, and ``why`` they differ.
+    """
 
     agrees: bool
     sentence: str
@@ -62,9 +69,13 @@ def certain_deliveries(ledger: Ledger) -> dict[str, int]:
 def reconcile(
     final: Mapping[str, Load], expected: Mapping[str, Load], queues: Load | None, settled: bool
 ) -> Reconciliation:
-    """Compare the broker's ``final`` counts by worker with the ``expected`` ones.
+    """Check the broker's counts against the expected ones. For a run, ``Loads.reconcile`` is more convenient.
 
-    ``queues`` is what the queues themselves counted; ``settled`` means that the counts did not change any more.
+    Args:
+        final: The broker's final counts, by worker.
+        expected: The counts according to the lab's record, as ``expected_loads`` returns them.
+        queues: The queues' own totals, or None if they are unknown.
+        settled: True if the broker's counts had stopped changing.
     """
     rows = []
     for name, ledger_load in expected.items():

@@ -35,7 +35,24 @@ LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from
 
 
 class LoadSampler(threading.Thread):
-    """Sample the loads of the workers on ``queues`` until ``stop()``, in a thread of its own."""
+    """A thread that samples the workers' loads, from ``start()`` until ``stop()``. A lab runs one automatically.
+
+    Args:
+        management: The management API client. The sampler uses a copy, because it needs its own HTTP session.
+        queues: The queues whose consumers are sampled.
+        ledger: The run's ledger, which provides the clock and the expected counts.
+        interval: The time between samples, in seconds.
+        depth: A function that returns a queue's number of ready messages and of consumers. Without it, the ready
+            count comes from the management API and can be several seconds old.
+        raft: A function that returns the Raft state of each member of a quorum queue. Like ``depth``, it is called
+            in the sampler's thread.
+        reuse_connections: A function that returns a context manager, inside which ``depth`` is called for each queue.
+
+    Attributes:
+        samples: The samples so far.
+        problem: Why the last sample failed, or "" if it didn't.
+        extra_queues: A function that is called before every sample and returns more queues to watch.
+    """
 
     def __init__(
         self,
@@ -47,13 +64,6 @@ class LoadSampler(threading.Thread):
         raft: Callable[[str], Mapping[str, Raft]] | None = None,
         reuse_connections: Callable[[], AbstractContextManager[object]] = nullcontext,
     ) -> None:
-        """``management`` is copied, because the thread needs its own HTTP session.
-
-        ``ledger`` gives the time and the expected counts. ``depth(queue)`` returns (ready, consumers) from the queue
-        itself; without it "ready" is the management API's, which is seconds old. ``raft(queue)`` returns what the
-        members of a quorum queue say of their log. Both are called in the sampler's thread.
-        Within ``reuse_connections()``, ``depth`` is called for one queue after another.
-        """
         super().__init__(name="load sampler", daemon=True)
         self.samples: list[Sample] = []
         self.problem = ""
@@ -73,27 +83,28 @@ class LoadSampler(threading.Thread):
         self._fetch_totals: dict[str, RunningTotal] = {}  # by queue: what was fetched with basic_get
 
     def run(self) -> None:
-        """Sample until ``stop()``; if the broker does not answer, the next sample may succeed."""
+        """Take samples until ``stop()`` is called, even if some of them fail. Call ``start()`` instead of this."""
         while not self._stop_event.is_set():
             self.sample()
             self._stop_event.wait(self._interval)
 
     def watch(self, queue: str) -> None:
-        """Sample the workers on one more queue."""
+        """Add a queue whose consumers should be sampled."""
         with self._lock:
             if queue not in self._queues:
                 self._queues.append(queue)
 
     def take_baseline(self) -> None:
-        """Leave what the open channels have counted so far out of the totals: it belongs to earlier runs."""
+        """Exclude everything that the open channels have counted so far, because it belongs to earlier runs."""
         with self._lock, ignoring(LabError):  # the next sample reports the problem
             channels = self._management.channels()
             self._channel_baselines = {channel.name: Load.of(channel.worker, channel) for channel in channels}
 
     def sample(self) -> Sample | None:
-        """Take a sample now and add it to ``samples``; None if the broker gave no counts (see ``problem``).
+        """Take a sample now and append it to ``samples``. You can call this from any thread.
 
-        It may be called from any thread.
+        Returns:
+            The sample, or None if it failed, in which case ``problem`` says why.
         """
         with self._lock:
             try:
@@ -106,11 +117,14 @@ class LoadSampler(threading.Thread):
             return sample
 
     def final(self, timeout: float | None = None) -> Loads:
-        """Return the final counts, once they are as the ledger has it or do not change; call it before workers stop.
+        """Wait until the counts match the ledger or stop changing, and return them. Call this before stopping workers.
 
-        ``timeout`` is in seconds; the default is three times the age that this broker's counts may have, and 30 for
-        those that are certain to come. A run must not fail because its counts do: if they never settle, they are
-        returned with ``settled=False``, and without an answer with the ``problem``.
+        Problems with the statistics never make a run fail. If the counts don't settle in time, the result has
+        ``settled=False``. If the API doesn't respond, the result's ``problem`` says so.
+
+        Args:
+            timeout: The maximum time to wait, in seconds. The default is three times the maximum age of the broker's
+                statistics, or 30 seconds if deliveries that are certain to be reported are still missing.
         """
         age, began = self._age(), time.monotonic()
         last, since, settled, late = None, began, False, False
@@ -134,7 +148,11 @@ class LoadSampler(threading.Thread):
                 return self._loads(settled, age)
 
     def stop(self, timeout: float = 15) -> None:
-        """End the thread; WaitTimeoutError if that takes more than ``timeout`` seconds. Harmless when repeated."""
+        """Stop sampling. It is safe to call this again.
+
+        Raises:
+            WaitTimeoutError: If the thread doesn't stop within ``timeout`` seconds.
+        """
         self._stop_event.set()
         if self.is_alive():
             self.join(timeout)

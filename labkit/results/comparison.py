@@ -32,16 +32,33 @@ FORMULA_STARTS = (
 
 @dataclass(frozen=True)
 class Comparison:
-    """The results in the order of the strategies; a notebook shows them as a table.
+    """The results of running several strategies on the same workload.
 
-    docs/verdicts.md defines the measures, and the rules for winners, trade-offs and ties.
+    ``Lab.compare`` returns one. Iterate over it to get each strategy's ``Result``, or look a result up by index or by
+    the strategy's name. Printing a comparison, or displaying it in a notebook, shows a table and the verdict. The
+    manual's page on verdicts defines the measures and the rules for winners, trade-offs and ties.
+
+    Attributes:
+        results: One result per strategy, in the order in which the strategies were given.
+
+    Example:
+        >>> from labkit import Lab, Strategy
+        >>> strategies = [Strategy(), Strategy(prefetch=1)]
+        >>> with Lab(seconds_per_dot=0.01) as lab:
+        ...     comparison = lab.compare(strategies, [5, 1, 5, 1], workers=2, loads=False)
+        >>> [(result.name, result.done) for result in comparison]
+        [('no prefetch limit', 4), ('prefetch 1', 4)]
+        >>> comparison["prefetch 1"].lost
+        0
+        >>> comparison.to_csv("comparison.csv").name
+        'comparison.csv'
     """
 
     results: tuple[Result, ...]
 
     @property
     def runs(self) -> list[Run]:
-        """The runs, for the charts."""
+        """The run of each strategy, in order."""
         return [result.run for result in self.results]
 
     @cached_property
@@ -51,43 +68,47 @@ class Comparison:
 
     @property
     def title(self) -> str:
-        """The workload's name; for a workload without one, its size."""
+        """The workload's name, or its number of tasks if it has no name."""
         size = plural(max((result.total for result in self.results), default=0), "task")
         return about_text(self.results, "title") or size
 
     @property
     def focus(self) -> str:
-        """What the comparison is about: "time", "class", "key", "order" or "safety"."""
+        """What the strategies are judged on, which is "time", "class", "key", "order" or "safety"."""
         return self.verdict.focus
 
     @property
     def in_turn(self) -> str:
-        """Why the strategies ran one after another; "" if they raced."""
+        """A sentence that explains why the strategies ran one after another, or "" if they raced."""
         return about_text(self.results, "in_turn")
 
     @property
     def winners(self) -> list[Result]:
-        """The best results: several for a tie; none for a trade-off, an unfair fault, or if all missed tasks."""
+        """The winning results.
+
+        A tie has several winners. The list is empty if there is a trade-off, if the runs weren't hit by the same
+        faults, or if no strategy finished every task.
+        """
         return list(self.verdict.winners)
 
     @property
     def headline(self) -> str:
-        """The finding in one sentence, without a final period."""
+        """The main finding, without a final period, so that you can use it as a title."""
         return verdict_text.headline(self.verdict)
 
     @property
     def text(self) -> str:
-        """The full verdict: the headline, the other findings, and any faults and caveats."""
+        """The full verdict, including the headline, the other findings, and any faults and caveats."""
         return verdict_text.text(self.verdict)
 
     @property
     def meanings(self) -> dict[str, str]:
-        """What the rows of the table mean that need an explanation, by their heading."""
+        """An explanation for each table row that needs one, by row heading."""
         return {row.heading: row.meaning for row in self.rows if row.meaning}
 
     @property
     def rows(self) -> list[comparison_table.Row]:
-        """The table as data, starting with the rows that the comparison is about."""
+        """The rows of the table, with the measures that decide the comparison near the top."""
         return comparison_table.rows(self.verdict)
 
     def __iter__(self) -> Iterator[Result]:
@@ -107,7 +128,12 @@ class Comparison:
         raise KeyError(f"There is no strategy named {which!r}. This comparison has {names or 'none'}.")
 
     def table(self, width: int = WIDTH) -> str:
-        """Return the table as text with at most ``width`` characters a line, if one strategy fits into them."""
+        """Return the table and the verdict as plain text.
+
+        Args:
+            width: The maximum width of the table, in characters. Strategies that don't fit continue in another table
+                below it. Every table has at least one strategy, even if that makes it wider.
+        """
         rows = self.rows
         heads = ["Strategy", *(row.heading for row in rows)]
         tables: list[str] = []
@@ -145,7 +171,14 @@ class Comparison:
         )
 
     def to_csv(self, path: str | Path) -> Path:
-        """Write the table to a CSV file, with times in seconds, and return its path."""
+        """Write the results to a CSV file, with one row per strategy and all times in seconds.
+
+        Returns:
+            The path of the file.
+
+        Raises:
+            OSError: If the file can't be written.
+        """
         path = Path(path)
         columns = comparison_table.csv_columns(self.verdict)
         with path.open("w", encoding="utf-8", newline="") as file:

@@ -22,10 +22,17 @@ Column = Callable[[Result], float | None]
 
 
 class Row(NamedTuple):
-    """A row of the table, with a text and a number for each strategy; None if a number would mislead."""
+    """One row of a comparison's table.
+
+    Attributes:
+        heading: The name of the measure, such as "Total time".
+        meaning: An explanation of the measure, or "" if it needs none.
+        texts: The formatted value for each strategy.
+        values: The numeric value for each strategy, or None where a number would be misleading.
+    """
 
     heading: str
-    meaning: str  # "" if the heading needs no explanation
+    meaning: str
     texts: tuple[str, ...]
     values: tuple[float | None, ...]
 

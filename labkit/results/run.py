@@ -20,7 +20,31 @@ _OUTCOME_TEXTS = {Outcome.HANDED_OVER: "handed over (outcome unknown)", Outcome.
 
 @dataclass
 class Run:
-    """One experiment. ``about`` says where and how it was run (versions, date, settings)."""
+    """A finished experiment, with everything that the lab recorded and the broker counted.
+
+    ``Lab.run`` and ``Lab.finish`` return one. You can pass it to ``charts``, ``tables`` and ``live.playback``, or save
+    it and analyze it later. None of that needs a broker.
+
+    Attributes:
+        name: The run's name, which charts use as a label.
+        ledger: The record of what happened to every task.
+        loads: The counts that the management API reported for each worker.
+        about: Metadata such as the date, the versions and the settings. You can add any value that JSON supports.
+
+    Example:
+        >>> from labkit import Lab, Run, tasks
+        >>> with Lab(seconds_per_dot=0.01) as lab:
+        ...     queue = lab.queue("emails")
+        ...     workers = lab.workers(2, queue, names=["Ada", "Ben"], loads=False)
+        ...     run = lab.run(tasks.equal(4), queue)
+        >>> run.counts.done, run.counts.lost
+        (4, 0)
+        >>> len(run.ledger.finished_by("Ada"))
+        2
+        >>> path = run.save("emails.jsonl")
+        >>> Run.load(path).summary()
+        '4 of 4 tasks done; 2 workers, ... s'
+    """
 
     name: str
     ledger: Ledger
@@ -29,22 +53,36 @@ class Run:
 
     @property
     def workers(self) -> list[str]:
-        """The names of the workers that took part, in the order of their first appearance."""
+        """The names of the workers that took part, in order of first appearance."""
         earlier = self.ledger.left_before_first_task()
         return [name for name in self.ledger.workers if name not in earlier]
 
     @property
     def makespan(self) -> float:
-        """Seconds from the first publish to the last finish, or to a foreign worker's last acknowledgement."""
+        """The total time in seconds, from when the first task was published until the last one finished.
+
+        If the lab can't observe a worker directly, a task counts as finished once it is acknowledged. The time is 0 if
+        no task finished.
+        """
         return self.ledger.makespan()
 
     @property
     def counts(self) -> Counts:
-        """How many tasks have each outcome."""
+        """The number of tasks that are done, lost, still waiting and so on."""
         return self.ledger.counts()
 
     def save(self, path: str | Path) -> Path:
-        """Write the run to a file of JSON Lines and return its path; SavedRunError if that fails."""
+        """Save the run as a JSON Lines file. Message bodies are not saved.
+
+        Args:
+            path: The file to write. An existing file is replaced only after the new one is complete.
+
+        Returns:
+            The path of the file.
+
+        Raises:
+            SavedRunError: If the file can't be written, or if ``about`` holds a value that JSON doesn't support.
+        """
         try:
             about = json.dumps({"run": self.name, "about": self.about, "loads": self.loads.to_dict()})
         except (TypeError, ValueError) as error:
@@ -56,7 +94,17 @@ class Run:
 
     @classmethod
     def load(cls, path: str | Path) -> Run:
-        """Read what ``save`` wrote; SavedRunError if the file is something else or damaged."""
+        """Load a run that was saved by this release or an earlier one.
+
+        Args:
+            path: A file written by ``save``.
+
+        Returns:
+            The run.
+
+        Raises:
+            SavedRunError: If the file can't be read, is damaged or isn't a saved run.
+        """
         do = "Use a file that was written by Run.save()."
         try:
             with ledger_file.open_file(path) as file:
@@ -73,7 +121,7 @@ class Run:
         return f"<Run {self.name!r}: {self.summary()}>"
 
     def summary(self) -> str:
-        """Return the totals in one line, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
+        """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
         counts, done = self.counts, done_or_acknowledged(self.ledger.worker_records().values())
         known = f"{'known to be ' * bool(counts.handed_over)}{done}"
         parts = [f"{counts.done} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]

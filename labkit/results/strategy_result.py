@@ -17,32 +17,61 @@ TIMING_ERROR = 0.01  # share of a time by which clocks and sleeps may be wrong
 
 @dataclass(frozen=True)
 class Result:
-    """The measurements of one strategy; times in seconds, from when there was a task and a worker."""
+    """The measurements for one strategy in a comparison.
 
-    name: str  # the strategy's
-    settings: Mapping[str, Any]  # the strategy's, as ``Strategy(**settings)`` takes them
+    Times are in seconds. The clock starts once there is both a task and a connected worker.
+
+    Attributes:
+        name: The strategy's name.
+        settings: The strategy's settings, in the form that ``Strategy(**settings)`` accepts.
+        run: The run that these measurements come from.
+        makespan: The total time, until the last task finished.
+        greedy: The calculated total time if each task went to the first free worker.
+        bound: A calculated lower bound on the total time, which no schedule can beat.
+        waiting_median: The median wait, from when a task was published until a worker started it.
+        waiting_95: The 95th percentile of that wait.
+        spread: Jain's fairness index of the workers' busy time. It is 1 if the work was spread evenly, and 1/n if one
+            of n workers did all of it.
+        throughput: The number of tasks finished per second.
+        published: The number of tasks that were published.
+        done: The number of tasks that were finished.
+        redelivered: The number of deliveries that had the ``redelivered`` flag.
+        done_twice: The number of tasks that were finished more than once.
+        lost: The number of tasks that were lost.
+        workers: The number of workers.
+        arrives: True if the tasks arrived over time instead of all at once.
+        bursts: For each burst, the time from its first task until its last task finished.
+        too_short: The number of tasks that were too short to time reliably.
+        unpublished: The number of tasks that the producer never published.
+    """
+
+    name: str
+    settings: Mapping[str, Any]
     run: Run
-    makespan: float  # until the last task was finished
-    greedy: float  # calculated: each task goes to the first free worker
-    bound: float  # calculated: no schedule can take less
-    waiting_median: float  # from published to started, for half of the tasks at most
-    waiting_95: float  # and for 95% of them
-    spread: float  # Jain's index of the workers' busy seconds: 1 is even, 1/n if one of n did everything
-    throughput: float  # tasks done per second
+    makespan: float
+    greedy: float
+    bound: float
+    waiting_median: float
+    waiting_95: float
+    spread: float
+    throughput: float
     published: int
     done: int
     redelivered: int
     done_twice: int
     lost: int
     workers: int = 0
-    arrives: bool = False  # the tasks arrived over time, not all at once
-    bursts: tuple[float, ...] = ()  # seconds from the first task of each burst to the end of its last
-    too_short: int = 0  # tasks that are too short to be measured
-    unpublished: int = 0  # tasks that the producer never published
+    arrives: bool = False
+    bursts: tuple[float, ...] = ()
+    too_short: int = 0
+    unpublished: int = 0
 
     @classmethod
     def from_run(cls, run: Run) -> Result:
-        """Return what a run shows without its strategy: everything except the calculated schedules and bursts."""
+        """Measure any run, even one that wasn't part of a comparison.
+
+        The result has no ``settings`` or ``bursts``, and its ``greedy`` and ``bound`` are 0.
+        """
         measures = TaskMeasures(run)
         waits = measures.waits(measures.tasks)
         counts = run.counts
@@ -70,7 +99,7 @@ class Result:
         )
 
     def is_among(self, results: Iterable[Result]) -> bool:
-        """Return True if this very result is one of them; two results may have equal names and numbers."""
+        """Return True if this exact object is in ``results``, even if others have the same name and numbers."""
         return any(self is result for result in results)
 
     @property
@@ -91,22 +120,22 @@ class Result:
 
     @cached_property
     def task_measures(self) -> TaskMeasures:
-        """What was measured for each task."""
+        """The per-task measurements from which the waits and the order are computed."""
         return TaskMeasures(self.run)
 
     @cached_property
     def waits_by_class(self) -> dict[str, Waits]:
-        """How long the tasks of each class waited; empty if the tasks have no classes."""
+        """How long the tasks of each class waited. It is empty if the tasks have no classes."""
         return self.task_measures.waits_by(attrgetter("task_class"))
 
     @cached_property
     def waits_by_key(self) -> dict[str, Waits]:
-        """How long the tasks of each customer or account waited; empty if the tasks have no keys."""
+        """How long the tasks of each key, such as a customer, waited. It is empty if the tasks have no keys."""
         return self.task_measures.waits_by(attrgetter("key"))
 
     @property
     def out_of_order(self) -> int:
-        """The number of tasks that finished after a later task with the same key had finished."""
+        """The number of tasks that finished after a later task with the same key."""
         return len(self.task_measures.out_of_order)
 
     @property
@@ -116,15 +145,15 @@ class Result:
 
     @property
     def ratio(self) -> float | None:
-        """The makespan divided by the greedy schedule's; None for tasks without cost."""
+        """The total time divided by ``greedy``, or None if the tasks have no cost."""
         return self.makespan / self.greedy if self.greedy else None
 
     @property
     def bound_ratio(self) -> float | None:
-        """The makespan divided by the lower bound.
+        """The total time divided by ``bound``, or None if the bound doesn't apply.
 
-        None for tasks without cost, after a fault, or if not all were done. None as well if the run took less than the
-        bound: then a worker became faster during the run, and the bound is wrong.
+        The bound doesn't apply if the tasks have no cost, if a fault was injected or if some tasks weren't finished.
+        It also doesn't apply if the run beat it, which means that a worker sped up during the run.
         """
         if self.run.about.get("faults"):  # the bound assumes that the team never changes
             return None

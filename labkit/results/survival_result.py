@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+#: The three outcomes that you can predict for a queue after a restart or a crash.
 OUTCOMES = ("kept", "messages lost", "queue lost")
 
 Cell = tuple[str, str]  # a kind of queue, a kind of message
@@ -12,20 +13,23 @@ Cell = tuple[str, str]  # a kind of queue, a kind of message
 
 @dataclass(frozen=True)
 class SurvivalResult:
-    """How many messages of one queue survived.
+    """How many of one queue's messages survived a restart or a crash.
 
-    ``kept`` is None if the queue itself is gone. ``refused`` means that this RabbitMQ does not allow such a queue, so
-    nothing was sent.
+    Attributes:
+        sent: The number of messages that were published.
+        kept: The number that survived, or None if the queue itself is gone.
+        redelivered: How many of the surviving messages had the ``redelivered`` flag.
+        refused: True if the broker doesn't allow this kind of queue, so nothing was published.
     """
 
     sent: int
     kept: int | None
-    redelivered: int = 0  # of those kept, how many had the redelivered flag
+    redelivered: int = 0
     refused: bool = False
 
     @property
     def outcome(self) -> str:
-        """One of OUTCOMES, or "some lost", or "refused"."""
+        """The outcome, which is "kept", "some lost", "messages lost", "queue lost" or "refused"."""
         if self.refused:
             return "refused"
         if self.kept is None:
@@ -37,9 +41,12 @@ class SurvivalResult:
 
 @dataclass(frozen=True)
 class SurvivalMatrix(Mapping[Cell, SurvivalResult]):
-    """The results by queue and message; ``name`` says what happened to the broker.
+    """A mapping from each pair of queue kind and message kind to its ``SurvivalResult``.
 
-    ``recorded`` means that it was another broker, at another time.
+    Attributes:
+        name: What happened to the broker.
+        results: The underlying mapping.
+        recorded: True if the results were recorded earlier on another broker.
     """
 
     name: str
@@ -48,7 +55,7 @@ class SurvivalMatrix(Mapping[Cell, SurvivalResult]):
 
     @property
     def outcomes(self) -> dict[Cell, str]:
-        """The outcome of every cell."""
+        """The outcome for each pair of queue kind and message kind."""
         return {cell: result.outcome for cell, result in self.items()}
 
     def __getitem__(self, cell: Cell) -> SurvivalResult:

@@ -1,4 +1,4 @@
-"""Show a run as a table: which worker had which task, and what happened to it there."""
+"""Tables that show which worker received which task, and what happened to it."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
-from labkit.results.task_history import task_history
+from labkit.results.task_history import Entry, TaskHistory, task_history
 from labkit.words import plural, some
 
-__all__ = ["Cell", "DeliveryTable", "task_history", "who_had_what"]
+__all__ = ["Cell", "DeliveryTable", "Entry", "TaskHistory", "task_history", "who_had_what"]
 
 NO_WORKER = "no worker"  # the row of the tasks that were never delivered
 MOST_CELLS = 60  # in a row; further tasks are counted
@@ -63,7 +63,12 @@ _STYLES = {
 
 @dataclass(frozen=True)
 class Cell:
-    """One delivery: the task's label, and the result (a key of the styles)."""
+    """One delivery in a ``DeliveryTable``.
+
+    Attributes:
+        label: The task's label.
+        result: What happened to the delivery, such as "done", "requeued" or "lost".
+    """
 
     label: str
     result: str
@@ -71,7 +76,12 @@ class Cell:
 
 @dataclass(frozen=True)
 class DeliveryTable:
-    """A row of deliveries for each worker, and a sentence below; a notebook shows it as HTML."""
+    """The deliveries to each worker. Print it, or display it in a notebook.
+
+    Attributes:
+        rows: Each worker's deliveries in order, by worker name.
+        text: A summary of what happened to the tasks.
+    """
 
     rows: dict[str, tuple[Cell, ...]]
     text: str
@@ -127,10 +137,15 @@ def _cell_html(cell: Cell) -> str:
 
 
 def who_had_what(run: Run | Ledger) -> DeliveryTable:
-    """Return the tasks that were delivered to each worker, in that order, with the result there.
+    """Return a table of the tasks that were delivered to each worker, and what happened to each delivery.
 
-    Tasks that no worker was sent have a row of their own. ``.rows`` has the data, ``.text`` the sentence. UsageError
-    for something that is neither a run nor a ledger.
+    Tasks that were never delivered are listed in a separate row named "no worker".
+
+    Args:
+        run: A run, or its ledger.
+
+    Raises:
+        UsageError: If ``run`` is neither a run nor a ledger.
     """
     ledger = run.ledger if isinstance(run, Run) else run
     if not isinstance(ledger, Ledger):

@@ -64,7 +64,14 @@ _LAB_QUEUE_PREFIX = re.compile(r"\blab\.[^.\s]+\.[^.\s]+\.")
 
 @dataclass(frozen=True)
 class Entry:
-    """One line: seconds since the task's first event, seconds since the line before, and what happened."""
+    """One event in a task's history.
+
+    Attributes:
+        at: Seconds since the task's first event.
+        after: Seconds since the previous event.
+        what: A description of the event.
+        note: Additional detail, such as an error message.
+    """
 
     at: float
     after: float
@@ -74,7 +81,13 @@ class Entry:
 
 @dataclass(frozen=True)
 class TaskHistory:
-    """The history of one task; a notebook shows it as a table."""
+    """Everything that happened to one task. Print it, or display it in a notebook.
+
+    Attributes:
+        title: A heading, such as "Task 3".
+        entries: The events, oldest first.
+        outcome: The task's current state.
+    """
 
     title: str
     entries: tuple[Entry, ...]
@@ -88,7 +101,7 @@ class TaskHistory:
         return f"<style>{STYLE}</style>{self.markup()}"
 
     def markup(self) -> str:
-        """Return it as HTML for a page that has the ``STYLE``, without the middle of a long history."""
+        """Return the history as HTML, without its style sheet. A long history is shortened in the middle."""
         rows = [_row(one) for one in self.entries]
         hidden = len(rows) - FIRST_LINES - LAST_LINES
         if hidden > 1:
@@ -106,9 +119,15 @@ def _row(one: Entry) -> tuple[str, str, str]:
 
 
 def task_history(run: Run | Ledger, task: str) -> TaskHistory:
-    """Return the history of a task; ``task`` is its id or its label.
+    """Return everything that happened to one task, in order.
 
-    UsageError for something that is no run, an unknown task, or a label that several tasks have.
+    Args:
+        run: A run, or its ledger.
+        task: The task's ID, or its label as shown in charts and tables, such as "3".
+
+    Raises:
+        UsageError: If ``run`` is neither a run nor a ledger, if there is no such task, or if several tasks have that
+            label.
     """
     ledger = run.ledger if isinstance(run, Run) else run
     if not isinstance(ledger, Ledger):

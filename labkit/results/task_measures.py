@@ -14,7 +14,13 @@ from labkit.tasks import Task
 
 @dataclass(frozen=True)
 class Waits:
-    """How long ``count`` tasks waited before a worker started them, in seconds; zeros if none was started."""
+    """How long a group of tasks waited before a worker started them. All values are 0 if none was started.
+
+    Attributes:
+        median: The median wait, in seconds.
+        p95: The 95th percentile, in seconds.
+        count: The number of tasks that were started.
+    """
 
     median: float
     p95: float
@@ -22,7 +28,7 @@ class Waits:
 
     @classmethod
     def from_seconds(cls, waits: Iterable[float]) -> Waits:
-        """Summarize single waiting times. The 95th percentile is the nearest rank, so some task really had it."""
+        """Summarize individual waits. The 95th percentile uses the nearest rank, so it is always an actual wait."""
         ordered = sorted(waits)
         if not ordered:
             return cls(0.0, 0.0, 0)

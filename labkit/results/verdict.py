@@ -21,7 +21,19 @@ class TradeOff(NamedTuple):
 
 
 class Verdict:
-    """The ranking of some results. Only strategies that finished every task take part in it."""
+    """The ranking of a comparison's results. Only strategies that finished every task are ranked.
+
+    Attributes:
+        results: All results, in their original order.
+        focus: What the strategies are judged on. See ``Comparison.focus``.
+        groups: For the focus "class" or "key", the two groups of tasks whose waits are compared.
+        measures: The measures that decide the ranking, most important first.
+        complete: The results that finished every task.
+        incomplete: The results that didn't.
+        unfair: True if the runs weren't hit by the same faults, in which case nobody wins.
+        winners: The winning results. A tie has several.
+        trade_off: The two results and two measures that form a trade-off, or None if there is no trade-off.
+    """
 
     def __init__(self, results: Sequence[Result]) -> None:
         self.results = list(results)
@@ -38,7 +50,7 @@ class Verdict:
 
     @property
     def deciding(self) -> Measure | None:
-        """The most important measure on which the complete results differ; None if they tie on all of them."""
+        """The most important measure on which the ranked results differ, or None if they tie on every measure."""
         for measure in self.measures if self.complete else ():
             if len(measure.leaders(self.complete)) < len(self.complete):
                 return measure

@@ -477,7 +477,8 @@ def test_expected_loads_follow_from_the_ledger():
         (
             Load("a", 1, 1, stale=True),
             True,
-            "2 fewer deliveries and 2 fewer acknowledgements for a (its channel closed before the broker's last update)",
+            "2 fewer deliveries and 2 fewer acknowledgements for a "
+            "(its channel closed before the broker's last update)",
         ),
         (
             Load("a", 3, 0, automatic=3),
