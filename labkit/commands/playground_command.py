@@ -16,8 +16,8 @@ TEMPLATE = "labkit"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the arguments of ``labkit playground``: those of ``labkit start``, and the page's theme."""
-    start.add_arguments(parser)
+    """Declare the arguments of ``labkit playground``: those of the Jupyter server, and the page's theme."""
+    start.add_server_arguments(parser)
     parser.add_argument("--dark", action="store_true", help="use the dark theme")
 
 

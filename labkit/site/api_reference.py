@@ -15,6 +15,7 @@ from labkit.site import public_names
 
 FOLDER = "api"
 MAX_VALUE_LENGTH = 60  # characters; a longer constant is listed without its value
+MAX_UNLISTED_METHODS = 6  # a class with more gets a list of links to them
 # A default that isn't valid Python, such as <factory> or <function <lambda>>.
 UNPRINTABLE_DEFAULT = re.compile(r"(?<== )<(?:[^<>]|<[^<>]*>)*>")
 ENUM_DEFAULT = re.compile(r"<(\w+\.\w+): [^<>]*>")
@@ -70,7 +71,8 @@ def _entry(name: str, value: object) -> str:
 def _class_entry(name: str, cls: type) -> str:
     is_error = issubclass(cls, BaseException)
     lines = [f".. autoexception:: {name}" if is_error else f".. autoclass:: {name}"]
-    members = [*public_names.attributes(cls), *public_names.methods(cls)]
+    methods = public_names.methods(cls)
+    members = [*public_names.attributes(cls), *methods]
     if is_error:
         lines.append("   :show-inheritance:")
         # Every error would repeat the members of LabError.
@@ -80,6 +82,9 @@ def _class_entry(name: str, cls: type) -> str:
     constructor = vars(cls).get("__init__")
     if constructor is not None and constructor.__doc__:
         lines.append("   :class-doc-from: both")
+    if len(methods) > MAX_UNLISTED_METHODS:
+        links = ", ".join(f":py:obj:`{method}`" for method in sorted(methods))
+        lines += ["", f"   **Methods and properties:** {links}"]
     return "\n".join(lines)
 
 

@@ -31,4 +31,6 @@ napoleon_use_ivar = True  # lists attributes as compactly as arguments
 python_maximum_signature_line_length = 80  # a longer signature gets one line per parameter
 python_use_unqualified_type_names = True
 add_module_names = False
-toc_object_entries_show_parents = "hide"
+# Sphinx would copy a thousand entries for each page's sidebar, which takes a quarter of the build. The reference has
+# its own lists of links instead.
+toc_object_entries = False
