@@ -5,6 +5,7 @@ This module is also a Sphinx extension that tidies up the signatures.
 
 from __future__ import annotations
 
+import ast
 import inspect
 import re
 from pathlib import Path
@@ -14,10 +15,10 @@ from sphinx.application import Sphinx
 from labkit.site import public_names
 
 FOLDER = "api"
-MAX_VALUE_LENGTH = 60  # characters; a longer constant is listed without its value
+MAX_VALUE_LENGTH = 60  # characters; a longer constant or default is listed without its value
 MAX_UNLISTED_METHODS = 6  # a class with more gets a list of links to them
 # A default that isn't valid Python, such as <factory> or <function <lambda>>.
-UNPRINTABLE_DEFAULT = re.compile(r"(?<== )<(?:[^<>]|<[^<>]*>)*>")
+UNPRINTABLE_DEFAULT = re.compile(r"<(?:[^<>]|<[^<>]*>)*>")
 ENUM_DEFAULT = re.compile(r"<(\w+\.\w+): [^<>]*>")
 
 
@@ -104,10 +105,20 @@ def _tidy_signature(
     signature: str | None,
     returns: str | None,
 ) -> tuple[str | None, str | None]:
-    """Make a signature valid Python, because Sphinx can't wrap it or link its types otherwise."""
-    if signature:
-        signature = UNPRINTABLE_DEFAULT.sub("...", ENUM_DEFAULT.sub(r"\1", signature))
-    return signature, returns
+    """Shorten a signature's defaults and make it valid Python, which Sphinx needs to wrap it and link its types."""
+    if not signature:
+        return signature, returns
+    valid = UNPRINTABLE_DEFAULT.sub("...", ENUM_DEFAULT.sub(r"\1", signature))
+    (function,) = ast.parse(f"def function{valid}: ...").body
+    assert isinstance(function, ast.FunctionDef)
+    parameters = function.args
+    parameters.defaults = [_shortened(default) for default in parameters.defaults]
+    parameters.kw_defaults = [default and _shortened(default) for default in parameters.kw_defaults]
+    return f"({ast.unparse(parameters)})", returns
+
+
+def _shortened(default: ast.expr) -> ast.expr:
+    return default if len(ast.unparse(default)) <= MAX_VALUE_LENGTH else ast.Constant(...)
 
 
 def setup(app: Sphinx) -> None:

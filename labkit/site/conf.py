@@ -27,6 +27,7 @@ suppress_warnings = ["myst.header", "misc.highlighting_failure"]  # for cells th
 autodoc_member_order = "bysource"
 autosummary_generate = False  # api_reference.py writes the pages
 napoleon_numpy_docstring = False
+napoleon_attr_annotations = False  # the signature already has the types
 napoleon_use_ivar = True  # lists attributes as compactly as arguments
 python_maximum_signature_line_length = 80  # a longer signature gets one line per parameter
 python_use_unqualified_type_names = True

@@ -90,6 +90,10 @@ def test_the_reference_documents_every_public_name_and_method_once(site):
             if home != module:
                 assert f"{module}.{name}" not in pages[module].anchors
     assert missing == []
+    # Sphinx prints a signature that it can't parse as it is, with types such as "~collections.abc.Sequence".
+    assert [
+        path.name for path in site[0].glob("api/*.html") if re.search(r">~\w+\.", path.read_text("utf-8"))
+    ] == []
     assert "labkit.lab.html#labkit.lab.Lab" in pages["labkit"].links
     assert "api/labkit.html" in Page(site[0] / "index.html").links
 
