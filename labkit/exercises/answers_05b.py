@@ -72,10 +72,10 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     prediction.reveal(
         {(result.name, "the order is"): "broken" if result.out_of_order else "kept" for result in comparison},
         "RabbitMQ delivers in order, but when two workers have updates for the same account,"
-        " the later one can finish first. Order is safe only if one worker handles the account."
+        " the later one can finish first. Order is guaranteed only if one worker handles the account."
         " A single active consumer does that for all accounts at once, at the speed of one"
         " worker. Hashing does it account by account, so several workers can run in parallel."
-        " A hash doesn't take the load into account, though, so the workers' shares are uneven.",
+        " A hash ignores the load, though, so the workers' shares are uneven.",
     )
     shared, single, hashed = comparison
     lesson.claims(
@@ -171,7 +171,7 @@ def reveal_several(lab: Lab, prediction: Prediction, ready: dict[str, int]) -> N
         str(received),
         "The prefetch count applies to each consumer, and this worker has two. With a queue per"
         " customer, a worker can therefore hold one task from every customer. global_qos=True"
-        " used to make it one limit for the whole channel, but RabbitMQ 4.3 ignores that.",
+        " used to apply one limit to the whole channel, but RabbitMQ 4.3 ignores that.",
     )
     lesson.claims(lab, {"it got one task from each queue": (list(ready.values()), [2, 2])})
 

@@ -73,7 +73,7 @@ class WorkerTrial(Trial):
             expect(
                 program.crashed or delivered >= ready,
                 f"Your worker received {delivered} of {ready} messages and then stalled. It has reached its prefetch"
-                " limit because it is holding messages that it never acknowledged.",
+                " limit because it is holding messages that have never been acknowledged.",
             )
         finally:
             self.last_wire = program.wire

@@ -54,7 +54,7 @@ def exercise(checker):
 
 
 def test_a_bug_in_a_checker_is_an_error_and_not_a_wrong_answer(reported):
-    with pytest.raises(LabError, match="hasn't been (graded|marked)") as caught:
+    with pytest.raises(LabError, match="hasn't been graded") as caught:
         exercise(lambda answer: {}["typo"]).check(1)
     assert isinstance(caught.value.__cause__, KeyError)
     assert reported == []
@@ -87,7 +87,7 @@ def test_a_short_outage_is_noticed_even_if_the_broker_is_back_before_the_check_e
         outage.disconnect()
         channel.queue_declare(queue, passive=True)
 
-    with pytest.raises(BrokerDownError, match="hasn't been (graded|marked)"):
+    with pytest.raises(BrokerDownError, match="hasn't been graded"):
         lesson_00.send.check(send)
     assert reported == []
 
@@ -148,6 +148,6 @@ def test_an_unexpected_result_of_the_learners_function_is_explained(checked, ans
 
 def test_an_answer_is_not_marked_when_the_tap_could_not_record_it(broker, reported, monkeypatch):
     monkeypatch.setattr(Tap, "problems", ["the tap could not fully record exercise"])
-    with pytest.raises(LabError, match="could not fully record.*hasn't been (graded|marked)"):
+    with pytest.raises(LabError, match="could not fully record.*hasn't been graded"):
         lesson_03.keep.check(variant(lesson_03.keep, {}))
     assert reported == []

@@ -85,5 +85,5 @@ def test_the_notebook_runs_and_does_not_show_the_answer(broker, tmp_path):
 
 
 def test_an_unknown_cause_is_refused(call):
-    with pytest.raises(UsageError, match="(?s)cause is 'printer'.*double ack"):
+    with pytest.raises(UsageError, match="(?s)cause can't be 'printer'.*double ack"):
         call("printer")

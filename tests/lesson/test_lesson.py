@@ -57,7 +57,7 @@ def test_the_prediction_is_shown_beside_the_outcome(asked, answer, outcome, said
 def test_a_prediction_without_possible_answers_is_refused():
     with pytest.raises(UsageError, match="options"):
         lesson.predict("What?")
-    with pytest.raises(UsageError, match="share"):  # one task more or less would be any number at all
+    with pytest.raises(UsageError, match="fraction"):  # one task more or less would be any number at all
         lesson.predict("How many?", number=True, within=1)
 
 

@@ -46,7 +46,7 @@ work = partial(variant, lesson_00.work)
         (work({ACK: "pass", 'print("sent", body)': f'{ACK}; print("sent", body)'}), "before printing it"),
         (work({"method.delivery_tag": ""}), "which message you mean"),
         (work({ACK: f"{ACK}; {ACK}"}), "acknowledged twice"),
-        (work({ACK: "channel.basic_reject(method.delivery_tag, requeue=False)"}), "were rejected"),
+        (work({ACK: "channel.basic_reject(method.delivery_tag, requeue=False)"}), "then rejected them"),
         (work({'"sent", body': '"sent", method'}), "didn't print it"),
         (work({'print("sent", body)': ""}), "didn't print it"),
         (
@@ -86,7 +86,7 @@ def sent_by(publish):
         ('channel.basic_publish("tasks", queue, task)', "404 NOT_FOUND"),
         ('channel.basic_publish(queue, "", task)', "404 NOT_FOUND"),
         ('channel.basic_publish("", "queue", task)', "The queue is empty"),
-        ('channel.basic_publish("", queue, "task")', "b'task' was published"),
+        ('channel.basic_publish("", queue, "task")', "published b'task' instead"),
         (f"channel.{PUBLISH}; channel.{PUBLISH}", "2 messages"),
         (f"channel.{PUBLISH}; channel.connection.close()", "closed"),
     ],

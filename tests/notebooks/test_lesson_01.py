@@ -117,8 +117,8 @@ PUBLISH = 'for task in tasks:\n        channel.basic_publish("", queue, task)'
 @pytest.mark.parametrize(
     ("steps", "said"),
     [
-        ([PUBLISH, ADA, BEN], "delivered 12 to ada and 0 to ben. One of them subscribed too late"),
-        ([ADA, PUBLISH, BEN], "delivered 12 to ada and 0 to ben. One of them subscribed too late"),
+        ([PUBLISH, ADA, BEN], "delivered 12 tasks to ada and 0 to ben. One of them subscribed too late"),
+        ([ADA, PUBLISH, BEN], "delivered 12 tasks to ada and 0 to ben. One of them subscribed too late"),
         ([BEN, ADA, PUBLISH], "ben was served first"),
         ([ADA, BEN, PUBLISH, PUBLISH], "once"),
         ([ADA, BEN, PUBLISH, "channel.start_consuming()"], "start_consuming"),

@@ -30,7 +30,7 @@ BARRIER_TIMEOUT = 180  # seconds; a restart on a busy machine, and the time unti
         (["b", "d", "f"], "not durable"),
         (["b"], "one more"),  # a quorum queue forgets transient messages
         (["d"], "one more"),
-        (["a", "b", "c", "d", "e", "f"], "Not (a)"),
+        (["a", "b", "c", "d", "e", "f"], "Case a isn't guaranteed"),
         (["x"], "letters"),
     ],
 )

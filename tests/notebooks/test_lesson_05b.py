@@ -63,7 +63,7 @@ def test_only_a_clear_difference_between_two_times_counts(seconds, baseline, exp
 
 
 def test_the_recap_says_when_to_use_every_strategy():
-    rows = re.findall(r"^\| \**([a-z -]+?)(?:,| \(| \|)", CELLS["recap-table"], re.M)[1:]
+    rows = re.findall(r"^\| \**([a-z -]+?)(?:,| \(| \|)", CELLS["recap-table"], re.M)
     assert sorted(row.replace(" ", "-") for row in rows) == sorted(STRATEGIES)
 
 
