@@ -281,7 +281,7 @@ def test_a_requested_port_that_is_taken_is_refused(tmp_path, monkeypatch):
     with pytest.raises(PortTakenError, match=f"LABKIT_MANAGEMENT_PORT requests port {port}, but so does"):
         node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_AMQP_PORT", "amqp")
-    with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is not a port"):
+    with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is 'amqp', which is not a port"):
         node.start(on_progress=quiet)
 
 
