@@ -159,7 +159,7 @@ def reveal_large(lab: Lab, prediction: Prediction, rates: Rates, sizes: list[int
 
 def reveal_more(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]], workers: int) -> Markdown:
     """Show the outcome for “More workers for I/O-bound tasks”."""
-    faster = round(min(seconds["one worker"]) / min(seconds[f"{workers} workers"]), 1)
+    faster = round(min(seconds["1 worker"]) / min(seconds[f"{workers} workers"]), 1)
     prediction.reveal(
         lesson_12.describe_factor(faster, 2, 4),
         f"Throughput was {faster:.1f} times as high. If that's far from 3, your machine was busy, so run the"
