@@ -40,7 +40,7 @@ def reveal_kill(
     claims: Claims = {
         "all 300 orders were processed, and none were lost": ((run.counts.done, run.counts.lost), (300, 0)),
         "another node became the leader": new_leader in lab.broker.up() and new_leader != old_leader,
-        "the new leader was elected in a later term": failover.reigns[-1].term > failover.reigns[0].term,
+        "the new leader was elected in a later term": failover.terms[-1].term > failover.terms[0].term,
         "the gap was shorter than 10 seconds": failover.gap < 10,
     }
     lesson.claims(lab, claims)

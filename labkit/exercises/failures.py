@@ -32,8 +32,8 @@ LESSON_RULES = rules_for(longest_task=3)  # the lesson's tasks are short, so its
 BROKEN = tasks.job("dance", {}, job_id="0")  # no worker can do it
 
 
-def always_fail(_: Task) -> None:
-    """Fail: this is the handler of the task that no worker can do."""
+def always_fail(task: Task, fields: dict) -> None:
+    """Handle the poison task: take a moment, then raise TaskError."""
     time.sleep(ATTEMPT_SECONDS)
     raise TaskError("No worker can process this task.", field="operation")
 

@@ -140,12 +140,12 @@ def settle(answer: Function) -> str:
     report.expect_nothing_left()
     expect(
         poison in report.parked,
-        "Your worker acknowledged email 2 without publishing it to parked, so the email is lost.",
+        "Your worker acknowledged email 2 without publishing it to 'parked', so the email is lost.",
     )
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(
         parked == "email 2",
-        f"The queue parked contains {parked}. It should contain only email 2, once.",
+        f"The queue 'parked' contains {parked}. It should contain only email 2, once.",
     )
     expect(
         _published_before_answer(report.last_wire, poison),
@@ -153,7 +153,7 @@ def settle(answer: Function) -> str:
     )
     expect_confirmed_copies(answer, ["parked"], error)
     return (
-        "Email 2 was tried once and parked, and the other three were sent. When parked was full or missing, the"
+        "Email 2 was tried once and parked, and the other three were sent. When 'parked' was full or missing, the"
         " email stayed in its queue."
     )
 
@@ -182,7 +182,7 @@ def give_up(answer: Function) -> str:
     emails = [b"email 1", hopeless, flaky]
     report = try_worker(worker, emails, crash_at="work", errors=errors, queues=["wait", "parked"])
     tries = report.attempts_at(hopeless)
-    gone = f"Email 2 always fails. After {plural(tries, 'attempt')} it's gone, and it's not in parked."
+    gone = f"Email 2 always fails. After {plural(tries, 'attempt')} it's gone, but it isn't in 'parked'."
     expect(hopeless in report.parked or report.left, gone)
     expect(
         not report.never(except_for=hopeless),
@@ -195,7 +195,9 @@ def give_up(answer: Function) -> str:
     )
     report.expect_nothing_left()
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
-    expect(parked == "email 2", f"The queue parked contains {parked}. It should contain only email 2, once.")
+    expect(
+        parked == "email 2", f"The queue 'parked' contains {parked}. It should contain only email 2, once."
+    )
     expect_confirmed_copies(worker, ["wait", "parked"], error)
     return "Email 3 was sent on its third attempt, and email 2 was parked after three failures."
 

@@ -292,7 +292,8 @@ def start(lab: Lab, cause: str = "") -> OnCallIncident:
     ``cause`` is one of ``CAUSES`` (default: at random); UsageError for another one.
     """
     if cause and cause not in CAUSES:
-        raise checks.refused("cause", cause, f"Leave it out, or choose from {listed(list(CAUSES), 'or')}.")
+        choices = listed([repr(name) for name in CAUSES], "or")
+        raise checks.refused("cause", cause, f"Leave it out for a random incident, or use {choices}.")
     incident = OnCallIncident(lab, CAUSES[cause or random.choice(list(CAUSES))])
     title, address = page(lab, "queues", incident.queue)
     link = f'<a href="{html.escape(address)}" target="_blank">Management UI → {html.escape(title)}</a>'

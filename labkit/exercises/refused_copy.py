@@ -21,7 +21,7 @@ def expect_confirmed_copies(worker: Function, queues: Sequence[str], error: Exce
 
     ``work`` always raises ``error``. The ``queues`` are full in the first trial, and missing in the second.
     """
-    names = listed(queues)
+    names = listed([repr(queue) for queue in queues])
     verb = "was" if len(queues) == 1 else "were"
     expect(
         not _loses_task(worker, queues, error, missing=False),

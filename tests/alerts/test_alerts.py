@@ -179,7 +179,7 @@ def test_a_rule_that_is_true_for_too_short_a_time_raises_no_alert(lab, home):
         assert watcher.raised == []
         with pytest.raises(WaitTimeoutError) as error:
             watcher.wait_for("NobodyConsumes", timeout=0.1)
-    assert error.value.limit == 0.1 and "No alert" in error.value.do
+    assert error.value.limit == 0.1 and "No other alert" in error.value.do
 
 
 def test_a_broker_that_does_not_answer_raises_that_alert_alone(lab, home):

@@ -66,9 +66,9 @@ def on_error(branch, **changes):
         (on_error(f"{PARK}; {PARK}; {ACK}"), "contains email 2, email 2"),
         (on_error(f"{PARK}; {ACK}", **{"            send_email(body)": f"            {PARK}"}), "never done"),
         (on_error(ACK, ValueError="KeyError"), "ValueError"),
-        (variant(lesson_06.settle, {CONFIRMS: ""}), "When parked was full"),
-        (variant(lesson_06.settle, {", mandatory=True": ""}), "When parked didn't exist"),
-        (on_error(f"try: {PARK}\n            finally: {ACK}"), "When parked was full"),
+        (variant(lesson_06.settle, {CONFIRMS: ""}), "When 'parked' was full"),
+        (variant(lesson_06.settle, {", mandatory=True": ""}), "When 'parked' didn't exist"),
+        (on_error(f"try: {PARK}\n            finally: {ACK}"), "When 'parked' was full"),
     ],
 )
 def test_a_worker_that_loops_or_loses_is_refused(wrong, said, broker):
@@ -146,13 +146,13 @@ COUNT, WRITE = 'headers.get("x-attempt", 0) + 1', 'properties.headers = {**heade
     [
         ({COUNT: 'headers.get("x-death", [{"count": 0}])[0]["count"] + 1', WRITE: ""}, "hasn't given up"),
         ({WRITE: ""}, "hasn't given up"),
-        ({CONFIRMS: ""}, "When wait and parked were full"),
-        ({", mandatory=True": ""}, "When wait and parked didn't exist"),
+        ({CONFIRMS: ""}, "When 'wait' and 'parked' were full"),
+        ({", mandatory=True": ""}, "When 'wait' and 'parked' didn't exist"),
         ({"attempts < 3": "attempts < 4"}, "4 times instead of 3"),
         ({"attempts < 3": "attempts < 2"}, "was never sent"),
         (
             {'channel.basic_publish("", target': 'attempts < 3 and channel.basic_publish("", target'},
-            "not in parked",
+            "isn't in 'parked'",
         ),
         (
             {
