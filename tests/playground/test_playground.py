@@ -182,7 +182,7 @@ def test_the_printed_code_does_the_same(tmp_path, broker):
 
 def test_stopping_in_the_middle_leaves_nothing_and_another_comparison_can_start_at_once(playground, broker):
     playground.start(LONG)
-    with pytest.raises(UsageError, match="is running"):
+    with pytest.raises(UsageError, match="is already running"):
         playground.start()
     wait_until_tasks_are_done(playground)
     playground.stop()

@@ -53,6 +53,7 @@ def test_the_home_page_is_the_readme_without_its_link_to_the_website():
     assert "[website]" not in page
 
 
+@pytest.mark.night
 def test_a_broken_link_fails_the_build(tmp_path):
     source = tmp_path / "source"
     (source / "notebooks").mkdir(parents=True)
