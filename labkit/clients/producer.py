@@ -325,7 +325,9 @@ def _valid_workload(workload: Iterable[Task]) -> list[Task]:
     for task in workload:
         if not isinstance(task, Task):
             raise checks.refused(
-                "An item in the workload", task, "Use Task objects, for example from tasks.equal(10)."
+                "An item in the workload",
+                task,
+                "Use Task objects, such as those that tasks.equal(10) returns.",
             )
         if not isinstance(task.body, bytes):
             raise checks.refused("A task's body", task.body, "Use bytes, for example text.encode().")

@@ -54,8 +54,8 @@ def test_the_chart_says_what_is_redelivered_forever_and_what_was_not_tried():
     counts = {("nack", "4.0"): 2, ("nack", "4.3"): None, ("timeout", "4.3"): None}
     chart = charts.limits(counts)
     assert chart.title == "The delivery limit ignores nack and timeout on RabbitMQ 4.3"
-    assert "With nack on 4.0, the message left the queue after 2 deliveries." in chart.sentence
-    assert "With nack on 4.3, the message kept coming back." in chart.sentence
+    assert "With nack on RabbitMQ 4.0, the message left the queue after 2 deliveries." in chart.sentence
+    assert "With nack on RabbitMQ 4.3, the message kept coming back." in chart.sentence
     assert "not tested" in words(chart)
     with pytest.raises(UsageError):
         charts.limits({})

@@ -104,13 +104,13 @@ def test_a_task_history_lists_every_step_of_a_task(lab):
     life = tables.task_history(run, "1")
     said = [entry.what for entry in life.entries]
     for words in (
-        "confirmed: the broker has it",
+        "confirmed by the broker",
         "delivered to Ada",
-        "Ada begins",
-        "Ada cannot do it",
-        "Ada puts it into a queue to wait for its next attempt",
-        "Ada is done",
-        "Ada acknowledges it: the broker forgets it",
+        "Ada starts processing it",
+        "Ada fails to process it",
+        "Ada moves it to a retry queue",
+        "Ada finishes it",
+        "Ada acknowledges it, so the broker deletes it",
     ):
         assert words in said, said
     second = [entry for entry in life.entries if entry.what == "delivered to Ada"][1]
@@ -132,7 +132,12 @@ def test_a_task_history_names_the_worker_that_crashed_with_the_task(lab):
 
 @pytest.mark.parametrize(
     ("delays", "limit", "said"),
-    [((), None, "no delays"), ((-1,), None, "delay"), ((1,), 0, "limit"), (("1",), None, "delay")],
+    [
+        ((), None, "delays can't be empty"),
+        ((-1,), None, "delay"),
+        ((1,), 0, "limit"),
+        (("1",), None, "delay"),
+    ],
 )
 def test_invalid_settings_for_retries_are_refused(delays, limit, said):
     with pytest.raises(UsageError, match=said):
