@@ -59,7 +59,7 @@ def _title(failover: Failover, counts: Counts) -> str:
 
 
 def _sentence(failover: Failover, counts: Counts) -> str:
-    leaders = ", then ".join(_labels(term)[0] for term in failover.terms)
+    leaders = ", then ".join(map(_in_words, failover.terms))
     outcomes = [
         f"{plural(count, 'was', 'were') if count else 'none were'} {outcome}"
         for count, outcome in (
@@ -73,6 +73,10 @@ def _sentence(failover: Failover, counts: Counts) -> str:
         f" No message was confirmed for {seconds(failover.gap)}."
         f" Of {plural(counts.published, 'message')}, {listed(outcomes)}."
     )
+
+
+def _in_words(term: LeaderTerm) -> str:
+    return f"{term.node} (term {term.term}, index {term.committed})" if term.term else term.node
 
 
 def _draw_leaders(panel: Panel, found: Failover, zero: float, end: float) -> None:

@@ -44,7 +44,9 @@ def title(run: ChartInput) -> str:
     noun = ("delivery", "deliveries") if any(load.redelivered for load in rows) else ("task", "tasks")
     busy = [load for load in rows if load.delivered]
     if not busy:
-        return f"Nothing was delivered to {called(rows[0].worker) if len(rows) == 1 else 'any worker'}"
+        return (
+            f"{called(rows[0].worker) if len(rows) == 1 else plural(len(rows), 'worker')} received no tasks"
+        )
     if len(rows) == 1:
         return f"{called(rows[0].worker)} received {plural(counts[0], *noun)}"
     if min(counts) == max(counts):

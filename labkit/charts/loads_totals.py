@@ -13,7 +13,6 @@ from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
 from labkit.charts.loads_text import is_gone, is_unknown, loads_of
 from labkit.charts.text_metrics import LARGE, fit
 from labkit.loads import Load
-from labkit.words import listed
 
 STYLES = {
     "delivered": Style("delivered", BLUE),
@@ -71,7 +70,10 @@ def draw(given: list[ChartInput]) -> tuple[Chart, float]:
 def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
     """Return the title of several runs, and a heading for each."""
     names, titles = run_names(runs), [loads_text.title(run) for run in runs]
-    title = "; ".join(with_names(runs, titles)) if len(set(titles)) > 1 else f"{listed(names)}: {titles[0]}"
+    if len(set(titles)) == 1:
+        title = f"{titles[0]} in {'both runs' if len(runs) == 2 else 'every run'}"
+    else:
+        title = "; ".join(f"{finding} with “{name}”" for name, finding in zip(names, titles, strict=True))
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2:
         return title, names
     return f"Deliveries per worker in {len(runs)} runs, on the same scale", with_names(runs, titles)

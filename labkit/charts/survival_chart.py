@@ -74,9 +74,15 @@ def survival(
         if (row, column) in predicted:
             right = predicted[row, column] == result.outcome
             look: dict[str, Any] = {} if right else {"color": ALARM, "weight": "bold"}
-            verdict = "✔ as you predicted" if right else f"✘ you said: {predicted[row, column]}"
+            verdict = "✔ as you predicted" if right else _wrong_prediction(predicted[row, column], 1 / inch)
             panel.write(left, middle + 0.27, verdict, **look)
     return chart
+
+
+def _wrong_prediction(prediction: str, width: float) -> str:
+    """Return the note for a wrong prediction, shortened if the column's ``width`` in inches requires it."""
+    note = f"✘ you predicted: {prediction}"
+    return note if width_of(note, bold=True) + LABEL_GAP <= width else f"✘ not “{prediction}”"
 
 
 def _headings(matrix: SurvivalMatrix) -> tuple[list[str], list[str]]:
@@ -132,10 +138,15 @@ def _adjective(kind: str) -> str:
     return " ".join(kind.split()).removesuffix(" messages")
 
 
+def _quoted_if_long(adjective: str) -> str:
+    """Put a heading of several words in quotes, so that it can stand before a noun."""
+    return f"“{adjective}”" if " " in adjective else adjective
+
+
 def _describe(cell: Cell, matrix: SurvivalMatrix) -> str:
     """Return a phrase such as "persistent messages in the durable queue"."""
     queue, kind = cell
-    which = _adjective(kind) if len(_headings(matrix)[1]) > 1 else "the"
+    which = _quoted_if_long(_adjective(kind)) if len(_headings(matrix)[1]) > 1 else "the"
     return f"{which} messages in the {' '.join(queue.split()).removesuffix(' queue')} queue"
 
 
@@ -143,17 +154,18 @@ def _sentence(matrix: SurvivalMatrix) -> str:
     rows, _ = _headings(matrix)
     sentences = []
     for row in rows:
+        name = " ".join(row.split()).capitalize()
         results = {column: result for (queue, column), result in matrix.items() if queue == row}
         parts = [
-            f"{result.kept or 0:,} of {result.sent:,} {_adjective(column)}"
+            f"{result.kept or 0:,} of {result.sent:,} {_quoted_if_long(_adjective(column))}"
             for column, result in results.items()
         ]
         if all(result.refused for result in results.values()):
-            sentences.append(f"{row.capitalize()}: this broker doesn't allow it.")
+            sentences.append(f"{name}: this broker doesn't allow it.")
         elif all(result.kept is None for result in results.values()):
-            sentences.append(f"{row.capitalize()}: the queue was gone, along with all its messages.")
+            sentences.append(f"{name}: the queue was gone, along with all its messages.")
         else:
-            sentences.append(f"{row.capitalize()}: {listed(parts)} messages survived.")
+            sentences.append(f"{name}: {listed(parts)} messages survived.")
     return " ".join(sentences)
 
 

@@ -289,6 +289,8 @@ def _group_work(
         tasks += " each"
     time = f"{value_range(shares, '.0%')} of the time"
     was = "was" if len(names) == 1 else "were"
+    if not any(counts) and not any(shares) and evidence is Evidence.WORK:
+        return f"{who} {was} idle"
     if evidence is Evidence.WORK:
         return f"{who} processed {tasks} and {was} busy {time}"
     if evidence is Evidence.ANSWERS:

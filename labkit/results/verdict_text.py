@@ -138,7 +138,7 @@ def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> 
         values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
         yield f"By comparison, it was {values}"
     else:
-        yield f"That's compared with {quoted(worst.name)}"
+        yield f"By comparison, it was {measure.text(worst)} with {quoted(worst.name)}"
 
 
 def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:

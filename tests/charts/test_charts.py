@@ -415,8 +415,8 @@ def test_unacknowledged_messages_are_shown_for_each_worker():
         ({"a": 1, "b": 3, "c": 0}, "a received 1 task, b received 3 and c received none"),
         ({"a": 1, "b": 1}, "2 workers received 1 task each"),
         ({"a": 1}, "a received 1 task"),
-        ({"a": 0, "b": 0}, "Nothing was delivered to any worker"),
-        ({"a": 0}, "Nothing was delivered to a"),
+        ({"a": 0, "b": 0}, "2 workers received no tasks"),
+        ({"a": 0}, "a received no tasks"),
         ({"a": 0, "b": 1, "c": 2, "d": 2}, "4 workers received 0 to 2 tasks each"),
         ({"worker.py": 3, "worker.py-1": 2}, "worker.py received 3 tasks and worker.py-1 received 2"),
     ],
@@ -462,9 +462,13 @@ def test_side_by_side_loads_have_one_scale():
     chart = charts.loads([even(2, 4, "few"), even(2, 8, "more")])
     few, more = (max(patch.get_window_extent().width for patch in axes.patches) for axes in chart.axes)
     assert more == pytest.approx(2 * few, rel=0.02)
-    assert chart.title == "few: 2 workers received 4 tasks each; more: 2 workers received 8 tasks each"
     assert (
-        charts.loads([even(2, 4, "a"), even(2, 4, "b")]).title == "a and b: 2 workers received 4 tasks each"
+        chart.title
+        == "2 workers received 4 tasks each with “few”; 2 workers received 8 tasks each with “more”"
+    )
+    assert (
+        charts.loads([even(2, 4, "a"), even(2, 4, "b")]).title
+        == "2 workers received 4 tasks each in both runs"
     )
 
 

@@ -92,7 +92,7 @@ def test_a_prediction_is_shown_beside_the_outcome():
     said = dict.fromkeys(matrix(), "kept") | {("durable classic", "transient"): "messages lost"}
     chart = charts.survival(matrix(), predicted=said)
     assert words(chart).count("✔ as you predicted") == 4
-    assert words(chart).count("✘ you said: kept") == 2
+    assert words(chart).count("✘ you predicted: kept") == 2
     assert chart.sentence.endswith("You got 4 of 6 predictions right.")
     assert charts.survival(matrix(), predicted=None).sentence == charts.survival(matrix()).sentence
 

@@ -37,7 +37,7 @@ def test_each_leader_has_its_term_and_how_far_the_log_was_committed():
     before, after = Failover.of(run).reigns
     assert (before.node, before.term, before.committed) == ("b", 1, 9)
     assert (after.node, after.term, after.committed, after.since) == ("c", 2, 20, 5.0)
-    assert "b · term 1 · index 9, then c · term 2 · index 20" in charts.failover(run).sentence
+    assert "b (term 1, index 9), then c (term 2, index 20)" in charts.failover(run).sentence
 
 
 def test_a_sample_of_the_next_term_does_not_count_for_the_old_leader():
