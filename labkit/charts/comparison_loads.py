@@ -138,11 +138,15 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
 
 def _totals_sentence(counts: dict[str, int | None]) -> str:
     """Return how many tasks each worker received in one run."""
-    clauses = [
-        f"{name} received {'an unknown number of tasks' if count is None else plural(count, 'task')}"
-        for name, count in counts.items()
-    ]
-    return f"{listed(clauses) or 'There were no workers'}."
+    by_count: dict[int | None, list[str]] = {}
+    for name, count in counts.items():
+        by_count.setdefault(count, []).append(name)
+    clauses = []
+    for count, names in by_count.items():
+        amount = "an unknown number of tasks" if count is None else plural(count, "task")
+        each = " each" if count and len(names) > 1 else ""
+        clauses.append(f"{listed(names)} received {amount}{each}")
+    return f"{'; '.join(clauses) or 'There were no workers'}."
 
 
 def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:

@@ -179,7 +179,7 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
             title = f"{called(busiest)} held {held[busiest]:,} tasks while {called(idlest)} held {least}"
     totals = {load.delivered for load in run.loads.final.values()}
     if title and len(totals) == 1:
-        return f"The totals were equal, but {title}"
+        return f"Despite equal totals, {title}"
     return title
 
 

@@ -35,8 +35,7 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
         )
     best_long = _best(long, lambda one: one.makespan)
     best_tiny = _best(tiny, lambda one: -one.throughput)
-    title = f"Long tasks are fastest with {_in_words(best_long, names)}"
-    title += f"; tiny tasks are fastest with {_in_words(best_tiny, names)}"
+    title = f"Long tasks are {_in_words(best_long, names)}; tiny tasks are {_in_words(best_tiny, names)}"
     if best_long == best_tiny == names:
         title = "The prefetch count made no difference"
     chart = Chart(title, _sentence(long, tiny))
@@ -82,10 +81,12 @@ def _best(results: Comparison, cost: Callable[[Result], float]) -> list[str]:
 
 def _in_words(names: Sequence[str], every: Sequence[str]) -> str:
     if len(names) == len(every):
-        return "any prefetch count"
+        return "about equally fast with any prefetch count"
     numbers = [name for name in names if name != "no limit"]
     parts = [f"prefetch {listed(numbers, 'or')}"] if numbers else []
-    return listed(parts + ["no limit"] * ("no limit" in names), "or")
+    if "no limit" in names:
+        parts.append("no limit")
+    return f"fastest with {listed(parts, 'or')}"
 
 
 def _sentence(long: Comparison, tiny: Comparison) -> str:

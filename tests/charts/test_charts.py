@@ -433,7 +433,7 @@ def test_a_line_below_the_bars_compares_the_ledger_with_the_broker():
     run.loads.final["worker-1"] = Load("worker-1", 3, 3, stale=True)
     differs = charts.loads(run)
     assert "Broker counts differ from the lab's record" in words(differs)
-    assert "1 fewer delivery for worker-1 (its channel closed" in differs.sentence
+    assert "1 fewer delivery and 1 fewer acknowledgement for worker-1 (its channel closed" in differs.sentence
     assert "Messages, as counted by the broker" in words(charts.loads(Loads({"a": Load("a", 1, 1)})))
 
 

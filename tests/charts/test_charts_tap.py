@@ -85,7 +85,7 @@ def test_tasks_are_shown_as_acknowledged_held_or_handed_over(tap, client, new_qu
     written = {text.get_text() for text in chart.legends[0].get_texts()}
     assert {"acknowledged", "held", "delivered with auto-ack"} <= written
     assert "greedy held up to 5 tasks at a time. The lab can't tell" in chart.sentence
-    assert "automatic received 5 tasks with automatic acks" in chart.sentence
+    assert "automatic received 5 tasks with auto-ack" in chart.sentence
     for word in ("lost", "crash", "busy", "processed"):
         assert word not in f"{chart.title} {chart.sentence}"
 

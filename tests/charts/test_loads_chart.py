@@ -60,7 +60,7 @@ def test_the_totals_are_beside_the_curves():
 @pytest.mark.parametrize(
     ("run", "title"),
     [
-        (no_limit, "The totals were equal, but Ada held 7 tasks while Ben held none"),
+        (no_limit, "Despite equal totals, Ada held 7 tasks while Ben held none"),
         (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept nothing to redeliver"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),

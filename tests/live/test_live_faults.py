@@ -111,7 +111,7 @@ def test_only_the_chosen_faults_are_offered_and_a_successful_one_is_noted(lab):
 
 def test_an_impossible_fault_is_refused_and_does_no_harm(lab, view, client):
     assert "✕ There is no connection or program named Ada." in press(view, "kill", "Ada")
-    assert "is not a process of the lab" in (
+    assert "isn't a process that the lab started" in (
         until(lambda: offered(view), "seen") and press(view, "kill", "bare")
     )
     with pytest.raises(UsageError, match="There is no fault"):

@@ -40,7 +40,7 @@ def test_a_click_on_a_bar_opens_the_history_of_its_task_and_a_second_click_close
     assert bars.count() == 2, "both attempts lead to it"
     bars.last.click()
     (told,) = histories(page)
-    assert "Ada fails to process it" in told and "x-delivery-count: 1" in told and "Ben is done" in told
+    assert "Ada fails to process it" in told and "x-delivery-count: 1" in told and "Ben finishes it" in told
     picture, below = page.locator(".lk-light").bounding_box(), page.locator("details[open]").bounding_box()
     assert below["y"] >= picture["y"] + picture["height"], "it covers nothing"
     bars.first.click()
