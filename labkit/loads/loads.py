@@ -136,5 +136,5 @@ def _with_depth(sample: Sample, depth: Sequence[int] | None) -> Sample:
 def _load(worker: str, *counts: Any, **more: Any) -> Load:
     """Return a load of a saved run; TypeError for anything but a name and its counts."""
     if not isinstance(worker, str) or not all(isinstance(each, int) for each in (*counts, *more.values())):
-        raise TypeError("a load is a name and whole numbers")
+        raise TypeError("a load must consist of a name and whole numbers")
     return Load(worker, *counts, **more)
