@@ -50,12 +50,12 @@ def _shares(run: Run) -> Result:
     if len(counts) == 1:
         return Result(f"{sentence} with one worker.", f"{run.makespan:.1f} s", run)
     if len(set(counts.values())) == 1:
-        sentence += f": each worker processed {max(counts.values())}"
+        sentence += f". Each worker processed {max(counts.values())}"
     else:
         first, *others = counts
         shares = [f"{first} processed {counts[first] or 'none'}"]
         shares += [f"{name} {counts[name] or 'none'}" for name in others]
-        sentence += f": {listed(shares)}"
+        sentence += f". {listed(shares)}"
     busy = run.ledger.busy_seconds()
     idlest = min(counts, key=lambda name: busy.get(name, 0.0))
     idle_share = 1 - busy.get(idlest, 0.0) / run.makespan

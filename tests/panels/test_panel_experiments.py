@@ -45,7 +45,7 @@ def test_round_robin_gives_every_long_task_to_the_same_workers(lab):
         {ledger.task(task_id).cost for task_id in ledger.finished_by(name)} for name in result.run.workers
     ]
     assert costs == [{15}, {3}, {15}, {3}]
-    assert "each worker processed 3" in result.sentence
+    assert "Each worker processed 3" in result.sentence
 
 
 def test_the_first_worker_gets_everything_if_the_workers_start_late(lab):
