@@ -200,6 +200,7 @@ ARGUMENTS = {
     "labkit.lab.lab:Lab.wait": {"what": "description"},
     "labkit.ledger.ledger:Ledger.__init__": {"nameless": "message_ids"},
     "labkit.ledger.worker_record:Delivery.__init__": {"again": "redelivered", "settled": "acked_early"},
+    "labkit.ledger.worker_record:WorkerRecord.record_answer": {"one": "delivery"},
     "labkit.lesson.cards:card": {"inside": "content", "look": "style"},
     "labkit.lesson.cards:folded": {"inside": "content", "look": "style"},
     "labkit.lesson.claims:claims": {"holding": "statements"},
