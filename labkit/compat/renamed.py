@@ -48,6 +48,15 @@ NAMES = {
         "told": "labkit.compat.lesson_10:told",
     },
     "labkit.exercises.lesson_11": {"on_call_question": "pager"},
+    "labkit.exercises.lesson_12": {
+        "in_memory": "labkit.compat.lesson_12:in_memory",
+        "on_message": "labkit.compat.lesson_12:on_message",
+    },
+    "labkit.exercises.lesson_14": {
+        "finished": "labkit.compat.lesson_14:finished",
+        "first_payload": "labkit.compat.lesson_14:first_payload",
+        "wait_for_report": "labkit.compat.lesson_14:wait_for_report",
+    },
     "labkit.handout": {"Attempt": "ExecutedNotebook", "as_left": "saved_notebook", "attempt": "run_notebook"},
     "labkit.lab": {
         "PATIENCE": "labkit.lab.broker_faults:REMOTE_RESTART_TIMEOUT",

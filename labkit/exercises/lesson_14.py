@@ -9,12 +9,10 @@ from pathlib import Path
 import requests
 
 from labkit.exercises.call_answer import call_function
-from labkit.exercises.closed_port import free_port as free_port  # the notebook of a release finds it here
+from labkit.exercises.closed_port import free_port
 from labkit.exercises.exercise import Function, Wrong
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
-from labkit.ledger import Kind
-from labkit.results.run import Run
 from labkit.setup.ports import LOOPBACK
 
 STATUS_INTERVAL = 0.2  # seconds between two questions for the status of a report
@@ -53,27 +51,6 @@ def show_until_done(address: str) -> None:
         if (status := requests.get(address, timeout=5).json()["status"]) != shown:
             print(shown := status)
         time.sleep(STATUS_INTERVAL)
-
-
-def wait_for_report(lab: Lab, address: str) -> None:
-    """Wait until the web application says that a report is done."""
-    lab.wait(lambda: requests.get(address, timeout=5).json()["status"].startswith("done"), "the report")
-
-
-def first_payload(lab: Lab, queue: str) -> str:
-    """Return the body of the oldest message in a queue, and leave it there."""
-    with lab.channel() as channel:
-        _, _, body = channel.basic_get(queue)
-    return body.decode() if body else ""
-
-
-def finished(run: Run) -> list[str]:
-    """Return the tasks of a run in the order in which they were done: "1" is the first one.
-
-    Learners' copies of earlier releases call it.
-    """
-    events = run.ledger.events({Kind.FINISHED})
-    return [run.ledger.label(event.task_id) for event in events if event.task_id]
 
 
 # ---------------------------------------------------------------- order

@@ -26,8 +26,8 @@ EXERCISE = re.compile(r"\s*(.+?)\n```python\n(.+?)\n```\n\s*(.+?)\s*", re.S)
 class Texts:
     """The questions and exercises of one lesson: ``Texts("lesson_01")``."""
 
-    def __init__(self, lesson: str) -> None:
-        text = Path(__file__).with_name(f"{lesson}.md").read_text(encoding="utf-8")
+    def __init__(self, lesson: str, folder: Path = Path(__file__).parent) -> None:
+        text = (folder / f"{lesson}.md").read_text(encoding="utf-8")
         _, *parts = SECTION.split(text)
         self._sections = {name: (title, body) for name, title, body in zip(*[iter(parts)] * 3, strict=True)}
 
