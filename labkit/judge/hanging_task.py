@@ -91,7 +91,7 @@ def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]
                 f" {duration(last.answered_after)}, so it may have timed out without ever starting"
             )
             return warning(what, runner.advise("hang"))
-        return passed(f"{gave_up}, and the tasks behind it were completed")
+        return passed(f"{gave_up}. The good tasks were completed")
     if any(history.task.repeated and history.rejected for history in undone):
         return not_shown(f"{gave_up}. The worker then rejected a task that it may have seen before")
     if any(history.rejected for history in undone):
