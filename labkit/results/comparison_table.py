@@ -153,7 +153,7 @@ def _groups(verdict: Verdict) -> list[Group]:
 
 
 def _wait_pair(heading: str, waits_of: Callable[[Result], Waits]) -> Iterator[_Metric]:
-    meaning = "of these tasks started within this time of being published"
+    meaning = "of the tasks started within this time of being published"
     yield _Metric(
         f"Median {heading}",
         partial(_wait, waits_of, "median"),
