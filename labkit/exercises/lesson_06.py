@@ -229,7 +229,7 @@ def read(answer: Mapping[str, object]) -> str:
     )
     expect(
         answer["attempts"] == 3,
-        "To get the attempts, count the lines where a worker starts the task. A delivery by itself doesn't count.",
+        "To get the attempts, count the lines where a worker starts the task. A delivery alone doesn't count.",
     )
     expect(
         isinstance(wait, int | float) and 0.9 <= wait <= 1.6,
