@@ -241,7 +241,7 @@ TABLES: dict[str, tuple[str, Callable[[Lab, float, int], Table]]] = {
 WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "clients": ("The speed of the lab's worker relative to other Python clients", clients.measure),
     "dispatch": ("Prefetch 1 compared with the greedy schedule", dispatch.measure),
-    "race": ("Racing strategies side by side, compared with running them one at a time", race.measure),
+    "race": ("Racing strategies side by side, compared with running them one after another", race.measure),
     "live": ("Throughput with the live view, relative to throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
     "cluster": ("Throughput and failover in a three-node cluster", cluster.measure),

@@ -230,7 +230,7 @@ class Playground:
         Args:
             what: The kind of fault, such as ``"crash"``. See ``ScheduledFault`` for the choices.
             worker: The name of the affected worker, if the fault needs one.
-            repeat: When the strategies run one at a time, the fault normally affects only the current one. If True,
+            repeat: When the strategies run one after another, the fault normally affects only the current one. If True,
                 the remaining strategies get the same fault at the same point in their runs. This works only while the
                 first strategy is running.
 

@@ -106,7 +106,7 @@ class happen(threading.Thread, RaceObserver):
         with lab.tap(), happen(lab, "cut", "worker-1", after=1.5):
             compare(WorkerPool(lab, "processes"), strategies, workload)
 
-    Inside the block, strategies run one at a time. To inject a fault into strategies that race side by side, use
+    Inside the block, strategies run one after another. To inject a fault into strategies that race side by side, use
     ``lab.compare(faults=...)`` instead.
 
     Args:

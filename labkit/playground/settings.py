@@ -53,7 +53,7 @@ class Settings:
         file: The path of the workload's file, if ``workload`` is ``"your file"``.
         costs: The tasks' costs in dots, such as ``"5, 1, 12x0.5"``, if ``workload`` is ``"costs"``.
         latency: The one-way latency between the workers and the broker, in seconds.
-        in_turn: If True, run the strategies one at a time even if they could race side by side.
+        in_turn: If True, run the strategies one after another even if they could race side by side.
 
     Example:
         >>> settings = Settings.for_scenario("uneven", speeds=(1, 0.5))
@@ -237,7 +237,7 @@ class Settings:
     def _plan(self, broker: BrokerFeatures | None) -> ComparisonPlan:
         obstacle = ""
         if self.worker_kind != "threads":
-            obstacle = "only the lab's own worker threads can run side by side"
+            obstacle = "only the lab's own worker threads can race"
             broker = BrokerFeatures(broker.version if broker else None, has_hash_exchange=False)
         elif self.faults_for_happen():
             obstacle = "a fault is scheduled for only one strategy"

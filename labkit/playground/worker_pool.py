@@ -22,7 +22,7 @@ USE_THREADS = "Run the workers as threads instead."
 class WorkerPool:
     """A stand-in for the lab in ``compare`` that runs the workers as threads, as processes, or with your own command.
 
-    The strategies run one at a time. Processes and commands need an open ``lab.tap()``; without it, their work isn't
+    The strategies run one after another. Processes and commands need an open ``lab.tap()``; otherwise their work isn't
     recorded and faults can't be injected.
 
     Args:

@@ -211,7 +211,7 @@ with Lab("joined", progress=False) as lab:
 
 def test_a_laptop_joins_with_fingerprint_and_code(school, tmp_path):
     assert join_class.fingerprint(school.address) == school.fingerprint
-    with pytest.raises(AccessRefusedError, match="Nobody"):
+    with pytest.raises(AccessRefusedError, match="isn't valid for this class"):
         join_class.join(school.address, "nobodyss", school.fingerprint, tmp_path)
     with pytest.raises(SetupError):
         join_class.join(school.address, school.codes["learner-01"], "00" + school.fingerprint[2:], tmp_path)

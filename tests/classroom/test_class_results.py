@@ -110,14 +110,14 @@ def test_answers_sent_while_the_broker_is_down_arrive_after_its_restart(broker, 
     caplog.set_level(logging.DEBUG, "labkit")
     with classroom.collecting(), contextlib.closing(Dashboard(classroom.url(TEACHER))) as dashboard:
         classroom.wait_for_listeners(2)
-        broker.stop(say=lambda _: None)
+        broker.stop(on_progress=lambda _: None)
         try:
             votes.send("check", "keep", answer="wrong")
             votes.send("check", "keep", answer="right")
             votes.send("vote", "Who gets more?", answer="Ben")
             until(lambda: "will try again" in caplog.text, "a failed attempt")
         finally:
-            broker.start(say=lambda _: None)
+            broker.start(on_progress=lambda _: None)
         until(lambda: len(classroom.received) == 2, "both results")
         until(
             lambda: dashboard.tally.exercises == {("", "keep"): {ADA: "right"}}, "the result on the dashboard"

@@ -372,7 +372,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.get_by_role("combobox", name="Tasks").select_option("your file")
     upload = {"name": "jobs.csv", "mimeType": "text/csv", "buffer": b"seconds\n0.2\n0.1\n0.2\n"}
     page.locator("[type=file]").set_input_files(upload, timeout=RUN)
-    wait_for_banner(page, "jobs.csv: 3 tasks")
+    wait_for_banner(page, re.compile(r"jobs\.csv: .* 3 tasks"))
     press(page, "▶ Run")
     page.locator(".lkp-result img").first.wait_for(timeout=RUN)
     wait_until_everything_fits(page)

@@ -107,7 +107,7 @@ def test_a_strategy_can_race_itself_with_other_settings(page):
     press(page, "duplicate")
     assert "'prefetch 1' is selected twice" in text(page, "[role=alert]") and not can_run(page)
     enter(page, "setting.prefetch", "-3")
-    assert "prefetch is -3" in text(page, "[role=alert]") and not can_run(page)
+    assert "prefetch can't be -3" in text(page, "[role=alert]") and not can_run(page)
     enter(page, "setting.prefetch", "20")
     enter(page, "setting.queue_type", "quorum")
     assert "prefetch_count=20" in text(page, "pre") and "quorum" in text(page, "pre")
@@ -225,7 +225,7 @@ def test_an_uploaded_file_is_a_workload(page):
     assert "uploaded a file yet" in text(page, "[role=alert]")
     page.receive({"action": "upload", "value": "C:\\jobs.csv"}, [b"seconds\n900\n60\n900\n60\n"])
     enter(page, "option.speed_up", re.search(r"speedup of ([\d.]+),", text(page, "[role=alert]"))[1])
-    assert text(page, ".lkp-banner .lkp-detail").startswith("jobs.csv: 4 tasks")
+    assert text(page, ".lkp-banner .lkp-detail").startswith("jobs.csv: 4 workers process 4 tasks")
     assert max(page.form.settings.estimate()) == pytest.approx(60, rel=0.1)
     first = page.form.file
     page.receive({"action": "upload", "value": "jobs.csv"}, [b"hello"])

@@ -105,7 +105,7 @@ def test_the_page_shows_processes_in_turn_and_says_why(broker):
     assert [result.done for result in results] == [3, 3]
     assert results[0].tasks_per_worker == {"worker-1": 2, "worker-2": 1}
     assert page.race.problem is None
-    assert "only the lab&#39;s own worker threads can run side by side" in page.widget.state
+    assert "only the lab&#39;s own worker threads can race" in page.widget.state
     # Drawing changes the warning filters, which would disturb the next test.
     page._background.shutdown(cancel_futures=True)
 
