@@ -37,11 +37,13 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
 
 def throughput(lab: Lab, seconds: float) -> list[Measure]:
     """Return the confirmed messages per second for each type of queue, publishing for ``seconds`` each time."""
-    return [
-        Measure(f"{name}, {way}", rate(lab, kind, replicas, window=window, seconds=seconds), "confirmed/s")
-        for name, (kind, replicas) in QUEUES.items()
-        for way, window in WINDOWS.items()
-    ]
+    measures = []
+    for name, (kind, replicas) in QUEUES.items():
+        queue = f"{kind}, {plural(replicas, 'replica')}" if replicas else kind
+        for pace, window in WINDOWS.items():
+            confirmed = rate(lab, kind, replicas, window=window, seconds=seconds)
+            measures.append(Measure(f"{name}, {pace}", confirmed, "confirmed/s", label=f"{queue}, {pace}"))
+    return measures
 
 
 def failovers(lab: Lab, kills: int) -> list[Measure]:

@@ -40,7 +40,8 @@ class Measure:
     def cells(self) -> list[str]:
         """Return the name, the result and the goal as text."""
         goal = "" if self.limit is None else _goal(self.met, f"at most {self.limit:g}")
-        return [self.label or self.name, f"{round(self.value, 2):,g} {self.unit}", goal]
+        unit = "message" if self.unit == "messages" and self.value == 1 else self.unit
+        return [self.label or self.name, f"{round(self.value, 2):,g} {unit}", goal]
 
 
 @dataclass(frozen=True)
