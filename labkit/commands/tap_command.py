@@ -20,6 +20,7 @@ the name of a connection; without it, the fault applies to all connections.
 from __future__ import annotations
 
 import argparse
+import logging
 import os
 import queue
 import sys
@@ -34,7 +35,7 @@ from typing import TYPE_CHECKING, Any
 from labkit.commands import arguments
 from labkit.commands.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
-from labkit.log import ignoring
+from labkit.log import ignoring, logger
 from labkit.setup import bootstrap
 from labkit.setup.paths import state_directory
 from labkit.setup.progress import say, say_if_possible
@@ -87,6 +88,8 @@ def run(args: argparse.Namespace) -> int:
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters("labkit tap")
     connect(parameters).close()  # raises if the broker is down
+    # The table reports the tap's problems. Without a handler, Python would also print them as log warnings.
+    logger.addHandler(logging.NullHandler())
     ledger = Ledger()
     try:
         tap = Tap(

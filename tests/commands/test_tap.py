@@ -313,3 +313,11 @@ def test_queue_limits_the_recording_to_the_named_queues(tap, tutorial, new_queue
     sent(tutorial, watched.url, "hello")
     watched.interrupt()
     assert watched.end() == 0 and "Nothing was published" in watched.output
+
+
+def test_traffic_that_cannot_be_recorded_is_reported_once(tap):
+    watched = tap()
+    with socket.create_connection(("127.0.0.1", pika.URLParameters(watched.url).port)) as client:
+        client.sendall(b"AMQP\x00\x01\x00\x00")
+        watched.wait_for(r"\[!\].*not AMQP 1\.0")
+    assert watched.output.count("not AMQP 1.0") == 1, watched.output
