@@ -213,7 +213,7 @@ class RunHistory:
         ]
         found += [(at, f"{called(name)} stopped", "") for name, at in self.left]
         found += [
-            (at, f"{called(name)} lost its connection", f" ({why})")
+            (at, f"{called(name)}'s connection dropped", f" ({why})")
             for name, at, why in self.lost_connections
         ]
         return sorted(found)

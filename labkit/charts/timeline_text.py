@@ -38,7 +38,7 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
     if names := list(dict.fromkeys(name for name, *_ in history.lost_connections)):
         if len(names) > 1:
             return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
-        return _clauses(f"{called(names[0])} lost its connection", _repeats(history))
+        return _clauses(f"{called(names[0])}'s connection dropped", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
         if after := _redelivered(span for span in history.spans if span.delivered >= at):
@@ -192,7 +192,11 @@ def _closures_title(history: RunHistory) -> str:
     if len({closure.code_and_reason for closure in history.closures}) > 1:
         return f"The broker closed {count:,} channels or connections"
     text = _capitalized(replace(first, name=called(first.name)).sentence)
-    return f"{text} ({count:,} times)" if count > 1 else text
+    if count == 1:
+        return text
+    event = text.removesuffix(f": {first.code_and_reason}")
+    often = "twice" if count == 2 else f"{count:,} times"
+    return f"{event} {often}: {first.code_and_reason}"
 
 
 def _handed_to(history: RunHistory, crashed: Sequence[str]) -> str:

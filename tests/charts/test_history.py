@@ -66,8 +66,8 @@ SAID = {
             (0, "a", "on", "foreign"), (0, None, "publish", 1), (0.5, "a", "to", 1), (0.6, "a", "requeue", 1),
             *((n, "a", *event) for n in range(1, 51) for event in (("again", 1), ("requeue", 1))), (60, "a", "cut"),
         ),
-        "a lost its connection; 1 task was redelivered 50 times",
-        "a lost its connection at 60.0 s (reason unknown).",
+        "a's connection dropped; 1 task was redelivered 50 times",
+        "a's connection dropped at 60.0 s (reason unknown).",
     ),
     "automatic acknowledgements prove nothing": (
         tapped_runs.handed_over(),
@@ -76,7 +76,7 @@ SAID = {
     ),
     "a swallowed acknowledgement": (
         tapped_runs.swallowed(),
-        "a.py lost its connection; 1 task was redelivered and may have been processed twice",
+        "a.py's connection dropped; 1 task was redelivered and may have been processed twice",
         "Task #2 was redelivered, and the lab can't tell whether the work had already been done.",
     ),
     "a rejected task": (
@@ -230,7 +230,7 @@ def test_a_comparison_of_clients_outside_the_lab_never_says_done():
 
 @pytest.mark.parametrize(
     ("run", "words"),
-    [(tapped_runs.killed, "disconnected unexpectedly"), (tapped_runs.swallowed, "lost its connection")],
+    [(tapped_runs.killed, "disconnected unexpectedly"), (tapped_runs.swallowed, "connection dropped")],
 )
 def test_a_backlog_does_not_say_that_a_client_outside_the_lab_crashed(run, words):
     samples = [Sample(0.0 + at, (), 1, 0) for at in range(8)]
@@ -291,7 +291,7 @@ def test_a_task_that_two_workers_did_is_counted_once_and_called_done_twice():
     events += [(2.0, Kind.DISCONNECTED, None, "Ada", None), (4.0, Kind.ACKNOWLEDGED, "t-1", "Ben", None)]
     events.sort(key=lambda event: event[0])
     chart = timeline(Ledger.from_events(events))
-    assert chart.title == "Ada lost its connection; 1 task was redelivered and processed twice"
+    assert chart.title == "Ada's connection dropped; 1 task was redelivered and processed twice"
     assert chart.sentence.endswith("1 task was processed twice.")
 
 
