@@ -68,7 +68,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "how many tasks each program processes in parallel (default: unknown, unless its prefetch count is 1)"
     )
     arguments.add_option(parser, "--concurrency N", concurrency, arguments.positive)
-    parser.add_argument("--at-once", dest="concurrency", type=arguments.positive, help=argparse.SUPPRESS)
     save = f"where to save the run; the chart is saved next to it (default: a new file in .labkit/{RUNS}/)"
     arguments.add_option(parser, "--save FILE", save, Path)
     arguments.add_url(parser)

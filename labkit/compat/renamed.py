@@ -234,6 +234,8 @@ ARGUMENTS = {
 # Modules that need more than a new name, each with the module that restores what it has lost.
 EXTENSIONS = {
     "labkit.charts.chart": "labkit.compat.charts",
+    "labkit.commands.playground_command": "labkit.compat.options",
+    "labkit.commands.tap_command": "labkit.compat.options",
     "labkit.compare.compare": "labkit.compat.comparison",
     "labkit.exercises.on_call": "labkit.compat.on_call",
     "labkit.exercises.shop": "labkit.compat.shop",

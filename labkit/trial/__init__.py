@@ -1,4 +1,4 @@
-"""Try other people's code: what the judge (programs) and the exercises (a learner's functions) have in common.
+"""Run other people's code under observation. The judge uses this for programs, and the exercises for functions.
 
 ``queues`` has tasks for the code, ``start_tap`` puts a proxy between it and RabbitMQ, and ``wire_log`` has what the two
 said to each other, which is the only evidence.
