@@ -72,7 +72,8 @@ def measure_ack_timing(runner: TrialRunner, on_time: Callable[[], None] = lambda
     if result := judge_batches_by_timer(runner):
         return AckTiming(result)
     what = (
-        f"The worker acknowledges after {duration(answered)}, no matter how long the task is supposed to take"
+        f"The worker acknowledges each task after {duration(answered)}, no matter how long the task"
+        " is supposed to take"
     )
     return AckTiming(not_shown(what, runner.source.advice_on_tasks()))
 
@@ -140,7 +141,7 @@ def _after_work(runner: TrialRunner, program: TappedProgram, done: list[TriedTas
     times = " and ".join(duration(each.answered_after) for each in done)
     exact = all(map(_is_on_time, [*done, runner.log.tasks[-1]]))
     return AckTiming(
-        passed(f"Tasks that take {tasks} were acknowledged after {times}"), measured=True, exact=exact
+        passed(f"Tasks lasting {tasks} were acknowledged after {times}"), measured=True, exact=exact
     )
 
 
@@ -213,12 +214,12 @@ def _acknowledged_soon(runner: TrialRunner, answered: float, expected: float | N
     if runner.command.acknowledges_early:
         return _too_early(f"{soon}, before the task runs", runner.advise("early"))
     if expected is None:
-        what = f"{soon}. Either the tasks are too short to measure, or it acknowledges before doing the work"
+        what = f"{soon}. Either the tasks are too short to measure, or the worker acknowledges before doing the work"
     elif any(
         _longer_tasks_delay_the_next(runner, count, answered / expected if expected else 0.0)
         for count in (2, PARALLEL_TASKS)
     ):
-        what = f"{soon}. Longer tasks keep it busy for longer, which shows that it does the work afterward"
+        what = f"{soon}. Longer tasks keep the worker busy for longer, which shows that it does the work afterward"
         return _too_early(what, runner.advise("early"))
     elif works_after_acknowledging(runner):
         what = f"{soon}, but one of its threads or processes stays busy for as long as the task takes"

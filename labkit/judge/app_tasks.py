@@ -204,16 +204,18 @@ def _duration_of(run: FirstRun, name: str, task_id: str, call: TaskCall) -> floa
     outcome = run.report(lambda report: report.get("ran") == task_id, TASK_TIMEOUT)
     if outcome is None:
         what = f"{name} didn't finish within {TASK_TIMEOUT:g} s. {run.program.last_output}"
-        raise UsageError(what, do="Choose arguments that let it finish in a second or less.", field="args")
+        raise UsageError(
+            what, do="Choose arguments that let the task finish in a second or less.", field="args"
+        )
     if outcome["error"] and not outcome["error"].startswith("Ignore:"):  # how a Celery task can finish early
         what = f"{name} failed with these arguments: {called(outcome['error'], 300)}"
         raise UsageError(
-            what, do="Use --args and --kwargs to pass arguments that make it succeed.", field="args"
+            what, do="Use --args and --kwargs to pass arguments that make the task succeed.", field="args"
         )
     if not call.sets_duration:
         return round(float(outcome["seconds"]), 2)
     if outcome["seconds"] < WHOLE_WORK * float(MARKERS[SECONDS]):
-        what = f"{name} finished in less time than its {SECONDS} argument asked for."
+        what = f"{name} finished sooner than its {SECONDS} argument specified."
         raise UsageError(
             what, do="Use a fixed value instead, and the judge will add the delay itself.", field="args"
         )

@@ -37,8 +37,8 @@ def judge_batches_by_count(runner: TrialRunner) -> TrialResult | None:
     if last.answered_after >= WHOLE_WORK * seconds:
         runner.source.batch = Batch(size)
         what = (
-            f"The worker acknowledges after the work, but only in batches of {size}. Finished tasks stay unacknowledged"
-            " while the queue is empty, so they would run twice after a crash"
+            f"The worker acknowledges after doing the work, but only in batches of {size}. Finished tasks stay"
+            " unacknowledged while the queue is empty, so they would run twice after a crash"
         )
         return warning(what, runner.advise("batch"))
     soon = f"The worker acknowledges a batch of {size} tasks {duration(last.answered_after)} after the last one arrives"
@@ -67,7 +67,7 @@ def judge_batches_by_timer(runner: TrialRunner) -> TrialResult | None:
         return None
     runner.source.batch = Batch(None)
     what = (
-        f"The worker acknowledges after the work, but it held a short task for {duration(delay)}, probably to"
+        f"The worker acknowledges after doing the work, but it held a short task for {duration(delay)}, probably to"
         " acknowledge in batches. Finished tasks that are still unacknowledged would run twice after a crash"
     )
     return warning(what, runner.advise("batch"))

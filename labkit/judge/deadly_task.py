@@ -107,7 +107,7 @@ def _kill_program(runner: TrialRunner, declared: bool) -> TrialResult:
         if _comes_back_forever(history, kills):
             what = f"The worker was killed and restarted {kills} times"
             if waiting := sum(not other.acknowledged for other in others):
-                what += f" without getting to the {plural(waiting, 'task')} behind it"
+                what += f" and never reached the {plural(waiting, 'task')} behind the bad one"
             return _endless(runner, what, declared)
         if not runner.wait_until(
             lambda: _at_work_on(runner, history) or runner.given_up(history), AWAY_TIMEOUT
@@ -180,10 +180,10 @@ def _endless(runner: TrialRunner, kills: str, declared: bool) -> TrialResult:
     what = f"The bad task keeps coming back. {kills}"
     if declared:
         return failed(what, runner.advise("deadly"))
-    do = "If your queue has a delivery limit, pass its arguments with --queue. Otherwise, add one. "
+    do = "If your queue has a delivery limit, pass its arguments with --queue. Otherwise, add a limit. "
     return left_out(
-        f"{what}. However, the worker doesn't declare its queue, so the judge can't tell whether yours has a delivery"
-        " limit",
+        f"{what}. However, the worker doesn't declare its queue, so the judge can't tell whether your real queue"
+        " has a delivery limit",
         do + runner.advise("deadly"),
     )
 

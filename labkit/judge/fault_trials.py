@@ -83,7 +83,10 @@ def long_task(runner: TrialRunner) -> TrialResult:
         try:
             (program,) = runner.start("Ada", **settings, heartbeat_in_url=True)
         except NotConsumingError:
-            what = f"The worker sets its own heartbeat timeout of {own} s, and fails to start with {SHORT_HEARTBEAT} s"
+            what = (
+                f"The worker sets its own heartbeat timeout of {own} s, and fails to start"
+                f" when given a {SHORT_HEARTBEAT} s timeout"
+            )
             return not_shown(what)
     heartbeat = program.wire.heartbeat or 0
     # The user may have supplied a task that is long enough for the program's own heartbeat.

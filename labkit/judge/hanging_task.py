@@ -25,7 +25,7 @@ GOOD_SECONDS = 0.2
 IMMEDIATELY = 0.5  # seconds: a task that is answered sooner was refused, and didn't hang
 TIMED_OUT_SHARE = 0.9  # of the time limit: a short task that takes this long has probably run into it
 HOW_TO_SHOW_A_LIMIT = (
-    f"If the worker already has a longer limit, make it read the limit from {LIMIT_VARIABLE} (in seconds), or pass"
+    f"If the worker already has a longer time limit, make it read the limit from {LIMIT_VARIABLE} (in seconds), or pass"
     " --time-limit SECONDS."
 )
 
@@ -38,7 +38,10 @@ def hanging_task(runner: TrialRunner) -> TrialResult:
         return left_out("None of the tasks hangs", runner.source.how_to_add(3600))
     configured = runner.command.time_limit
     if configured and configured > wait and not runner.time_limit:
-        what = f"The app's settings limit each task to {configured:g} s. The judge didn't wait for that limit"
+        what = (
+            f"The app's settings limit each task to {configured:g} s. The judge didn't wait long enough"
+            " to test that limit"
+        )
         return passed(what)
     good = runner.source.make(2, GOOD_SECONDS, equal=True)
     longest = max(sample.seconds or SHORT_LIMIT for sample in good)
@@ -66,7 +69,10 @@ def _never_gave_up(runner: TrialRunner, behind: TriedTask, wait: float) -> Trial
     effect = (
         "Other tasks were still being processed" if behind.acknowledged else "The task behind it had to wait"
     )
-    what = f"The worker was still holding the task after {wait:g} s, so it has a longer time limit or none at all"
+    what = (
+        f"The worker was still holding the task after {wait:g} s, so it has either a longer time limit"
+        " or none at all"
+    )
     do = runner.advise("hang")
     if "settings" in runner.command.settings:  # they were read from the app, which ignores the variable
         if not runner.command.time_limit:
@@ -87,7 +93,7 @@ def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]
         timed_out = last.answered_after >= max(TIMED_OUT_SHARE * limit, usual + LATENESS)
         if timed_out and len(hung.deliveries) == 1 and not runner.source.batch:
             what = (
-                f"{gave_up}. However, the next task should have taken {duration(usual)} and took"
+                f"{gave_up}. However, the next task should have taken {duration(usual)} but took"
                 f" {duration(last.answered_after)}, so it may have timed out without ever starting"
             )
             return warning(what, runner.advise("hang"))
@@ -105,7 +111,8 @@ def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]
         return warning(what, runner.advise("hang"))
     if delivery_limit := runner.delivery_limit(hung):
         return passed(
-            f"{gave_up}. RabbitMQ is counting deliveries and will give up after {delivery_limit} redeliveries"
+            f"{gave_up}. RabbitMQ is counting deliveries and will give up on the task"
+            f" after {delivery_limit} redeliveries"
         )
     what = f"{gave_up}, but the task keeps coming back and blocks the tasks behind it"
     return warning(what, runner.advise("deadly"))

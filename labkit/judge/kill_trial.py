@@ -57,7 +57,7 @@ def program_killed(runner: TrialRunner) -> TrialResult:
             outcome = "another child ran the task again"
             break
         seconds = 2 * (suspect.delivery.answered - suspect.delivery.killed) + FIRST_SECONDS
-    outcome = outcome or "the worker took long enough to have run the task again"
+    outcome = outcome or "the worker took long enough that it could have run the task again"
     expect_done(runner, runner.publish_new(1, TASK_SECONDS), "child")
     return result.adding(f"{CHILD_KILLED}, {outcome}")
 

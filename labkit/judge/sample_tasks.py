@@ -120,7 +120,7 @@ class TaskSource:
         """Return how to give the worker tasks by which it can be judged; "" if these tasks lack nothing."""
         return (
             "Record tasks from your own producer with --sender, or list them in a file with --tasks. The judge's"
-            " built-in tasks give their duration in payload.seconds or, with --texts, as one dot per second."
+            " built-in tasks specify their duration in payload.seconds or, with --texts, as one dot per second."
         )
 
 

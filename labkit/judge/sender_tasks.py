@@ -27,7 +27,7 @@ DELIVERY_TIMEOUT = 5.0  # seconds until the worker must have received one of its
 FIXED_SECONDS = (0.5, 1.0, 5.0, 15.0, HANGS)
 USE_ENVIRONMENT = (
     "Make the sender read the broker's address from AMQP_URL, or pass {url} in its command. If it reads a different"
-    " variable, set that with --env NAME={url}."
+    " variable, set that variable with --env NAME={url}."
 )
 
 
@@ -114,7 +114,10 @@ def _run(
     what = (
         f"The sender failed with exit status {exit_code}." if exit_code else "The sender published nothing."
     )
-    do = "Make it publish at least one task. If it takes {seconds}, it must accept a decimal number such as 0.5."
+    do = (
+        "Make the sender publish at least one task. If you pass it {seconds}, it must accept a decimal number"
+        " such as 0.5."
+    )
     if program.wire.heartbeat is None:
         do = f"{do} {USE_ENVIRONMENT}"
     raise UsageError(f"{what} {program.last_output}", do=do, field="sender")
@@ -136,8 +139,8 @@ def _routes_to(
         queues = listed(sorted(repr(name) for name in worker.wire.queues if not is_helper_queue(name)))
         raise UsageError(
             f"The sender published to {_destinations(published)}, but the worker consumes from {queues}.",
-            do="Make both use the same queue, without a delay. To use the judge's queue, put {queue} in their"
-            " commands.",
+            do="Make the sender and the worker use the same queue, and publish without a delay. To use the judge's"
+            " queue, put {queue} in both commands.",
             field="sender",
         )
     queue = deliveries()[0].queue

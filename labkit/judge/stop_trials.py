@@ -24,7 +24,7 @@ WATCHED_SECONDS = 2.0  # for which the other worker must keep a redelivered task
 SAME_TIME = 1.5  # seconds by which two runs of a long task may differ
 WINDOWS_STOP_ADVICE = (
     "In Python, give every wait in the main thread a timeout, as in event.wait(1). In other languages, exit on Ctrl-C."
-    " Or run this trial on Linux or macOS."
+    " Alternatively, run this trial on Linux or macOS."
 )
 
 
@@ -143,7 +143,9 @@ def _dropped(runner: TrialRunner, program: TappedProgram, history: TriedTask, st
     runner.wait_until(lambda: undisturbed.answer, delivery.seconds + SAME_TIME)
     if undisturbed.answer == delivery.answer and abs(undisturbed.seconds - delivery.seconds) < SAME_TIME:
         what = f"Even without SIGTERM, the worker cuts a {seconds:g} s task short after {duration(undisturbed.seconds)}"
-        return not_shown(what, f"If that is its time limit, raise it above {seconds:g} s for this trial.")
+        return not_shown(
+            what, f"If a time limit is the cause, raise the limit above {seconds:g} s for this trial."
+        )
     when = f"{duration(delivery.answered - stopped)} after SIGTERM, the worker"
     if delivery.answer == "reject":
         return rejected_good_task(runner, when, runner.advise("long_stop", program))
@@ -165,14 +167,14 @@ def _handed_over(
             f"{gave_back} and moved it to {history.moved_to}. Part of the work may be repeated", do
         )
     if not runner.wait_until(lambda: len(history.deliveries) > 1, STUCK_AFTER):
-        return not_shown(f"{gave_back}, and the other worker didn't receive it")
+        return not_shown(f"{gave_back}, and the task never reached the other worker")
     second = history.deliveries[1]
     runner.wait_until(lambda: second.answer, second.time + WATCHED_SECONDS - time.perf_counter())
     ran_to_the_end = program.wire.ended - delivery.time >= FINISHED_SHARE * seconds
     dropped = history.finished and not history.moved_to and second.seconds < FINISHED_SHARE * seconds
     if dropped and ran_to_the_end:
         return warning(
-            f"{gave_back}, but kept running long enough to finish it. The other worker skipped it", do
+            f"{gave_back}, but kept running long enough to finish it. The other worker skipped the task", do
         )
     if dropped:
         return failed(f"{gave_back}, and the other worker dropped it without doing the work", do)

@@ -101,7 +101,7 @@ def _task(value: Any, where: str) -> UserTask:
     if not isinstance(fails, bool):
         raise _refused(
             f'{where}: "fails" cannot be {brief(fails)}',
-            "Use true for a task that can never succeed, or false.",
+            "Use true if the task can never succeed, and false otherwise.",
         )
     given = {} if value.get("properties") is None else value["properties"]
     if not isinstance(given, dict):
@@ -112,7 +112,7 @@ def _task(value: Any, where: str) -> UserTask:
         if name not in PROPERTIES:
             raise _refused(
                 f"{where} has an unknown property, {name!r}",
-                f"AMQP's properties are {', '.join(PROPERTIES)}.",
+                f"The valid AMQP properties are {', '.join(PROPERTIES)}.",
             )
         # Milliseconds, which AMQP carries as a string.
         setattr(task.properties, name, str(each) if name == "expiration" else each)
@@ -132,7 +132,7 @@ def _with_ids_and_route(task: UserTask, description: dict[str, Any], where: str)
         )
     for task_id in ids:
         if not isinstance(task_id, str) or len(task_id) < MIN_ID_LENGTH or not task.contains(task_id):
-            do = f"List strings of at least {MIN_ID_LENGTH} characters that appear in the message."
+            do = f"Each ID must be a string of at least {MIN_ID_LENGTH} characters, and must appear in the message."
             raise _refused(f'{where}: "ids" contains {brief(task_id)}', do)
     for key in ("queue", "exchange", "routing_key"):
         name = description.get(key, "")

@@ -30,7 +30,7 @@ def good_tasks(runner: TrialRunner) -> TrialResult:
             f"The worker republished {moved.task} to {moved.moved_to}. The judge can't tell whether that is a retry or"
             " the next step in a pipeline"
         )
-        return not_shown(what, "Use --tasks FILE to give it tasks that succeed on the first attempt.")
+        return not_shown(what, "Use --tasks FILE to give the worker tasks that succeed on the first attempt.")
     return passed("Every task was completed and acknowledged")
 
 
@@ -112,7 +112,7 @@ def repeated_ids(runner: TrialRunner) -> TrialResult:
         if same_message_id:
             return not_shown(
                 "The worker skips a task if it has seen the message_id before",
-                "That is correct if your producers only reuse a message_id when they republish the same message."
+                "That is safe as long as your producers reuse a message_id only when they republish the same message."
                 " Otherwise, tasks will be lost.",
             )
         if task.repeated:

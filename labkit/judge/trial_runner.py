@@ -34,7 +34,9 @@ CANCEL_DELAY = 0.5
 OTHER_QUEUE_DELAY = 1.5  # seconds in which a program with several consumers subscribes to all of its queues
 DEFAULT_DELIVERY_LIMIT = 20  # of a quorum queue, since RabbitMQ 4.0
 NOT_FOUND = 404  # reply code for a queue that does not exist
-TAKE_THE_QUEUE = "Make the worker read the queue name from its arguments, or use a broker without that queue."
+TAKE_THE_QUEUE = (
+    "Make the worker read the queue name from its arguments, or use a broker that doesn't have that queue."
+)
 USE_PLAIN_AMQP = (
     "Make sure that the worker connects with AMQP 0-9-1 and without TLS. If it already does, report this as a bug in"
     " the lab."

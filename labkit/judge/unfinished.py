@@ -181,7 +181,7 @@ class _Diagnosis:
         what = f"The worker is holding {plural(len(held), 'task')}"
         if not any(delivery.answer == "ack" for delivery in self._runner.log.deliveries(self._program.wire)):
             return failed(self._with_output(f"{what} and hasn't acknowledged anything"), self._advice("ack"))
-        what = f"{what}. It has acknowledged others, but not {held[0].task}"
+        what = f"{what}. It has acknowledged other tasks, but not {held[0].task}"
         return failed(self._with_output(what), self._advice("error"))
 
     def _task_rejected(self) -> TrialResult | None:

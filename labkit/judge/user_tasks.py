@@ -164,7 +164,7 @@ class UserTasks(TaskSource):
         if self._origin == "--sender":
             return "Pass {seconds} to the --sender command, and make the task take that many seconds."
         return (
-            f'Add a long enough task to the --tasks file: {{"body": …, "seconds": {seconds:g}}}. Or put'
+            f'Add a longer task to the --tasks file: {{"body": …, "seconds": {seconds:g}}}. Alternatively, put'
             ' "{seconds}" in the field that tells your worker how long to work.'
         )
 

@@ -101,7 +101,7 @@ class TcpProxy:
         if not self._started.wait(START_TIMEOUT) or self._listen_error is not None:
             self.close()
             if port and self._listen_error is not None:
-                do = "Choose a different port, or stop that program."
+                do = "Choose a different port, or stop the program that is using this port."
                 raise PortTakenError(
                     f"Port {port} is in use by another program.", do=do
                 ) from self._listen_error

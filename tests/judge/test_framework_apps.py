@@ -168,7 +168,7 @@ def test_a_sender_that_does_not_reach_the_worker_is_explained(options, message, 
         ("", {"task": "bild"}, "no task named 'bild'. Available tasks: reports.archive"),
         ("", {"task": "build"}, "missing 1 required positional argument: 'month'"),
         ("", {"task": "build", "args": [1], "failing_args": [2]}, "didn't raise an exception"),
-        ("", {"task": "build", "args": [1], "kwargs": {"pages": "{seconds}"}}, "finished in less time"),
+        ("", {"task": "build", "args": [1], "kwargs": {"pages": "{seconds}"}}, "finished sooner than"),
         ("-I nowhere", {"task": "build"}, "exited before it could load the app.*nowhere"),
     ],
 )

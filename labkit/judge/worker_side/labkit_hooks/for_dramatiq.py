@@ -11,8 +11,8 @@ import dramatiq
 from . import judge_link
 
 USE_ENVIRONMENT = (
-    'Make it read the address from the environment: RabbitmqBroker(url=os.environ["AMQP_URL"]). If it already reads'
-    " another variable, name that one: --env NAME={url}."
+    'Make the app read the address from the environment: RabbitmqBroker(url=os.environ["AMQP_URL"]). If it already'
+    " reads a different variable, set that variable with --env NAME={url}."
 )
 NO_MAX_AGE = 10**12  # milliseconds; copies of a recorded message keep its timestamp
 

@@ -60,7 +60,7 @@ def check_addresses(addresses: Iterable[tuple[str, int]], do: str) -> None:
     for host, port in addresses:
         if host not in (judge.hostname, "localhost") or port != judge.port:
             refuse(
-                f"The app is configured for the broker at {host}:{port}, not for the judge's."
+                f"The app is configured for the broker at {host}:{port}, not for the judge's broker."
                 " The worker was stopped before it connected, and no task was published.",
                 do,
             )
