@@ -15,16 +15,16 @@ def reveal_whom(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Rejecting a message”."""
     prediction.reveal(
         lesson_03b.fate_of_failed_task(run.ledger),
-        "By default, a rejected message is requeued: it goes back into the queue and is"
-        " redelivered immediately. RabbitMQ doesn't remember who rejected it, so Ben kept"
-        " getting it until Ada joined. If no worker can complete a task, this loop never ends,"
-        " and a task that fails instantly is redelivered thousands of times per second.",
+        "By default, a rejected message is requeued: it goes back into the queue and is redelivered"
+        " immediately. RabbitMQ doesn't remember who rejected it, so it kept delivering the message to"
+        " Ben until Ada joined. If no worker can complete a task, this loop never ends, and a task that"
+        " fails instantly is redelivered thousands of times per second.",
     )
     lesson.claims(
         lab,
         {
             "Ben got the task repeatedly": len(run.ledger.delivered_to("Ben")) > 1,
-            "Ada finished it": (len(run.ledger.acknowledged_by("Ada")), 1),
+            "Ada finished the task": (len(run.ledger.acknowledged_by("Ada")), 1),
             "nothing was lost": (run.ledger.lost(), []),
         },
     )
@@ -34,15 +34,15 @@ def reveal_bad_email(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Handle errors in your worker”."""
     prediction.reveal(
         lesson_03b.fate_of_failed_task(run.ledger),
-        "A ValueError isn't a timeout, so Ada rejected email 3 with requeue=False and moved"
-        " on. The other five were sent. RabbitMQ keeps no copy of a discarded message,"
-        " which is why the chart counts it as lost. Lesson 06 shows how to keep it.",
+        "A ValueError isn't a timeout, so Ada rejected email 3 with requeue=False and moved on. The other"
+        " five emails were sent. RabbitMQ keeps no copy of a discarded message, which is why the chart"
+        " counts it as lost. Lesson 06 shows how to keep rejected messages.",
     )
     lesson.claims(
         lab,
         {
             "each email was delivered once": (len(run.ledger.deliveries()), 6),
-            "five were sent": (run.counts.done, 5),
+            "five emails were sent": (run.counts.done, 5),
             "the queue is empty": (lab.depth("tasks")[0], 0),
         },
     )
@@ -68,25 +68,27 @@ def reveal_answers(lab: Lab, prediction: Prediction, requeued: dict[str, bool]) 
             (call, "the message is"): "in the queue" if still_there else "gone"
             for call, still_there in requeued.items()
         },
-        "Only requeue makes a difference. The original AMQP protocol had just basic_reject."
+        "Only the requeue argument makes a difference. The original AMQP protocol had just basic_reject."
         " RabbitMQ added basic_nack so that one call can cover several messages.",
     )
-    lesson.claims(lab, {"only requeue matters": (list(requeued.values()), [True, False, True, False])})
+    lesson.claims(
+        lab, {"only the requeue argument matters": (list(requeued.values()), [True, False, True, False])}
+    )
 
 
 def reveal_uncaught(lab: Lab, prediction: Prediction, fate: str, run: Run) -> None:
     """Show the outcome for “An uncaught exception in the worker”."""
     prediction.reveal(
         fate,
-        "pika logs the exception (logging.basicConfig() makes that visible) and moves on to"
-        " the next message. It doesn't reject anything for you. The message is requeued"
-        " only when the worker disconnects, and then the next worker hits the same"
-        " exception. So catch exceptions around the work, and ack or reject on every path.",
+        "pika logs the exception (logging.basicConfig() makes that visible) and moves on to the next"
+        " message. It doesn't reject anything for you. The message is requeued only when the worker"
+        " disconnects, and then the next worker hits the same exception. To avoid this, wrap the work in"
+        " a try block, and make sure that every code path acks or rejects the message.",
     )
     lesson.claims(
         lab,
         {
-            "the other two were acknowledged": (run.counts.done, 2),
+            "the other two messages were acknowledged": (run.counts.done, 2),
             "the failed message was requeued when the worker disconnected": (lab.depth("numbers")[0], 1),
         },
     )
@@ -102,9 +104,9 @@ def reveal_kinds(lab: Lab, prediction: Prediction, status: str, result: object) 
         last_job = "it's done"
     prediction.reveal(
         last_job,
-        "The default handler hides the typo, and RabbitMQ sees a finished job. An unknown"
-        ' operation should be an error: try HANDLERS[job["operation"]] instead. The job is'
-        " then rejected, you can log it, and a dead-letter exchange (lesson 06) can keep it.",
+        "The default handler hides the typo, and RabbitMQ sees a finished job. An unknown operation"
+        ' should be an error: try HANDLERS[job["operation"]] instead. The worker then rejects the job, so'
+        " you can log it and keep it with a dead-letter exchange (lesson 06).",
     )
     lesson.claims(
         lab,
@@ -136,17 +138,17 @@ def reveal_wrong(lab: Lab, prediction: Prediction, run: Run) -> None:
     reaction = f"it closes the {closures[0].what}" if closures else "it reports no error"
     prediction.reveal(
         reaction,
-        "Any consumer on that channel stops, and its messages are requeued. The line with"
-        " the second ack doesn't raise an exception, because RabbitMQ doesn't reply to acks. The reason"
-        " appears only in pika's log. When you see 406 unknown delivery tag, look for a"
-        " double ack, for auto_ack=True, or for an ack on the wrong channel.",
+        "Any consumer on that channel stops, and its messages are requeued. The line with the second ack"
+        " doesn't raise an exception, because RabbitMQ doesn't reply to acks. The reason appears only in"
+        " pika's log. When you see a 406 “unknown delivery tag” error, look for a double ack, a consumer"
+        " with auto_ack=True, or an ack on the wrong channel.",
     )
     lesson.claims(
         lab,
         {
             "the error code is 406": (closures[0].code, 406),
             "the error names the tag": "unknown delivery tag 1" in closures[0].reason,
-            "the other two are still in the queue": (lab.depth("twice"), (2, 0)),
+            "the other two messages are still in the queue": (lab.depth("twice"), (2, 0)),
         },
     )
 
@@ -168,10 +170,11 @@ def reveal_order(lab: Lab, prediction: Prediction, orders: dict[str, str]) -> No
     """Show the outcome for “Where in the queue does a requeued message go?”"""
     prediction.reveal(
         lesson_03b.redelivery_position(orders["classic"]),
-        "A classic queue puts the message back in its original position. A quorum queue"
-        " puts it at the back in RabbitMQ 3.10, and in 4.0 if the queue has no delivery"
-        " limit. With a limit (the default since 4.0), and always in 4.3, it's delivered"
-        " next. So one task that keeps failing can hold up all the others.",
+        "A classic queue puts the message back in its original position. For a quorum queue, it depends"
+        " on the version. In RabbitMQ 3.10, the message goes to the back. In 4.0, it's delivered next if"
+        " the queue has a delivery limit (the default since 4.0), and goes to the back otherwise. In 4.3,"
+        " it's always delivered next. When a requeued message is delivered next, one task that keeps"
+        " failing can hold up all the others.",
     )
     lesson.claims(
         lab,
@@ -199,7 +202,7 @@ def reveal_often(
     prediction.reveal(
         how_often,
         "Since RabbitMQ 4.0, a quorum queue has a default delivery limit of 20, which allows the first"
-        " delivery plus 20 more. Earlier versions have no limit unless you set one.",
+        " delivery plus 20 redeliveries. Earlier versions have no limit unless you set one.",
     )
     with_nack = 21 if (4, 0) <= lab.version < (4, 3) else 30
     with_reject = 21 if lab.version >= (4, 0) else 30
@@ -208,8 +211,11 @@ def reveal_often(
         {
             "a classic queue has no limit on nacks": (counts["classic", "basic_nack"], 30),
             "a classic queue has no limit on rejects": (counts["classic", "basic_reject"], 30),
-            "a quorum queue limits nacks only from 4.0 to 4.2": (counts["quorum", "basic_nack"], with_nack),
-            "a quorum queue limits rejects from 4.0 on": (counts["quorum", "basic_reject"], with_reject),
+            "a quorum queue limits nacks only in 4.0 through 4.2": (
+                counts["quorum", "basic_nack"],
+                with_nack,
+            ),
+            "a quorum queue limits rejects in 4.0 and later": (counts["quorum", "basic_reject"], with_reject),
         },
     )
 

@@ -20,8 +20,8 @@ def reveal_restart(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) -
         print(survival.RECORDED_NOTE)
     prediction.reveal(
         survived.outcomes,
-        "You need both settings. durable=True saves only the queue itself, so transient messages"
-        " are lost and the queue comes back empty. delivery_mode=2 can't save a message whose"
+        "You need both settings. Setting durable=True saves only the queue itself, so transient messages"
+        " are lost and the queue comes back empty. Setting delivery_mode=2 can't save a message if its"
         " queue no longer exists.",
     )
     if not survived.recorded:
@@ -84,11 +84,10 @@ def reveal_again(lab: Lab, prediction: Prediction, ada: Program, run: Run) -> No
     print(f"Emails sent twice, according to Ada's own output: {twice} of {run.counts.published}")
     prediction.reveal(
         {0: "none", 1: "one"}.get(twice, "more than one"),
-        "RabbitMQ had already delivered all twelve emails to Ada's buffer, so she kept sending"
-        " them during the outage. Her acks had nowhere to go. When she reconnected, RabbitMQ"
-        " redelivered every unacknowledged email, and she sent it again."
-        "\nA smaller buffer means fewer duplicates. That's what lesson 05's prefetch"
-        " limit is for.",
+        "RabbitMQ had already delivered all twelve emails to Ada's buffer, so she kept sending them"
+        " during the outage. Her acks had nowhere to go. When she reconnected, RabbitMQ redelivered all"
+        " the unacknowledged emails, and she sent them again.\nA smaller buffer means fewer duplicates."
+        " That's what lesson 05's prefetch limit is for.",
     )
     claims: Claims = {
         "every email was sent at least once": (len(times_sent), 12),
@@ -111,8 +110,8 @@ def reveal_quorum(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) ->
         print(survival.RECORDED_NOTE)
     prediction.reveal(
         outcome,
-        "A quorum queue writes every message to disk, whatever its delivery mode. Publish"
-        " persistent messages anyway, so that your producer is safe with either type.",
+        "A quorum queue writes every message to disk, whatever its delivery mode. Publish persistent"
+        " messages anyway, so that they're safe in either type of queue.",
     )
     if not survived.recorded:
         claims: Claims = {"only the quorum queue keeps transient messages": (intact, ["quorum queue"])}
@@ -137,15 +136,15 @@ def reveal_kill(lab: Lab, prediction: Prediction, killed: SurvivalMatrix) -> Non
     prediction.reveal(
         outcome,
         "A confirm is a guarantee. Without one, even a persistent message in a durable queue survives"
-        " only by luck. A busy classic queue can hold several seconds' worth of messages in"
-        " memory only, and the producer can't tell which ones have reached the disk. If you run the experiment"
-        " again, the numbers for unconfirmed messages may change.",
+        " only by luck. A busy classic queue can keep several seconds' worth of messages in memory before"
+        " writing them out, and the producer can't tell which messages have reached the disk. If you run"
+        " the experiment again, the numbers for unconfirmed messages may change.",
     )
     if not killed.recorded:
         classic = killed["classic queue", "confirmed messages"]
         claims: Claims = {
             "every confirmed message survived": (kept, promised),
-            "the classic queue marks them all as redelivered": (classic.redelivered, classic.kept),
+            "the classic queue marked all its messages as redelivered": (classic.redelivered, classic.kept),
         }
         lesson.claims(lab, claims)
 
@@ -157,7 +156,7 @@ def reveal_promises(
     classic = fsync_calls["classic"]
     quorum = fsync_calls["quorum"]
     if classic is None or quorum is None:
-        print("The lab didn't start this broker, so it can't count its fsync calls.")
+        print("The lab can't count fsync calls on this broker, because it didn't start the broker.")
     else:
         print(f"fsync calls: {classic} for the classic queue, {quorum} for the quorum queue")
         if classic == 0:
@@ -168,12 +167,12 @@ def reveal_promises(
             outcome = "for every order"
         prediction.reveal(
             outcome,
-            "It depends on the version. Up to 3.12, a classic queue calls fsync before it"
-            " confirms. From 3.13 on it doesn't, despite the documentation: it confirms as soon"
+            "It depends on the version. In 3.12 and earlier, a classic queue calls fsync before it confirms a"
+            " message. In 3.13 and later, despite what the documentation says, it sends the confirm as soon"
             " as the operating system has the message. A quorum queue always waits for the disk.",
         )
         claims: Claims = {
-            "a classic queue calls fsync for every order only up to 3.12": (
+            "a classic queue calls fsync for every order only in 3.12 and earlier": (
                 classic >= order_count,
                 lab.version < (3, 13),
             ),

@@ -47,10 +47,10 @@ def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Does the order of the lines matter?”"""
     prediction.reveal(
         shares.how_many_each(run),
-        "basic_qos applies only to consumers that subscribe after it on the same channel, so this call has no"
-        " effect, and there's no error or warning. Swap the two lines in qos_last.py and try again.\n"
-        "The limit does nothing with auto_ack=True either: it counts unacknowledged messages, and with"
-        " automatic acknowledgement there aren't any.",
+        "A basic_qos call applies only to consumers that subscribe later on the same channel. Here the"
+        " call has no effect, and there's no error or warning. Swap the two lines in qos_last.py and try"
+        " again.\nThe limit also has no effect with auto_ack=True: it counts unacknowledged messages, and"
+        " with automatic acknowledgement there aren't any.",
     )
     lesson.claims(lab, {"Ada got all six tasks": (shares.delivery_counts(run), {"Ada": 6, "Ben": 0})})
 
@@ -63,7 +63,7 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="tasks",
         answer=lambda: lab.management.queue("tasks").ready,
-        why="Ada holds 1 and Ben holds 5. Expand Consumers to see each worker's prefetch count.",
+        why="Ada is holding 1 task, and Ben is holding 5. Expand Consumers to see each worker's prefetch count.",
     )
 
 
@@ -140,8 +140,8 @@ def reveal_third(lab: Lab, prediction: Prediction, run: Run) -> None:
         lab,
         {
             "Cleo processed at least one task": done_by_cleo >= 1,
-            "she processed no more than her share of the rest": done_by_cleo <= 5,
-            "RabbitMQ's count agrees": (run.loads.final["Cleo"].delivered, done_by_cleo),
+            "Cleo processed no more than her share of the remaining tasks": done_by_cleo <= 5,
+            "RabbitMQ reports the same count for Cleo": (run.loads.final["Cleo"].delivered, done_by_cleo),
         },
     )
 
@@ -152,8 +152,9 @@ def reveal_crash(lab: Lab, prediction: Prediction, run: Run) -> None:
     redelivered = sum(delivery.redelivered for delivery in deliveries)
     prediction.reveal(
         redelivered,
-        "All of Ada's unacknowledged tasks are requeued: the one she was working on and those in her buffer."
-        " The higher the prefetch count, the more tasks a crash delays. With a prefetch of 1, it delays just one.",
+        "All of Ada's unacknowledged tasks are requeued: the one she was working on and those in her"
+        " buffer. The higher the prefetch count, the more tasks a crash delays. With a prefetch of 1, a"
+        " crash delays only one task.",
     )
     lesson.claims(
         lab,
@@ -189,7 +190,7 @@ def reveal_compute(lab: Lab, prediction: Prediction, runs: list[Run], workload: 
         lab,
         {
             "without a limit, one process got all the long tasks": (long_without_limit, [0, 4]),
-            "with a prefetch of 1, both got some": all(long_with_limit),
+            "with a prefetch of 1, both processes got long tasks": all(long_with_limit),
         },
     )
 
@@ -202,7 +203,7 @@ def check_global(lab: Lab, by_default: int, channel_wide: int | str) -> None:
             lab,
             {
                 "the lab's own broker has no default limit": (by_default, 10),
-                "the consumers share one limit up to 4.2, and have one each from 4.3 on": (
+                "consumers share one limit in 4.2 and earlier, and each has its own in 4.3 and later": (
                     channel_wide,
                     2 if lab.version >= (4, 3) else 1,
                 ),

@@ -17,19 +17,19 @@ def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     baseline = waits[comparison[0].name]
     prediction.reveal(
         {(name, "the wait is"): lesson_05b.compared(waits[name], baseline) for name in list(waits)[1:]},
-        f"A typical email waited {baseline:.1f} s with round-robin and"
-        f" {list(waits.values())[1]:.1f} s with a prefetch of 1. Either way, the queue is first in, first"
-        " out, so every report goes first. A priority lets an email jump the queue, but it"
-        " still has to wait for a worker to finish a report. A reserved worker never starts"
-        " a report, so it's free when an email arrives.",
+        f"A typical email waited {baseline:.1f} s with round-robin and {list(waits.values())[1]:.1f} s"
+        " with a prefetch of 1. Either way, the queue is first in, first out, so all the reports go ahead"
+        " of the emails. A priority lets an email jump the queue, but it still has to wait for a worker"
+        " to finish a report. A reserved worker never starts a report, so it's free when an email"
+        " arrives.",
     )
     overtaking = [lesson_05b.overtaking(run, "task_class", "long") for run in comparison.runs]
     lesson.claims(
         lab,
         {
-            "with a plain queue, emails didn't overtake the backlog": (overtaking[:2], [0, 0]),
-            "with a priority queue, they did": overtaking[2] > 0,
-            "with a reserved worker, they did": overtaking[3] > 0,
+            "with a plain queue, the emails waited behind the reports": (overtaking[:2], [0, 0]),
+            "with a priority queue, emails jumped ahead of the reports": overtaking[2] > 0,
+            "with a reserved worker, emails jumped ahead of the reports": overtaking[3] > 0,
             "every task was done": all(result.done == 72 for result in comparison),
         },
     )
@@ -59,8 +59,8 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     lesson.claims(
         lab,
         {
-            "in one queue, the small customers waited for the flood": (overtaking[0], 0),
-            "with a queue per customer, they overtook it": overtaking[-1] > 0,
+            "with one queue, the small customers' tasks waited behind the backlog": (overtaking[0], 0),
+            "with a queue per customer, their tasks jumped ahead of the backlog": overtaking[-1] > 0,
             "every worker served Megastore": (lesson_05b.workers_per_key(separate.run)["Megastore"], 4),
             "every task was done": all(result.done == 220 for result in comparison),
         },
@@ -71,11 +71,11 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     """Show the outcome for “How do I keep each account's tasks in order?”"""
     prediction.reveal(
         {(result.name, "the order is"): "broken" if result.out_of_order else "kept" for result in comparison},
-        "RabbitMQ delivers in order, but when two workers have updates for the same account,"
-        " the later one can finish first. Order is guaranteed only if one worker handles the account."
-        " A single active consumer does that for all accounts at once, at the speed of one"
-        " worker. Hashing does it account by account, so several workers can run in parallel."
-        " A hash ignores the load, though, so the workers' shares are uneven.",
+        "RabbitMQ delivers in order, but when two workers have updates for the same account, the later"
+        " update can finish first. Order is guaranteed only if one worker handles the account. With a"
+        " single active consumer, the same worker handles every account, so you're limited to the speed"
+        " of one worker. Hashing assigns each account to a worker, so several workers can run in"
+        " parallel. A hash ignores the load, though, so some workers get more tasks than others.",
     )
     shared, single, hashed = comparison
     lesson.claims(
@@ -105,7 +105,7 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="updates",
         answer=lambda: "waiting",
-        why="The third one is “single active.” If a queue has a backlog and idle workers,"
+        why="The remaining worker's status is “single active.” If a queue has a backlog and idle workers,"
         " look for this status, or for SAC among the queue's features.",
     )
 
@@ -114,10 +114,10 @@ def reveal_tiny(lab: Lab, prediction: Prediction, comparison: Comparison) -> Non
     """Show the outcome for “Tiny tasks and a distant broker”."""
     prediction.reveal(
         max(comparison, key=lambda result: result.makespan).name,
-        f"The first run took {comparison[0].makespan:.1f} s and the last one"
-        f" {comparison[-1].makespan:.1f} s. With a prefetch of 1, a worker works for 5 ms and then"
-        " waits 50 ms for its ack to reach RabbitMQ and the next task to come back. Prefetch as"
-        " many tasks as a worker can process in one round trip, plus one. Here, that's 11.",
+        f"The first run took {comparison[0].makespan:.1f} s and the last one {comparison[-1].makespan:.1f}"
+        " s. With a prefetch of 1, a worker works for 5 ms and then waits 50 ms for its ack to reach"
+        " RabbitMQ and the next task to come back. Set the prefetch count to the number of tasks a worker"
+        " can process in one round trip, plus one. Here, that's 11.",
     )
     lesson.claims(
         lab,
@@ -134,9 +134,9 @@ def reveal_urgent(lab: Lab, prediction: Prediction, delivered: list[str], emails
     """Show the outcome for “A priority queue in plain pika”."""
     prediction.reveal(
         ", ".join(delivered[:3]),
-        "Higher priorities go first, and messages with the same priority go in order. If urgent"
-        " emails never stop coming, the newsletters wait forever. When that's a risk, two queues"
-        " with their own workers are safer.",
+        "Messages with a higher priority are delivered first, and messages with the same priority are"
+        " delivered in the order they were published. If urgent emails never stop coming, the newsletters"
+        " wait forever. When that's a risk, two queues with their own workers are safer.",
     )
     by_priority = sorted(emails, key=lambda email: emails[email], reverse=True)
     lesson.claims(lab, {"the emails were delivered by priority, then by age": (delivered, by_priority)})
@@ -150,16 +150,16 @@ def reveal_unlimited(lab: Lab, prediction: Prediction, comparison: Comparison) -
     words = {1: "first", 2: "second", count: "last"}
     prediction.reveal(
         words.get(positions[-1], f"number {positions[-1]} of {count}"),
-        "A priority reorders only the messages that are still in the queue. Without a limit,"
-        " RabbitMQ had already delivered every newsletter, and the worker goes through its"
-        f" buffer in order. With a prefetch of 1, the reset was number {positions[0]} of {count}. Keep the"
-        " prefetch low on a priority queue.",
+        "A priority reorders only the messages that are still in the queue. Without a limit, RabbitMQ had"
+        " already delivered every newsletter, and the worker goes through its buffer in order. With a"
+        f" prefetch of 1, the password reset was task {positions[0]} of {count}. Keep the prefetch low on"
+        " a priority queue.",
     )
     lesson.claims(
         lab,
         {
-            "with a prefetch of 1, the reset overtook newsletters": positions[0] < count,
-            "without a limit, it came last": (positions[-1], count),
+            "with a prefetch of 1, the password reset jumped ahead of some newsletters": positions[0] < count,
+            "without a limit, the password reset came last": (positions[-1], count),
         },
     )
 
@@ -169,11 +169,11 @@ def reveal_several(lab: Lab, prediction: Prediction, ready: dict[str, int]) -> N
     received = lab.ledger.counts().published - sum(ready.values())
     prediction.reveal(
         str(received),
-        "The prefetch count applies to each consumer, and this worker has two. With a queue per"
-        " customer, a worker can therefore hold one task from every customer. global_qos=True"
-        " used to apply one limit to the whole channel, but RabbitMQ 4.3 ignores that.",
+        "The prefetch count applies to each consumer, and this worker has two consumers. With a queue per"
+        " customer, a worker can therefore hold one task from every customer. global_qos=True used to"
+        " apply one limit to the whole channel, but RabbitMQ 4.3 ignores that option.",
     )
-    lesson.claims(lab, {"it got one task from each queue": (list(ready.values()), [2, 2])})
+    lesson.claims(lab, {"the worker received one task from each queue": (list(ready.values()), [2, 2])})
 
 
 def reveal_address(lab: Lab, prediction: Prediction, runs: list[Run]) -> None:
@@ -181,9 +181,9 @@ def reveal_address(lab: Lab, prediction: Prediction, runs: list[Run]) -> None:
     last = {run.name: lesson_05b.acknowledged_last(run) for run in runs}
     prediction.reveal(
         {(name, "saved last"): f"change {number}" for name, number in last.items()},
-        "On the ordinary queue, both workers were saving at the same time. The slower, older"
-        " change finished last and overwrote the new address. With a single active consumer,"
-        " one worker saved both in order. The worker's code is the same; only the queue differs.",
+        "On the ordinary queue, both workers were saving at the same time. The slower, older change"
+        " finished last and overwrote the new address. With a single active consumer, one worker saved"
+        " both changes in order. The worker's code is the same; only the queue differs.",
     )
     lesson.claims(
         lab,
@@ -201,10 +201,10 @@ def reveal_crash(lab: Lab, prediction: Prediction, comparison: Comparison, updat
     """Show the outcome for “What a crash does to ordered queues”."""
     prediction.reveal(
         {(result.name, "the tasks"): lesson_05b.fate_of_tasks(result.run) for result in comparison},
-        "RabbitMQ requeued the active consumer's task and made the next consumer active. With a"
-        " queue per worker, nobody else is subscribed to the crashed worker's queue, so its"
-        " tasks wait there until it's back. You can combine the two: give every queue a single"
-        " active consumer, and subscribe a standby worker to each.",
+        "RabbitMQ requeued the active consumer's task and made the next consumer active. With a queue per"
+        " worker, nobody else is subscribed to the crashed worker's queue, so the tasks wait there until"
+        " that worker comes back. You can combine the two strategies: give every queue a single active"
+        " consumer, and subscribe a standby worker to each queue.",
     )
     single, hashed = comparison
     lesson.claims(
@@ -213,7 +213,7 @@ def reveal_crash(lab: Lab, prediction: Prediction, comparison: Comparison, updat
             "with a single active consumer, the second worker took over": all(
                 single.run.ledger.delivered_to(name) for name in single.run.workers
             ),
-            "they finished everything": (single.done, len(updates)),
+            "with a single active consumer, every task was done": (single.done, len(updates)),
             "tasks were left in the crashed worker's queue": hashed.done < len(updates),
             "nothing was lost": ((single.lost, hashed.lost), (0, 0)),
         },
@@ -225,9 +225,10 @@ def reveal_consumers(lab: Lab, prediction: Prediction, comparison: Comparison, s
     counts = {run.name: len(run.ledger.delivered_to("Ada")) for run in comparison.runs}
     prediction.reveal(
         {(name, "Ada gets"): "some" if count else "none" for name, count in counts.items()},
-        "With just a prefetch of 1, free workers take turns, so Ada gets tasks while a faster"
-        " worker is idle. With priorities, she gets one only if Ben and Cleo are both busy. When there's"
-        " a backlog, they're always busy, so priorities make no difference. Try delay=0 to see that.",
+        "With a prefetch of 1 and no priorities, idle workers take turns, so Ada gets tasks while a"
+        " faster worker is idle. With priorities, she gets a task only if Ben and Cleo are both busy."
+        " When there's a backlog, both of them are always busy, so priorities make no difference. Set"
+        " delay=0 to see for yourself.",
     )
     first_to_ada = [stream[0].id in run.ledger.delivered_to("Ada") for run in comparison.runs]
     lesson.claims(
@@ -244,11 +245,11 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
     waits = [result.waits_by_class["email"].median for result in comparison]
     prediction.reveal(
         lesson_05b.compared(waits[-1], waits[0]),
-        f"A typical task waited {waits[0] * 1000:.0f} ms for the subscribed worker and {waits[-1] * 1000:.0f} ms for"
-        " the polling one. A task that arrives while the worker sleeps has to wait for the next"
-        " poll. A shorter interval means more empty requests, and every task still costs a round"
-        " trip. Polling is fine for tests and for scripts that drain a queue and exit, but workers should"
-        " subscribe.",
+        f"A typical task waited {waits[0] * 1000:.0f} ms with a subscribed worker and"
+        f" {waits[-1] * 1000:.0f} ms with a polling worker. A task that arrives while the worker sleeps"
+        " has to wait for the next poll. A shorter interval means more empty requests, and every task"
+        " still costs a round trip. Polling is fine for tests and for scripts that drain a queue and"
+        " exit, but workers should subscribe.",
     )
     lesson.claims(
         lab,
@@ -262,4 +263,4 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
 def check_own(lab: Lab, comparison: Comparison) -> None:
     """Check the results for “Define your own strategy”."""
     overtaking = lesson_05b.overtaking(comparison.runs[-1], "key", "Megastore")
-    lesson.claims(lab, {"the small customers overtook the flood": overtaking > 0})
+    lesson.claims(lab, {"the small customers' tasks jumped ahead of the backlog": overtaking > 0})

@@ -119,7 +119,7 @@ def answer(worker: Function) -> str:
     attempts = report.attempts_at(invalid)
     expect(
         attempts == 1,
-        f"Your worker tried email 4 {attempts} times. Its address is invalid, so retrying can't help.",
+        f"Your worker tried email 4 {attempts} times. Its address is invalid, so retrying won't help.",
     )
     report.expect_nothing_left()
     expect(

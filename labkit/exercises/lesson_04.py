@@ -45,7 +45,10 @@ def promised(answer: Iterable[str]) -> str:
     for letter in sorted(letters & {*not_promised}):
         raise Wrong(f"Case {letter} isn't guaranteed. {not_promised[letter]}")
     expect(len(letters) == 2, "That case is correct, but there is one more. Consider both queue types.")
-    return "The message has to be confirmed, and either persistent in a durable queue or in a quorum queue."
+    return (
+        "The message has to be confirmed. It also has to be either a persistent message in a durable"
+        " queue or any message in a quorum queue."
+    )
 
 
 @texts.exercise
@@ -87,8 +90,8 @@ def _expect_all_published(lab: Lab, queue: str) -> None:
         ready, _ = lab.depth(queue)
     except QueueMissingError:
         raise Wrong(
-            "The queue doesn't exist once your connection has closed, even without a restart. Make sure you declare"
-            " it, and that it's neither exclusive nor auto-delete."
+            "The queue was missing after your connection closed, even before any restart. Make sure you"
+            " declare it, and that it's neither exclusive nor auto-delete."
         ) from None
     except BrokerError as error:
         # Only an exclusive queue is the learner's mistake.

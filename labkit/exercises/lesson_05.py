@@ -50,8 +50,8 @@ def subscribe(answer: Function) -> str:
     else:
         why = "The limit is set in time, but it counts unacknowledged messages, and this worker has none. Why not?"
     expect(held < 6, f"{counts} {why}")
-    expect(held <= 1, f"{counts} The first shouldn't get more than one at a time.")
-    expect(done == 5, f"{counts} The second should get all the rest.")
+    expect(held <= 1, f"{counts} The first worker shouldn't get more than one task at a time.")
+    expect(done == 5, f"{counts} The second worker should get all the remaining tasks.")
     return f"{counts} RabbitMQ no longer delivers to a busy worker."
 
 
@@ -109,13 +109,13 @@ def idle(answer: Mapping[str, str] | Sequence[str]) -> str:
     if len(answers) != 3 or not all(isinstance(each, str) for each in answers):
         raise Wrong(f"Expected three strings (a name and two letters), but got {answer!r}.")
     who, where, cure = (each.strip().lower() for each in answers)
-    no_bar = f"It isn't {answers[0]}. Look for the row without a single bar."
+    no_bar = f"It isn't {answers[0]}. Look for the row that has no bars."
     expect(who == "cleo", no_bar)
     letters = "The second and third answers should be letters from the lists."
     wrong_places = {
         "a": "If any tasks had been ready, Cleo would have gotten one immediately. Count the other workers' tasks.",
         "c": "When Cleo subscribed, most of the tasks hadn't been processed yet.",
-        "d": "All twelve were done in the end, so none was lost.",
+        "d": "All twelve tasks were eventually done, so none was lost.",
     }
     expect(where == "b", wrong_places.get(where, letters))
     wrong_cures = {

@@ -98,8 +98,8 @@ def publish(answer: Function) -> str:
         for account, used in first.items():
             expect(
                 len(used) == 1,
-                f"The events for account {account} went to {len(used)} different queues, so one can"
-                " overtake another. Which field should determine the queue?",
+                f"The events for account {account} went to {len(used)} different queues, so they can be processed"
+                " out of order. Which field should determine the queue?",
             )
         with _as_in_another_process(answer):
             second = _queues_used(trial, queues, first_id=1001)
@@ -113,7 +113,7 @@ def publish(answer: Function) -> str:
     expect(
         not idle,
         f"The order is preserved, but {idle} of the {QUEUE_COUNT} queues got no events, which leaves"
-        f" {plural(idle, 'worker')} idle. Spread the accounts over all the queues.",
+        f" {plural(idle, 'worker')} idle. Spread the accounts across all the queues.",
     )
     return (
         f"Two producers published events for {len(ACCOUNTS)} accounts. Each account stayed in one queue, and all"

@@ -261,8 +261,8 @@ def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
         (lesson_04.keep, NOT_DURABLE, ""),  # RabbitMQ 4.3 refuses the queue, with its own words
         (lesson_04.keep, keep({"in orders": "in []"}), "0 messages"),
         (lesson_04.keep, keep({"in orders": "in orders * 2"}), "40 messages"),
-        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "without a restart"),
-        (lesson_04.keep, keep({DECLARE: ""}), "without a restart"),
+        (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "before any restart"),
+        (lesson_04.keep, keep({DECLARE: ""}), "before any restart"),
         (lesson_04.serve, serve({"while True:": "if False:"}), "still waiting"),
         (
             lesson_04.serve,

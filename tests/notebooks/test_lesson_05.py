@@ -86,7 +86,7 @@ def test_a_right_prefetch_is_measured_again_if_the_machine_was_busy(monkeypatch)
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        ({"who": "Ben", "where": "b", "cure": "b"}, "without a single bar"),
+        ({"who": "Ben", "where": "b", "cure": "b"}, "that has no bars"),
         ({"who": "Cleo", "where": "a", "cure": "b"}, "had been ready"),
         ({"who": "Cleo", "where": "c", "cure": "b"}, "hadn't been processed"),
         ({"who": "Cleo", "where": "d", "cure": "b"}, "none was lost"),
