@@ -9,7 +9,10 @@ from typing import Any
 from labkit.location import INSTALLED
 
 _IN_A_CLONE = "Run `python3 -m labkit shell`, which installs the lab's packages, and start Python there."
-_WHEN_INSTALLED = "Install the full labkit package; the one without JupyterLab leaves it out."
+_WHEN_INSTALLED = (
+    "Install the full labkit package; the minimal package (without JupyterLab) doesn't include this"
+    " dependency."
+)
 
 
 def lazy_attributes(package: str, targets: Mapping[str, str]) -> Callable[[str], Any]:
@@ -23,7 +26,8 @@ def lazy_attributes(package: str, targets: Mapping[str, str]) -> Callable[[str],
         except ModuleNotFoundError as error:
             advice = _WHEN_INSTALLED if INSTALLED else _IN_A_CLONE
             message = (
-                f"{package}.{name} needs the package {error.name}, which this Python doesn't have. {advice}"
+                f"{package}.{name} needs the package {error.name}, which isn't installed in this Python environment."
+                f" {advice}"
             )
             raise ModuleNotFoundError(message, name=error.name) from error
 

@@ -214,7 +214,7 @@ def rules_for(longest_task: float = LONGEST_TASK, longest_wait: float = LONGEST_
         ),
         Rule(
             "DeadLettered",
-            "Messages were dead-lettered after a reject or too many deliveries.",
+            "Messages were dead-lettered after being rejected or delivered too many times.",
             _any_increase("dead_lettered_rejected", "dead_lettered_delivery_limit", 2 * short),
             lambda before, now: now.dead_lettered > before.dead_lettered,
         ),

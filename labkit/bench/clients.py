@@ -90,7 +90,7 @@ def timing(lab: Lab, client: str, prefetch: int, count: int, url: str = "") -> T
     except (subprocess.TimeoutExpired, ValueError) as error:
         why = done.stderr.strip().rpartition("\n")[2] if isinstance(error, ValueError) else str(error)
         what = f"{client} didn't finish processing its {count} messages: {why}"
-        raise LabError(what, do="Measure again when the machine is idle.") from error
+        raise LabError(what, do="Run the benchmark again when the machine is idle.") from error
     finally:
         for name in queues:
             lab.delete(name)

@@ -26,7 +26,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     """Start the lab's cluster and measure it. Raises NotOurBrokerError if the lab uses a remote broker."""
     if not lab.broker.can_restart:
         raise NotOurBrokerError(
-            "This section kills nodes, and the lab can't do that to a remote broker.",
+            "This section kills nodes, which the lab can't do on a remote broker.",
             do="Unset LABKIT_AMQP_URL and LABKIT_BROKER so that the lab starts its own cluster.",
         )
     with Lab("bench-cluster", nodes=NODES, progress=False, seconds_per_dot=0.02) as cluster_lab:

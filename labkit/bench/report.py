@@ -246,11 +246,11 @@ WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
     "cluster": ("Throughput and failover in a three-node cluster", cluster.measure),
     "overhead": (
-        "Charts, task parsing and the command line, each compared with a baseline",
+        "The speed of charts, task parsing and the command line, each compared with a baseline",
         overhead.measure,
     ),
     "judge": (
-        "How long the judge takes on the production worker, including a RabbitMQ restart",
+        "How long the judge takes to test the production worker, including a RabbitMQ restart",
         verdict.measure,
     ),
 }

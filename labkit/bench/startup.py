@@ -25,7 +25,7 @@ def starts() -> dict[str, float]:
     if INSTALLED:
         raise LabError(
             "The first start can't be measured, because pip has already installed the packages.",
-            do="Measure it in a clone of the repository.",
+            do="Run the benchmark in a clone of the repository.",
         )
     environment = {
         name: value for name, value in os.environ.items() if not name.startswith(("LABKIT_", "VIRTUAL_ENV"))
@@ -64,7 +64,7 @@ def _start(labkit: Callable[..., subprocess.Popen[str]]) -> float:
                 return time.monotonic() - began
             printed.append(line)
         what = f"The lab still hadn't started after {time.monotonic() - began:.0f} s:\n{''.join(printed).rstrip()}"
-        raise LabError(what, do="Fix the problem shown above, and measure again.")
+        raise LabError(what, do="Fix the problem shown above, then run the benchmark again.")
     finally:
         limit.cancel()
         child.terminate()

@@ -430,7 +430,8 @@ class Broker(ABC):
                 what = "stopped, but didn't come back" if stopped else "wasn't restarted"
                 raise WaitTimeoutError(
                     f"The broker at {self.address()} {what} within {timeout:.0f} s.",
-                    do="Run this again, and restart the broker (or ask its administrator to) while the lab is waiting.",
+                    do="Run this again. While the lab is waiting, restart the broker or ask its administrator to"
+                    " restart it.",
                     limit=timeout,
                 )
             time.sleep(0.1)

@@ -38,7 +38,8 @@ class ComposeBroker(LocalBroker):
 
     kind = "compose"
     _start_empty = (
-        "If a newer RabbitMQ wrote the broker's data, delete it with `docker compose down --volumes`."
+        "If a newer version of RabbitMQ wrote the broker's data, delete the data with `docker compose down"
+        " --volumes`."
     )
     _running_interval = 1.0
 

@@ -26,8 +26,8 @@ REFUSALS: tuple[tuple[int, str, type[BrokerError], str, str], ...] = (
     (404, "", errors.QueueMissingError, "The broker can't find the queue",
      "Declare the queue first, or check its name."),
     (406, "inequivalent arg", errors.QueueMismatchError, "The queue already exists with different settings",
-     "Declare it with the same settings, use another name, or delete it first."),
-    (541, "deprecated", errors.FeatureRefusedError, "This RabbitMQ doesn't permit a deprecated feature",
+     "Declare it with the same settings, use another name, or delete the existing queue first."),
+    (541, "deprecated", errors.FeatureRefusedError, "This broker doesn't permit a deprecated feature",
      "Declare the queue as durable or exclusive, or permit the feature in the broker's configuration."),
     (403, "", errors.AccessRefusedError, "The broker denied access",
      "Ask the broker's administrator for the missing permission (configure, write or read)."),
@@ -97,7 +97,7 @@ def _refused_operation(root: BaseException, parameters: pika.connection.Paramete
     if code:
         return BrokerError(
             f"The broker closed the connection or the channel: {code} {text}.",
-            do="Fix the problem it reports. For more details, run `python3 -m labkit broker logs`.",
+            do="Fix the problem that the broker reported. For more details, run `python3 -m labkit broker logs`.",
             **_facts(root, parameters),
         )
     if isinstance(root, (pika.exceptions.ShortStringTooLong, pika.exceptions.UnsupportedAMQPFieldException)):

@@ -57,7 +57,7 @@ def memory_alarm(broker: Broker, seconds: float = 10.0) -> Iterator[float]:
     if not isinstance(broker, LocalBroker) or seconds > LONGEST:
         raise UsageError(
             "A memory alarm blocks every publisher on the broker.",
-            do=f"Raise it only on the lab's own broker, and for at most {LONGEST:.0f} seconds.",
+            do=f"Raise the alarm only on the lab's own broker, and for at most {LONGEST:.0f} seconds.",
         )
     queue = f"labkit-alarm-{uuid.uuid4().hex}"
     connection = connect(broker.parameters("alarm", heartbeat=0))

@@ -74,7 +74,7 @@ def find(
     forced = os.environ.get("LABKIT_BROKER", "").strip().lower()
     if forced and forced not in KINDS:
         raise UsageError(
-            f"LABKIT_BROKER is {forced!r}, which is not a kind of broker.",
+            f"LABKIT_BROKER is {forced!r}, which is not a valid broker type.",
             do=f"Set it to one of: {', '.join(KINDS)}.",
         )
     if forced == "remote" or (not forced and os.environ.get("LABKIT_AMQP_URL", "").strip()):
@@ -104,7 +104,7 @@ def _remote(nodes: int | None) -> RemoteBroker:
     remote = RemoteBroker.from_environment()
     if nodes is not None and nodes > len(remote.nodes):
         raise UsageError(
-            f"This needs a cluster of {nodes} nodes, but LABKIT_AMQP_URL lists only {len(remote.nodes)}.",
+            f"A cluster of {nodes} nodes is required, but LABKIT_AMQP_URL lists only {len(remote.nodes)}.",
             do="Set it to the URLs of all the nodes, separated by commas, or unset it to run a cluster locally.",
         )
     return remote

@@ -78,7 +78,7 @@ def require_free(requested: Mapping[str, int], *, ours: Container[int] = ()) -> 
         if twice or (port not in ours and not port_free(port)):
             setting = variable(name)
             if twice:
-                what = f"{setting} requests port {port}, but so does another variable."
+                what = f"{setting} and another environment variable both request port {port}."
                 do = f"Set {setting} to another port, or unset it."
             else:
                 what = f"{setting} requests port {port}, which is in use by another program."

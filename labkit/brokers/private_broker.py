@@ -122,12 +122,13 @@ class PrivateBroker(LocalBroker):
     def _take_over(self, timeout: float, on_progress: ProgressCallback) -> None:
         if (before := self._state.moved_from) and self._running():
             on_progress(
-                "The lab's folder was moved while RabbitMQ was running. Restarting RabbitMQ so that it finds its files."
+                "The lab's folder was moved while RabbitMQ was running. Restarting RabbitMQ so that it can find"
+                " its files."
             )
             self._stop(self._names, timeout, on_progress, restarting=True)
             remove_link(before)
         if self._running() and not self.login.is_as_requested():
-            on_progress("Restarting RabbitMQ to change its password, as LABKIT_PRIVATE requests.")
+            on_progress("Restarting RabbitMQ to update its password to match the LABKIT_PRIVATE setting.")
             self._stop(self._names, timeout, on_progress, restarting=True)
 
     def _prepare_launch(self, on_progress: ProgressCallback) -> str:

@@ -124,7 +124,7 @@ class RemoteBroker(Broker):
             if found is None:
                 raise ManagementError(
                     f"The management API of the broker at {self.address(node)} was not found at {' or '.join(pages)}.",
-                    do="Set LABKIT_MANAGEMENT_URL to its URL, or enable the management plugin: "
+                    do="Set LABKIT_MANAGEMENT_URL to the API's URL, or enable the management plugin: "
                     "rabbitmq-plugins enable rabbitmq_management",
                     url=pages[0],
                 )

@@ -70,7 +70,7 @@ def comparison(
     columns = columns_of(results.verdict, ideals)
     chart = framed(results, results.headline, _sentence(results, columns), FROM_WORKERS, compact)
     if faults := " ".join(fault_sentences(results.results)):
-        one_line_footnote(chart, faults, "Faults occurred during these runs. The timeline shows when.", INK)
+        one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)
     chart.key(_key(columns))
     panels = chart.panels(1, len(columns), width_ratios=[column.weight for column in columns])
     tall = len(results) <= MAX_TALL_ROWS[compact]

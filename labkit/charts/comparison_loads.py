@@ -283,15 +283,15 @@ def _spread(counts: Sequence[int]) -> float:
 
 def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     if not any(run.loads.samples for run in runs):
-        return "The management API wasn't sampled, so this shows totals instead of the load over time."
+        return "The management API wasn't sampled, so this chart shows totals, not the load over time."
     if any(run.loads.problem for run in runs):
-        return "The management API stopped responding, so this shows totals instead of the load over time."
+        return "The management API stopped responding, so this chart shows totals, not the load over time."
     if any(course.slow_statistics for course in series):
-        return "This broker refreshes its statistics only every 5 s, so this shows totals instead."
+        return "This broker refreshes its statistics only every 5 s, so this chart shows totals."
     longest = max(course.duration for course in series)
     if longest >= loads_findings.MIN_RUN:
-        return "The management API had too little data on the workers, so this shows totals."
-    return "The runs were too short for the API's one-second statistics, so this shows totals."
+        return "The management API had too little data on the workers, so this chart shows totals."
+    return "The runs were too short for the API's one-second statistics, so this chart shows totals."
 
 
 def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
@@ -301,7 +301,7 @@ def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> st
     if any(run.loads.problem for run in runs):
         return "The management API stopped responding before the runs ended."
     if any(course.slow_statistics for course in series):
-        return "This broker refreshes its statistics only every 5 s, so they miss short peaks."
+        return "This broker refreshes its statistics only every 5 s, so short peaks are missed."
     shortest = min(run.ledger.makespan() or course.duration for run, course in zip(runs, series, strict=True))
     if shortest < MIN_RUN:
         return f"A run of {time_text(shortest)} is too short for the API's one-second statistics."

@@ -43,8 +43,8 @@ def caveat(run: ChartInput, series: LoadSeries) -> str:
         return f"This run was too short to show load over time. Make it last at least {MIN_RUN:.0f} s."
     if _known_seconds(series) < series.duration / 4:
         return (
-            "This broker's statistics were too slow: it had no data on the workers for most of"
-            " the run. Use longer tasks, or check collect_statistics_interval on the broker."
+            "This broker refreshed its statistics too slowly, so most of the run has no data on the workers"
+            ". Use longer tasks, or check collect_statistics_interval on the broker."
         )
     return ""
 

@@ -332,7 +332,7 @@ def _trouble(history: RunHistory) -> Iterator[str]:
         yield f"{some(pauses, MOST_NAMED)}."
     yield from _closures(history)
     for queue in history.ledger.circular_queues():
-        yield f"The queue {queue} dead-letters into itself, so every task that is rejected there is redelivered."
+        yield f"The queue {queue} dead-letters into itself, so every task that is rejected from it is redelivered."
 
 
 def _closures(history: RunHistory) -> Iterator[str]:

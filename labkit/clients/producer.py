@@ -106,7 +106,7 @@ class Producer(ReconnectingClient):
         if mandatory and not confirms:
             raise UsageError(
                 "mandatory=True requires publisher confirms.",
-                do="Turn on confirms, because the producer can only record returned messages when it uses them.",
+                do="Turn on confirms, because the producer needs them to record returned messages.",
             )
         if ledger is not None and not isinstance(ledger, Ledger):
             raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
@@ -296,7 +296,9 @@ class Producer(ReconnectingClient):
         elif self._may_lack_leader():
             # A quorum queue without a leader refuses messages, and RabbitMQ 3.10 all that follow on this channel.
             self._close_because(
-                NoLeaderError("The queue has no leader right now.", do="Try again once it has elected one.")
+                NoLeaderError(
+                    "The queue has no leader right now.", do="Try again once a leader has been elected."
+                )
             )
             return
         numbers = [last]

@@ -53,8 +53,8 @@ class TaskRunner(ConsumingClient):
             )
         if self._retries is not None and len(self.queues) > 1:
             raise UsageError(
-                f"{self._label} has retries and {len(self.queues)} queues, but every retried task would return"
-                f" to {self._retries.queue}.",
+                f"{self._label} uses retries and consumes from {len(self.queues)} queues, but every retried task"
+                f" would return to {self._retries.queue}.",
                 do="Use separate workers for each queue, or leave out retries.",
                 field="retries",
             )

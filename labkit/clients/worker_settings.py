@@ -110,12 +110,12 @@ class TeamSettings(CheckedSettings):
     )
     on_error: str = setting(
         "reject",
-        "what to do with the message when its task fails; dead-letter moves it to QUEUE.dead-letters",
+        "what to do with the message when its task fails; 'dead-letter' moves it to QUEUE.dead-letters",
         choices=ON_ERROR,
         kw_only=True,
     )
     own_thread: bool = boolean(
-        False, "process tasks in a separate thread, so that they don't block heartbeats", kw_only=True
+        False, "process tasks in a separate thread, so that long tasks don't block heartbeats", kw_only=True
     )
     reconnect: bool = boolean(True, "reconnect if the connection is lost", kw_only=True)
 

@@ -46,12 +46,16 @@ def add_option(
 def add_queue(parser: argparse.ArgumentParser) -> None:
     """Declare the queue and the broker for `send` and `worker`."""
     add_option(
-        parser, "--queue Q", "the queue to use; it is declared as durable if it doesn't exist", name, QUEUE
+        parser,
+        "--queue Q",
+        "the queue to use; if it doesn't exist, it is created as a durable queue",
+        name,
+        QUEUE,
     )
     parser.add_argument(
         "--queue-type",
         choices=QUEUE_TYPES,
-        help="the queue's type, if it has to be declared (default: quorum, as in RabbitMQ's tutorial)",
+        help="the type of queue to create if it doesn't exist yet (default: quorum, as in RabbitMQ's tutorial)",
     )
     add_url(parser)
 

@@ -19,14 +19,17 @@ ROUNDS = 5
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit bench``."""
-    parser.add_argument("--quick", action="store_true", help="run one round with a tenth of the work")
+    parser.add_argument(
+        "--quick", action="store_true", help="run a single round with one-tenth of the usual work"
+    )
     arguments.add_option(parser, "--save FILE.json", "save the results to this file", Path)
     arguments.add_option(
         parser, "--rounds N", "number of rounds for each comparison", arguments.positive, ROUNDS
     )
     only = (
-        "run only this section (can be repeated). By default, workers, producer, tap, scale and startup run;"
-        " clients, dispatch, race, live, picture, cluster, overhead and judge run only when named"
+        "run only this section (can be repeated). The default sections are workers, producer, tap, scale and"
+        " startup. The others (clients, dispatch, race, live, picture, cluster, overhead and judge) run only if"
+        " you name them"
     )
     parser.add_argument("--only", action="append", default=[], metavar="SECTION", help=only)
 

@@ -24,8 +24,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "action",
         choices=["start", "stop", "restart", "kill", "pause", "resume", "status", "logs"],
-        help="stop and restart shut the broker down gracefully; kill sends SIGKILL (use start to bring it back);"
-        " pause freezes it until you resume it; status exits with 3 if the broker is down",
+        help="'stop' and 'restart' shut the broker down gracefully; 'kill' sends SIGKILL (use 'start' to bring the"
+        " broker back); 'pause' freezes the broker until you resume it; 'status' exits with code 3 if the"
+        " broker is down",
     )
     parser.add_argument(
         "--nodes",

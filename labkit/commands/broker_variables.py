@@ -68,7 +68,7 @@ def _broker_in_use() -> Broker:
 def main() -> int:
     """Write the variables to a pipe as JSON, or the reason why there are none to stderr. Return the exit status."""
     if sys.stdout.isatty():
-        sys.exit("This module is for the lab's own use. Try `python3 -m labkit broker status`.")
+        sys.exit("This module is for the lab's internal use. Try `python3 -m labkit broker status`.")
     try:
         print(json.dumps(variables_for(_broker_in_use())))
     except LabError as error:

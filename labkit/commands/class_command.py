@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         choices=["own", "wait"],
         default="own",
         help="how to run lessons that restart the broker: 'own' (the default) gives each learner a private broker,"
-        " and 'wait' waits for you to restart the shared one",
+        " and 'wait' pauses the lesson until you restart the shared broker",
     )
     parser.add_argument(
         "--lan",
@@ -131,7 +131,9 @@ def _hold(args: argparse.Namespace) -> int:
             ):
                 say(f"\nThe class is running at {hub.url}")
                 if hub.fingerprint:
-                    say("Anyone on this network can open it. Browsers will warn about its certificate,")
+                    say(
+                        "Anyone on this network can open that address. Browsers will warn about its certificate,"
+                    )
                     say(f"whose SHA-256 fingerprint is:\n  {hub.fingerprint}")
                 say("\nThese codes are passwords, so don't project this terminal:")
                 for member in roster:
@@ -146,7 +148,9 @@ def _hold(args: argparse.Namespace) -> int:
                         failed += [] if ready else [member.name]
                 if failed:
                     say(f"JupyterLab didn't start for {some(failed)}. See the log in {hub.log}.")
-                    say("A failed server is restarted when its learner logs in. Any other servers are ready.")
+                    say(
+                        "The lab will try again when the affected learners log in. Any other servers are ready."
+                    )
                 else:
                     say("All servers are ready.")
                 say("Press Ctrl-C to stop the class. All files will be kept.")

@@ -37,13 +37,13 @@ COMMANDS = {
     "compare": "run several dispatch strategies on the same tasks and compare the results",
     "plan": "find the prefetch count and the number of workers that your workload needs",
     "playground": "compare strategies in your browser, without writing code",
-    "class": "host a class, with a shared broker and a JupyterLab for each learner at a single address",
+    "class": "host a class at a single address, with a shared broker and a JupyterLab server for each learner",
     "join": "join a class from your own copy of the lab",
     "report": "run lessons and save each one as a web page that you can read, print or hand in",
-    "site": "run all the lessons and build a website from the course and the manual",
+    "site": "run all the lessons and build a website that contains the course and the manual",
     "bench": "benchmark the lab against plain pika and other clients",
     "doctor": "check this machine for problems and explain how to fix them",
-    "test": "install what the tests need and run them with pytest",
+    "test": "install the test dependencies and run the tests with pytest",
 }
 
 WITHOUT_JUPYTER = ("broker", "doctor", "judge", "metrics", "plan", "send", "shell", "tap", "worker")
@@ -87,7 +87,8 @@ def _require_packages(command: str) -> None:
     if INSTALLED and needed and importlib.util.find_spec(needed) is None:
         raise SetupError(
             f"`labkit {command}` needs {needed}, which isn't included in the minimal package.",
-            do='Install "labkit[plan] @ git+URL#subdirectory=labkit" for `labkit plan`, or git+URL for everything.',
+            do='Install "labkit[plan] @ git+URL#subdirectory=labkit" for `labkit plan`, or git+URL for the full'
+            " package.",
         )
 
 

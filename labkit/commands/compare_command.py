@@ -64,7 +64,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     option("--scenario NAME", "a ready-made set of tasks, workers, faults and strategies; see --list")
     option(
         "--strategy S",
-        "a strategy to run; can be repeated (default: round-robin and prefetch)",
+        "a strategy to run; repeat the option to add more (default: round-robin and prefetch)",
         action="append",
     )
     option(
@@ -93,9 +93,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="in_turn",
         action="store_const",
         const=False,
-        help="run them at the same time, even if they would interfere with each other",
+        help="run the strategies at the same time, even if they would interfere with each other",
     )
-    option("--speed-up X", "make work, pauses and faults X times as fast", arguments.above_zero)
+    option(
+        "--speed-up X",
+        "speed up the work, the pauses and the fault schedule by a factor of X",
+        arguments.above_zero,
+    )
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
     option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
     how.add_argument("--yes", action="store_true", help="don't ask for confirmation before a long comparison")
@@ -225,7 +229,7 @@ def _workers(text: str | None) -> int | None:
 
 def _ask(estimate: str) -> None:
     """Ask whether to start something that takes long. UsageError if the answer is no, or if nobody can answer."""
-    do = "Add --yes to run it anyway, or shorten it with --speed-up."
+    do = "Add --yes to run the comparison anyway, or shorten it with --speed-up."
     if not sys.stdin.isatty():
         raise UsageError(estimate, do=do)
     if ask(f"{estimate} Start it? [y/N] ") not in ("y", "yes"):

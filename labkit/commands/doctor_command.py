@@ -128,10 +128,12 @@ def _rabbitmq() -> Iterator[Diagnosis]:
 def _diagnose_version(program: RabbitMQ) -> Diagnosis:
     text = f"{program.version_text} ({program.sbin})"
     if program.version < COUNTS_DEAD_LETTERS:
-        advice = "Install 3.10 or later to see dead letters counted in lesson 08; see docs/brokers.md."
+        advice = (
+            "Install RabbitMQ 3.10 or later to get the dead-letter counts in lesson 08. See docs/brokers.md."
+        )
         return Diagnosis(text, advice)
     if program.version < conda_forge.SERIES and node_version.has_data(arguments.node_directory()):
-        text += "; the node stays on the version that wrote its data (docs/brokers.md explains how to switch)"
+        text += "; the node keeps using the version that created its data (docs/brokers.md explains how to switch)"
     return Diagnosis(text)
 
 

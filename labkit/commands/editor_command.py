@@ -41,5 +41,5 @@ def run(args: argparse.Namespace) -> int:
     if not bootstrap.inside_venv():
         say("\nIn the editor's terminal, run `python3 -m labkit shell` before you start your own programs.")
     if broker.can_restart:
-        say("\nRabbitMQ keeps running until you stop it with `python3 -m labkit broker stop`.")
+        say("\nRabbitMQ will keep running until you stop it with `python3 -m labkit broker stop`.")
     return 0

@@ -48,7 +48,7 @@ def parse_latency(text: str) -> float:
     if seconds is None:
         raise UsageError(
             f"{brief(text)} is not a valid value for --latency.",
-            do="Give the one-way delay, such as 25ms or 0.025.",
+            do="Specify the one-way delay, such as 25ms or 0.025.",
         )
     return seconds
 

@@ -33,8 +33,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit judge``."""
     parser.add_argument(
         "program",
-        help="the worker to test: a file such as worker.py, or a quoted command such as 'node worker.js'; it gets the"
-        " broker's address in the AMQP_URL environment variable",
+        help="the worker to test: a file such as worker.py, or a quoted command such as 'node worker.js'; it"
+        " receives the broker's address in the AMQP_URL environment variable",
     )
     parser.add_argument(
         "--arguments",
@@ -54,7 +54,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--queue",
         type=_object,
         metavar="JSON",
-        help='arguments for the queue, if the worker does not declare it, such as \'{"x-queue-type": "quorum"}\'',
+        help="arguments to declare the queue with if the worker does not declare it, such as"
+        ' \'{"x-queue-type": "quorum"}\'',
     )
     parser.add_argument(
         "--supervised",
@@ -65,7 +66,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--time-limit",
         type=arguments.above_zero,
         metavar="SECONDS",
-        help="the worker's own time limit per task; the 'hang' trial waits that long",
+        help="the worker's own time limit per task; the 'hang' trial waits for this limit to expire",
     )
     parser.add_argument("--trials", metavar="T,…", type=_names, help=f"run only these trials: {TRIALS}")
     parser.add_argument(
@@ -73,7 +74,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="T,…",
         type=_names,
         default=[],
-        help="trials that are allowed to fail, because of known problems",
+        help="trials that are allowed to fail because of known problems",
     )
     parser.add_argument("--junit", type=Path, metavar="FILE", help="also write the results as JUnit XML")
     parser.add_argument("--json", type=Path, metavar="FILE", help="also write the results as JSON")
@@ -89,13 +90,13 @@ def _add_task_options(parser: argparse.ArgumentParser) -> None:
     arguments.add_option(
         app,
         "--args JSON",
-        "its arguments as a list, such as '[7]'; {number} becomes a new number in each task",
+        "the task's arguments as a list, such as '[7]'; {number} is replaced with a different number in each task",
     )
-    arguments.add_option(app, "--kwargs JSON", "its keyword arguments as an object")
+    arguments.add_option(app, "--kwargs JSON", "the task's keyword arguments as a JSON object")
     arguments.add_option(
-        app, "--failing-args JSON", "arguments that make it fail (default: the judge raises an error)"
+        app, "--failing-args JSON", "arguments that make the task fail (default: the judge raises an error)"
     )
-    arguments.add_option(app, "--failing-kwargs JSON", "keyword arguments that make it fail")
+    arguments.add_option(app, "--failing-kwargs JSON", "keyword arguments that make the task fail")
     other = parser.add_argument_group("tasks for any other program")
     arguments.add_option(
         other,

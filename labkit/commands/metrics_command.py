@@ -131,7 +131,7 @@ def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str]) -> bool:
         elif not rule.per_queue and rule.test(before, now):
             lines.append(f" [!] {rule.name} (broker-wide): {rule.sentence}")
     if lines:
-        say(f"\nIf this continued, it would raise {plural(len(lines), 'alert')}:")
+        say(f"\nIf these conditions persisted, they would raise {plural(len(lines), 'alert')}:")
     else:
         say("\nNothing here would raise an alert.")
     for line in lines:

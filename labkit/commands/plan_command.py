@@ -45,7 +45,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--wait", metavar="TARGET", help='find the fewest workers that meet a target such as "95%% < 30s"'
     )
     question.add_argument(
-        "--workers", metavar="N,…", help="the numbers of workers to try, such as 4 or 2,4,8 or 2-10"
+        "--workers",
+        metavar="N,…",
+        help="the worker counts to try: a number (4), a list (2,4,8) or a range (2-10)",
     )
     add_speeds(question, "the speed of each of your workers")
     question.add_argument(
@@ -58,7 +60,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--redelivered",
         default="0",
         metavar="SHARE",
-        help="the share of deliveries that fail and are repeated, such as 2%%",
+        help="the share of deliveries that fail and are redelivered, such as 2%%",
     )
     add_reading(parser)
     parser.add_argument(
@@ -96,7 +98,7 @@ def run(args: argparse.Namespace) -> int:
         say("\n" + result.render("command line"))
         if result.knows_waits and not (args.wait or args.workers or args.speeds):
             say(
-                'To set your own target, use --wait "95% < 30s". To try specific numbers of workers, use --workers.'
+                'To set your own target, use --wait "95% < 30s". To try specific worker counts, use --workers.'
             )
     if args.save:
         paths = save(result, args.save, args.file, reading)

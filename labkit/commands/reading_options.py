@@ -46,15 +46,18 @@ def add_reading(parser: argparse.ArgumentParser) -> None:
             dest=name,
             default="",
             metavar="COLUMN",
-            help=f"the column with {explanation}; 'none' ignores it",
+            help=f"the column that shows {explanation}; use 'none' to ignore this column",
         )
-    units = "the unit of plain numbers (s, ms, us, ns, min or h), or the format of values like 1:23 (m:ss or h:mm)"
+    units = (
+        "the unit for numbers that don't have one (s, ms, us, ns, min or h), or the format of values like"
+        " 1:23 (m:ss or h:mm)"
+    )
     reading.add_argument("--unit", default="", metavar="U", help=units)
     orders = ("day-first", "month-first", "year-first")
     reading.add_argument("--dates", default="", choices=orders, help="how to read dates like 01/02/2026")
     reading.add_argument("--decimal", default="", choices=("point", "comma"), help="the decimal separator")
     reading.add_argument(
-        "--sheet", metavar="NAME", help="the sheet to read from a workbook (default: the longest)"
+        "--sheet", metavar="NAME", help="the sheet to read from a workbook (default: the longest sheet)"
     )
 
 

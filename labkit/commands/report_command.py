@@ -37,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--name",
-        help="the name to show at the top of each page (default for your own copy: your login name)",
+        help="the name to show at the top of each page (default: your login name, if the notebook is your own copy)",
     )
     parser.add_argument("--pdf", action="store_true", help="also save each page as a PDF (requires Chromium)")
     parser.add_argument(

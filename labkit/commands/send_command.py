@@ -59,7 +59,7 @@ def run(args: argparse.Namespace) -> int:
     except UnroutableError as error:
         raise QueueMissingError(
             f"The queue {args.queue} was deleted while messages were being published.",
-            do="Run the command again, which will recreate the queue.",
+            do="Run the command again to recreate the queue.",
         ) from error
     except NackError as error:
         raise BrokerError(

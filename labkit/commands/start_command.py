@@ -89,7 +89,7 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
                 say(f"\n{presentation.KEYS}")
             say(
                 "\nPress Ctrl-C to stop JupyterLab"
-                + (" and RabbitMQ." if ours else ". RabbitMQ was already running, and will stay up.")
+                + (" and RabbitMQ." if ours else ". RabbitMQ was already running and will stay up.")
             )
             jupyter.wait()
             raise SetupError(

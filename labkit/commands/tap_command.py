@@ -57,11 +57,12 @@ HIDDEN_PASSWORD = "***"
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit tap``."""
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
-    port = "the port to listen on; use 5672 for programs that hard-code it (default: any free port)"
+    port = "the port to listen on; use 5672 for programs that hard-code the default port (default: any free port)"
     arguments.add_option(parser, "--port P", port, arguments.port, 0)
     queue = (
-        "count only this queue's messages as tasks; takes a name or a pattern such as 'jobs.*', and can be repeated"
-        " (default: all queues except those private to one client; '*' includes those too)"
+        "count only this queue's messages as tasks. Use a name or a pattern such as 'jobs.*', and repeat the"
+        " option to add more. By default, all queues count except those that are private to one client; use '*' to"
+        " include private queues too"
     )
     arguments.add_option(parser, "--queue Q", queue, arguments.name, [], action="append")
     concurrency = (
@@ -175,8 +176,8 @@ def strike(tap: Tap, line: str) -> str:
     if fault not in FAULTS or len(words) < FAULTS[fault]:
         raise UsageError(
             f"Expected a fault, got {line!r}.",
-            do=f"The faults are {', '.join(FAULTS)}. Give delay a number of seconds, and limit a number of bytes per"
-            " second.",
+            do=f"The faults are {', '.join(FAULTS)}. 'delay' takes a number of seconds, and 'limit' takes a number"
+            " of bytes per second.",
         )
     values = [_number(word) for word in words[: FAULTS[fault]]]
     name = " ".join(words[FAULTS[fault] :]) or None
@@ -198,7 +199,7 @@ def _checked_path(save: Path | None) -> Path:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         if path.suffix.lower() == ".png":
-            raise FileExistsError(0, "the chart needs that file name")
+            raise FileExistsError(0, "that file name is reserved for the chart")
         if path.is_dir() or not os.access(path if path.exists() else path.parent, os.W_OK):
             raise PermissionError(0, "it isn't a writable file")
     except OSError as error:

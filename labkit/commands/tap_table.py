@@ -20,8 +20,8 @@ HEADS = ["Connection", "Queues", "Prefetch", "Published", "Held", "Acked", "Rede
 ALIGN = [str.ljust, str.ljust, *[str.rjust] * 5]
 ALL_QUEUES_HINT = "To watch every queue, use --queue '*'."
 HEARTBEAT_HINT = (
-    "This usually means that a long task blocks the thread that sends the heartbeats. Do the work in another thread, or"
-    " raise the heartbeat timeout."
+    "This usually means that a long task is blocking the thread that sends the heartbeats. Do the work in another"
+    " thread, or raise the heartbeat timeout."
 )
 NETWORK_FAULTS = (
     "silence",
@@ -93,7 +93,7 @@ class TapTable:
         lines += [f"{plural(count, 'task')} lost: {note}" for note, count in lost.items()]
         for queue in set(ledger.circular_queues(since=since)) - self._circular_queues:
             lines.append(
-                f"The queue {queue} dead-letters into itself, so any task that is rejected there will be redelivered"
+                f"The queue {queue} dead-letters into itself, so any task that is rejected from it will be redelivered"
             )
             self._circular_queues.add(queue)
         for queue, reason in self._tap.left_out.items():

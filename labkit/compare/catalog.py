@@ -96,9 +96,12 @@ class PriorityQueue(Strategy):
             raise self.impossible(
                 f"can't tell these tasks apart, because a quorum queue has only two priority levels on {broker}",
                 do=f"Use a classic queue, or give urgent tasks a priority of at least {QUORUM_HIGH_PRIORITY}"
-                " and the others a lower one.",
+                " and the others a lower priority.",
             )
-        note = f"On {broker}, a quorum queue has two priority levels and delivers two urgent tasks per normal task."
+        note = (
+            f"On {broker}, a quorum queue has two priority levels and delivers two urgent tasks for every normal"
+            " task."
+        )
         return replace(layout, notes=(note,))
 
     def pika_code(self) -> str:
@@ -126,7 +129,7 @@ class ReservedWorkers(Strategy):
 
     reserved: int = setting(
         1,
-        "how many workers take only the short tasks",
+        "how many workers handle only short tasks",
         check=functools.partial(checks.whole, least=1),
         parse=int,
         kind="a whole number",
@@ -158,7 +161,7 @@ class ReservedWorkers(Strategy):
         classes = list(dict.fromkeys(task.task_class for task in tasks))
         if self.reserved_for and self.reserved_for not in classes:
             raise self.impossible(
-                f"reserves workers for the class {self.reserved_for!r}, which no task has",
+                f"reserves workers for the class {self.reserved_for!r}, but no task belongs to that class",
                 do=f"The classes are {some([repr(name) for name in classes])}.",
             )
         fitted = replace(self, reserved_for=self.reserved_for or quickest_class(tasks))
@@ -224,7 +227,7 @@ class QueuePerWorker(Strategy):
 
     hashing: str = setting(
         "auto",
-        "where the key is hashed; auto uses the consistent-hash exchange if RabbitMQ has it",
+        "where the key is hashed; 'auto' uses the consistent-hash exchange if RabbitMQ has it",
         choices=("auto", "exchange", "producer"),
     )
 
@@ -294,7 +297,7 @@ class Polling(Strategy):
 
     interval: float = setting(
         0.5,
-        "seconds that a worker sleeps when the queue is empty",
+        "how many seconds a worker sleeps when the queue is empty",
         check=functools.partial(checks.number, above=0, most=MAX_POLL_INTERVAL, unit="seconds"),
         parse=float,
         kind="a number",

@@ -66,7 +66,7 @@ class Fault:
         if self.what in WORKER_FAULTS and not self.worker:
             return f"Name the worker that should {self.what}."
         if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
-            return f"Schedule it from 0 to {MAX_AFTER:g} seconds after the first task."
+            return f"Schedule the fault between 0 and {MAX_AFTER:g} seconds after the first task."
         return ""
 
     def __str__(self) -> str:

@@ -40,7 +40,7 @@ def _check_queues(strategy: Strategy, layout: Layout) -> None:
     if len(layout.queues) > MAX_QUEUES:
         raise strategy.impossible(
             f"needs {len(layout.queues):,} queues for these tasks, but the limit is {MAX_QUEUES}",
-            do="Use fewer keys, or use the queue-per-worker strategy, which hashes them.",
+            do="Use fewer keys, or use the queue-per-worker strategy, which hashes the keys.",
         )
     for queue, arguments in layout.queues.items():
         if not isinstance(queue, str) or not 0 < len(checks.encodable(queue).encode()) <= MAX_QUEUE_NAME:
@@ -88,7 +88,7 @@ def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures
         if not is_quorum and "x-max-priority" not in layout.queues[queue]:
             raise strategy.impossible(
                 f"gives tasks priorities, which the queue {queue!r} would ignore",
-                do='Return {"x-max-priority": 5}, or your highest priority, from queue_arguments().',
+                do='Return {"x-max-priority": 5} from queue_arguments(), replacing 5 with your highest priority.',
             )
 
 

@@ -116,7 +116,7 @@ class Lane:
             happened[fault.what] -= 1
             if happened[fault.what] < 0:
                 self._notes.append(
-                    f"At least one run had already finished before this scheduled fault: {fault}."
+                    f"At least one run had already finished before this fault was due: {fault}."
                 )
         run.about |= {
             "strategy": self.strategy.settings(),

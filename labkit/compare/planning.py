@@ -274,7 +274,7 @@ def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fau
     for fault in given:
         if is_endless_pause(fault, given):
             raise UsageError(
-                f"{fault.worker} would pause and never resume, so the tasks that it holds would never finish.",
+                f"{fault.worker} would pause and never resume, so the tasks it holds would never finish.",
                 do=f'Schedule a later "resume" or "crash" for {fault.worker}.',
                 field="faults",
             )
@@ -309,7 +309,7 @@ def _reason_for_turns(
     if obstacle:
         raise UsageError(
             f"The strategies can't race because {obstacle}.",
-            do="Let them run one after another.",
+            do="Run them one after another instead.",
             field="in_turn",
         )
     return ""

@@ -129,7 +129,7 @@ SCENARIOS: dict[str, Scenario] = {
             "slow-worker",
             "A slow worker",
             "Three workers could keep up on their own. Can a fourth, slower one make things worse?",
-            "4 workers share 36 tasks of 0.2 s each, arriving at 10 per second. One worker is five times slower.",
+            "4 workers share 36 tasks of 0.2 s each, which arrive at 10 per second. One worker is five times slower.",
             _steady_stream,
             _strategies("round-robin", "prefetch", "consumer-priorities"),
             speeds=(1.0, 1.0, 1.0, 0.2),
@@ -156,7 +156,8 @@ SCENARIOS: dict[str, Scenario] = {
             "flood",
             "A customer floods the queue",
             "How do you stop one customer from starving the rest?",
-            "One customer floods 4 workers with 200 tasks of 50 ms each. Two others each publish a task every 0.2 s.",
+            "One customer floods 4 workers with 200 tasks of 50 ms each. Two other customers each publish a task"
+            " every 0.2 s.",
             _flood,
             _strategies("prefetch", "queue-per-customer"),
             focus="key",
@@ -165,7 +166,8 @@ SCENARIOS: dict[str, Scenario] = {
             "order",
             "Order per account",
             "Each account's updates must be applied in order. How many workers can you still keep busy?",
-            "4 workers share a backlog of 120 tasks (10 to 100 ms) for 12 accounts. A third belong to one account.",
+            "4 workers share a backlog of 120 tasks (10 to 100 ms) for 12 accounts. One account has a third of the"
+            " tasks.",
             _account_updates,
             _strategies("prefetch", "single-active-consumer", "queue-per-worker"),
             focus="order",

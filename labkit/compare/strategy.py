@@ -239,7 +239,9 @@ class Strategy(TeamSettings):
         if type(self) is not Strategy:
             return (type(self).__doc__ or "").strip().partition("\n")[0]
         if self.prefetch is None or self.ack == "automatic":
-            return "RabbitMQ delivers each task to the next worker in turn, however busy that worker is."
+            return (
+                "RabbitMQ delivers each task to the next worker in turn, no matter how busy that worker is."
+            )
         held = plural(self.prefetch, "unacknowledged task")
         return f"Each worker holds at most {held}, and the rest wait in the queue for the next free worker."
 

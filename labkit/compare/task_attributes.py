@@ -36,13 +36,13 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     for strategy in strategies:
         if strategy.needs == "key" and not any(task.key for task in tasks):
             raise strategy.impossible(
-                "routes tasks by customer or account, but these tasks don't have a key that identifies one",
+                "routes tasks by customer or account, but these tasks have no customer or account key",
                 do='Use the "flood" or "order" scenario, or a file with a customer column.',
             )
         lacks_priorities = strategy.needs == "priority" and len({task.priority for task in tasks}) == 1
         if (lacks_priorities or strategy.needs == "class") and len({task.task_class for task in tasks}) == 1:
             tasks = _with_classes(tasks, strategy)
-            notes.append("Tasks that take less time than the average count as short.")
+            notes.append("Tasks that take less time than average count as short.")
         if lacks_priorities:
             urgent = quickest_class(tasks)
             tasks = [replace(task, priority=URGENT if task.task_class == urgent else 0) for task in tasks]

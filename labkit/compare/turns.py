@@ -17,7 +17,7 @@ MAX_TASKS_PER_SECOND = 1000  # of all strategies together
 def reason_for_turns(tasks: Sequence[Task], teams: Sequence[Sequence[float]], seconds_per_dot: float) -> str:
     """Return why strategies with these teams (the speeds of their workers) can't race; "" if they can."""
     if any(task.kind in COMPUTING_KINDS for task in tasks):
-        return "these tasks are CPU-bound, and a race would make them compete for the CPU"
+        return "these tasks are CPU-bound, and a race would make the strategies compete for the CPU"
     workers = sum(map(len, teams))
     if workers > MAX_WORKERS:
         return f"a race would make {workers:,} workers compete for the CPU"
@@ -27,5 +27,5 @@ def reason_for_turns(tasks: Sequence[Task], teams: Sequence[Sequence[float]], se
         return f"the tasks {size} that a race would make the strategies compete for the broker"
     rate = sum(map(sum, teams)) / average
     if rate > MAX_TASKS_PER_SECOND:
-        return f"a race at a combined {rate:,.0f} tasks per second would make them compete for the broker"
+        return f"a race at a combined {rate:,.0f} tasks per second would make the strategies compete for the broker"
     return ""

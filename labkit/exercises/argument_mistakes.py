@@ -51,7 +51,7 @@ def _qos_mistake(arguments: Mapping[str, Any]) -> str:
         return ""
     return (
         "The first argument of basic_qos is prefetch_size, a limit in bytes that RabbitMQ doesn't support. To limit"
-        f" the number of messages, name the argument: basic_qos(prefetch_count={size!r})."
+        f" the number of messages, use the keyword argument: basic_qos(prefetch_count={size!r})."
     )
 
 

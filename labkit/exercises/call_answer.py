@@ -88,7 +88,7 @@ def call_function(
     if not call.ended:
         call.end()
         raise Wrong(
-            f"{call.label} still hadn't returned after {timeout:g} seconds. Is it blocked, or stuck in a loop?"
+            f"{call.label} still hadn't returned after {timeout:g} seconds. It may be blocked or stuck in a loop."
         )
     call.raise_error()
     if call.value is ...:

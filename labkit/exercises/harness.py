@@ -109,7 +109,7 @@ class Trial:
             raise ResourceAlarmError(
                 "RabbitMQ is low on memory or disk space and has blocked publishing, so your answer hasn't"
                 " been graded.",
-                do="Run the cell again once the alarm has cleared. `python3 -m labkit doctor` shows its cause.",
+                do="Run the cell again once the alarm has cleared. To find the cause, run `python3 -m labkit doctor`.",
             )
         raise_after_outage(self._queues)
 

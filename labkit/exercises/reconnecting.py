@@ -111,7 +111,10 @@ def serve(answer: Function) -> str:
     if not twice:
         return "Every order was processed, despite the restart."
     again = f"{order_names(twice)} {'was' if len(twice) == 1 else 'were'} processed twice"
-    return f"Every order was processed, despite the restart; {again}, because no ack reached RabbitMQ."
+    return (
+        f"Every order was processed, despite the restart; {again}, because RabbitMQ never received an ack for"
+        " the first delivery."
+    )
 
 
 def _expect_late_acks(trial: Trial) -> None:
@@ -126,7 +129,8 @@ def _expect_late_acks(trial: Trial) -> None:
     )
     expect(
         not trial.wait_until(lambda: wire.answered_for_good() >= _INTERRUPTED, EARLY_ACK_TIMEOUT),
-        "Your worker acknowledges an order before its work is done. A crash at that point would lose the order.",
+        "Your worker acknowledges an order before it has finished processing it. A crash at that point would"
+        " lose the order.",
     )
 
 
@@ -197,7 +201,9 @@ def deliver(answer: Function) -> str:
         trial.end_program()
         found = trial.fetch(queue, len(ORDERS))
     missing, twice = set(ORDERS) - set(found), {order for order in found if found.count(order) > 1}
-    why = "" if confirms else " Without confirms, basic_publish returns before RabbitMQ has the order."
+    why = (
+        "" if confirms else " Without confirms, basic_publish returns before RabbitMQ has received the order."
+    )
     lost = f"Missing: {order_names(missing)}. The connection broke in the middle of publishing.{why}"
     expect(not missing, lost)
     expect(
@@ -207,11 +213,12 @@ def deliver(answer: Function) -> str:
     )
     expect(
         not connections.transient,
-        "Every order is in the queue, but a restart would throw away the transient ones. Make them persistent.",
+        "Every order is in the queue, but a restart would discard the transient messages. Publish them as persistent.",
     )
     unsure = "Every order arrived this time, but without confirms your producer has no way of knowing that."
     expect(confirms, unsure)
     return (
-        f"Every order arrived, despite two broken connections. {order_names(twice).capitalize()} is there twice:"
-        " RabbitMQ stored it, but the confirm was lost. Your producer can't tell, so the worker has to be idempotent."
+        f"Every order arrived, despite two broken connections. {order_names(twice).capitalize()} is in the queue"
+        " twice: RabbitMQ stored it, but the confirm was lost. Your producer has no way to detect this, so the"
+        " worker has to be idempotent."
     )

@@ -40,7 +40,7 @@ class Texts:
         """Return the exercise that has the name of this check; use it as a decorator."""
         title, body = self._sections[check.__name__]
         found = EXERCISE.fullmatch(body)
-        assert found, f"The exercise {check.__name__} has no hints, no solution, or no reason."
+        assert found, f"The exercise {check.__name__} is missing its hints, its solution or its explanation."
         hints, solution, why = found.groups()
         return Exercise(title, check, hints=HINT.findall(hints), solution=solution, why=why, **settings)
 

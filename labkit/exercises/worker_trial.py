@@ -22,8 +22,8 @@ EXTRA_DELIVERIES = (
     50  # beyond the number of messages: with more of them the worker requeues in an endless loop
 )
 LOOP = (
-    "Your worker is stuck in a loop: it requeues a message, and RabbitMQ immediately redelivers it. Both basic_nack and"
-    " basic_reject requeue the message unless you pass requeue=False."
+    "Your worker is stuck in a loop: it requeues a message, and RabbitMQ immediately redelivers that message."
+    " Both basic_nack and basic_reject requeue the message unless you pass requeue=False."
 )
 
 Errors = Mapping[bytes, tuple[Exception, int]]  # by body: what the work raises, and in how many attempts

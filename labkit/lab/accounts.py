@@ -40,7 +40,8 @@ def _put(session: LabSession, path: str, content: dict[str, str]) -> None:
     except AccessRefusedError as error:
         raise AccessRefusedError(
             f"The user {session.management.username} isn't allowed to create users or virtual hosts on this broker.",
-            do="That requires the administrator tag. Unset LABKIT_AMQP_URL to use the lab's own broker instead.",
+            do="Those actions require the administrator tag. Unset LABKIT_AMQP_URL to use the lab's own broker"
+            " instead.",
             reply_code=error.reply_code,
             reply_text=error.reply_text,
         ) from error

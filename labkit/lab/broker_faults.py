@@ -76,8 +76,8 @@ def _measure_outage(
     now = broker.addresses
     if all(now[node] != address for node, address in addresses.items()):
         raise PortTakenError(
-            "While the broker was down, another program took one of its ports. The broker has moved to new ports, "
-            "but this experiment is still using the old ones.",
+            "While the broker was down, another program started using one of its ports. The broker has moved to"
+            " new ports, but this experiment is still using the old ones.",
             do="Run the lesson again, starting from the setup cell.",
         )
     return outage.away

@@ -22,8 +22,8 @@ from labkit.log import ignoring
 ANSWERS = ("basic_ack", "basic_nack", "basic_reject")
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
 KEEP_RUNNING = (
-    "pika delivers messages on a background thread, which stops when the program reaches its last line."
-    ' Keep the program running, for example with input("Press Enter to stop.") at the end.'
+    "pika delivers messages on a background thread, and that thread stops when the program reaches its last line."
+    ' Keep the program running, for example by adding input("Press Enter to stop.") at the end.'
 )
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
 _CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")

@@ -379,7 +379,7 @@ def roles(
         if len(each[noun]) != count:
             raise UsageError(
                 f"You asked for {plural(count, 'worker')} but gave {plural(len(each[noun]), noun, nouns)}.",
-                do=f"Give one {noun} per worker, or leave out {field}=.",
+                do=f"Pass one {noun} per worker, or leave out {field}=.",
                 field=field,
             )
     if names is not None and len(set(map(str, names))) < count:

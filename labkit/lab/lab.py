@@ -102,9 +102,7 @@ class Lab:
         checks.seconds("seconds_per_dot", seconds_per_dot)
         checks.function("on_progress", on_progress)
         if broker is not None and not isinstance(broker, brokers.Broker):
-            raise checks.refused(
-                "broker", broker, "Pass a Broker, or leave it out so that the lab finds one."
-            )
+            raise checks.refused("broker", broker, "Pass a Broker, or leave it out to let the lab find one.")
         open_labs.close_previous(lesson)
         broker = broker or brokers.find(nodes=nodes, lesson=lesson, on_progress=on_progress)
         if nodes:
@@ -143,7 +141,8 @@ class Lab:
         """
         if self.lane_name:
             raise UsageError(
-                f"Lane {self.lane_name!r} can't have lanes.", do="Open the lane on the lab itself."
+                f"Lane {self.lane_name!r} can't have lanes.",
+                do="Open the new lane on the parent lab instead.",
             )
 
         def create(session: LabSession) -> Lab:

@@ -202,7 +202,7 @@ class LabSession:
         if not is_ours and exchange in self.management.exchanges(exchange):
             raise UsageError(
                 f"An exchange named {exchange!r} already exists, and this lab didn't declare it.",
-                do="Delete it in the management UI if it isn't needed, or choose another name.",
+                do="If you don't need that exchange, delete it in the management UI. Otherwise, choose another name.",
             )
         with self.channel() as channel:
             channel.exchange_delete(exchange)
@@ -223,7 +223,8 @@ class LabSession:
             self.depth(queue)
             raise ForeignQueueError(
                 f"A queue named {queue!r} already exists, and this lab didn't declare it.",
-                do="Delete it in the management UI if you don't need its messages, or choose another name.",
+                do="If you don't need its messages, delete the queue in the management UI. Otherwise, choose"
+                " another name.",
                 queue=queue,
             )
 

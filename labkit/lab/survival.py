@@ -113,7 +113,7 @@ def combinations(
     lab.begin()
     settings = list(durable)
     if not all(settings) and not _allows_non_durable_queues(lab):
-        print("This RabbitMQ doesn't allow non-durable queues, so the experiment leaves them out.")
+        print("This broker doesn't allow non-durable queues, so the experiment leaves them out.")
         settings = [setting for setting in settings if setting]
     return {f"emails-{number}": pair for number, pair in enumerate(product(settings, delivery_mode), 1)}
 

@@ -55,7 +55,7 @@ class ReservedVirtualHost(SharedVirtualHost):
                 super().__init__(broker.in_vhost(name))
                 return
         raise UsageError(
-            f"Other open notebooks are using all of your virtual hosts for lessons ({len(names)} in total).",
+            f"Other open notebooks are using all the virtual hosts that you have for lessons ({len(names)} in total).",
             do="Switch to a lesson that you have finished, and choose File → Close and Shut Down Notebook.",
         )
 

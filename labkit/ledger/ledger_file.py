@@ -257,6 +257,6 @@ def write(path: str | Path, *parts: Iterable[str]) -> Path:
     except (OSError, TypeError, ValueError) as error:
         raise SavedRunError(
             f"{path} cannot be written: {error}.",
-            do="Choose a folder that exists and that you have permission to write to.",
+            do="Choose an existing folder that you have permission to write to.",
         ) from error
     return path

@@ -181,10 +181,14 @@ class CellHooks:
         execution = self._history.latest(needed)
         first_line = needed.source.strip().partition("\n")[0]
         if execution is not None and not execution.succeeded:
-            advice = "An earlier cell didn't finish. Run it again and continue from there. It starts with this line:"
+            advice = (
+                "An earlier cell didn't finish. Run it again and continue from there. That cell starts with this"
+                " line:"
+            )
         else:
             advice = (
-                "An earlier cell has to run first. Run it and continue from there. It starts with this line:"
+                "An earlier cell has to run first. Run it and continue from there. That cell starts with"
+                " this line:"
             )
         markup = f"{html_lines(advice)}<code>{html.escape(first_line)}</code>"
         show(f"{NOT_READY}. {advice}\n{first_line}\n", card("hint", html.escape(NOT_READY), markup))
@@ -240,7 +244,7 @@ class CellHooks:
             with capture_output():
                 succeeded = self._run(lesson, cell, sources[cell.id])
             if not succeeded:
-                self._refusal = "One of those cells failed, so this cell didn't run."
+                self._refusal = "One of the cells above failed, so this cell didn't run."
                 return
             self._ran[cell.id] = sources[cell.id]
 

@@ -35,7 +35,7 @@ class Outcome:
 
     def note(self) -> str:
         """Return a sentence that says why this isn't the lesson's original result."""
-        return f"You {listed(self.changes)}, so this is the result of your own version."
+        return f"You {listed(self.changes)}, so this result comes from your own version."
 
 
 current = Outcome()  # replaced before each cell of a lesson

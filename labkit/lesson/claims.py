@@ -39,7 +39,7 @@ class ClaimError(LabError, AssertionError):
     def __init__(self, sentence: str, found: object, expected: object, version: str) -> None:
         self.sentence, self.found, self.expected = sentence, found, expected
         super().__init__(
-            f"The lesson expected this, but it didn't happen: {sentence}."
+            f"The lesson expected the following, but it didn't happen: {sentence}."
             f" Expected {brief(expected, 400)}, but got {brief(found, 400)}.",
             do="Run this section again from the top. If the error persists, please report it and mention"
             f" RabbitMQ {version}. {tested_versions(version)}",

@@ -38,7 +38,7 @@ def keep(line: str, cell: str, cell_id: str = "") -> None:
     if not (match := _LINE.fullmatch(line.strip())):
         raise UsageError(
             f"Invalid arguments for %%keep: {line!r}.",
-            do="Give the lesson number and the file name, for example: %%keep 04 worker.py",
+            do="Specify the lesson number and the file name, for example: %%keep 04 worker.py",
         )
     lesson, program = match.groups()
     own, text = Path(program), cell if cell.endswith("\n") else cell + "\n"
@@ -78,7 +78,7 @@ def _explain(own: Path, file: Path, lesson: str, text: str) -> None:
     present = _read(own)
     origin = LESSONS.get(digest(present))
     reason = f"Your {own} is from lesson {origin}" if origin else f"You have changed {own}"
-    message = f"{reason}, so it was left alone. Lesson {lesson}'s version has been saved as {file}"
+    message = f"{reason}, so it wasn't overwritten. Lesson {lesson}'s version has been saved as {file}"
     if text.startswith('"""') and not text.startswith('"""python '):  # a module of an earlier release
         message += f". Programs that import {own.stem} will use your version."
     else:

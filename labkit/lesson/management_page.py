@@ -28,7 +28,8 @@ _PAGES = {  # by name: what its tab says, and its path
 }
 
 EXPERIMENT_OVER = (
-    "The experiment behind this question has ended. Run this section's cells again, then take another look."
+    "The experiment that this question refers to has ended. Run this section's cells again, then take"
+    " another look."
 )
 _solved: dict[str, str] = {}  # by question: the card for its right answer, for a cell that is run again
 
@@ -133,7 +134,7 @@ class PageQuestion:
         if not accepted:
             return "RabbitMQ isn't reporting this yet. Wait a few seconds, then check again."
         if not all(answer.isdecimal() for answer in accepted):
-            return f"“{typed}” isn't the answer. Take another look at {self.title}."
+            return f"“{typed}” isn't the right answer. Take another look at {self.title}."
         number = _number_in(typed)
         if not number:
             return "Enter a single whole number."

@@ -32,7 +32,8 @@ def remove_old_mails(broker: brokers.Broker) -> None:
         with ignoring(AMQPError, LabError), brokers.connect(parameters) as connection:
             if count := _remove(connection.channel(), queue):
                 print(
-                    f"Removed {plural(count, 'leftover email')} from the queue '{queue}' that your terminals use."
+                    f"Removed {plural(count, 'leftover email')} from the queue '{queue}', which the programs in"
+                    " your terminals use."
                 )
 
 

@@ -69,7 +69,7 @@ class Prediction:
         markup = card("neutral", title, inside + html_lines(note))
         if why:
             explanation = html_lines(f"{self.question}\n{why}")
-            markup += folded("neutral", "The explanation written for the original experiment", explanation)
+            markup += folded("neutral", "The explanation for the original experiment", explanation)
         show("\n".join([title, *lines, note]), markup)
 
     def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:

@@ -79,7 +79,9 @@ FAULTS = {
     "swallow_ack": Fault("Drop the next ack", "Drop the next ack, then cut the connection", Tap.swallow_ack),
     "kill": Fault("Kill", "Crash the worker, as kill -9 does", process=Program.kill, thread=Worker.crash),
     "stop": Fault("Stop", "Ask the process to exit (SIGTERM)", process=Program.ask_to_end),
-    "freeze": Fault("Freeze", "Freeze the process (SIGSTOP); it keeps its tasks", process=Program.freeze),
+    "freeze": Fault(
+        "Freeze", "Freeze the process (SIGSTOP) without releasing its tasks", process=Program.freeze
+    ),
     "thaw": Fault("Resume", "Resume a frozen process (SIGCONT)", process=Program.thaw),
 }
 

@@ -129,6 +129,6 @@ def export(run: Run | str | Path | Runs, path: str | Path) -> Path:
     except OSError as error:
         raise SetupError(
             f"{path} cannot be written: {error}.",
-            do="Choose a folder that exists and that you have permission to write to.",
+            do="Choose an existing folder that you have permission to write to.",
         ) from error
     return path

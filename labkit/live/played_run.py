@@ -24,7 +24,7 @@ class PlayedRun:
         self.run, self.times = run, run.ledger.columns()[0]
         if not self.times:
             what = "This run has no events to play."
-            raise UsageError(what, do="Choose a run in which something happened.")
+            raise UsageError(what, do="Choose a run that has recorded events.")
         _read_settings(run)
         self.began = self.times[0]  # seconds
         self.length = max([self.times[-1], *self.observed_times()]) + AFTER_LAST_EVENT

@@ -15,7 +15,7 @@ from labkit.words import natural
 # The word on each button, and its explanation
 RACE_FAULTS = {
     "crash": ("Kill", "Crash this worker in every lane, as kill -9 does"),
-    "pause": ("Freeze", "Freeze this worker in every lane; it keeps its tasks"),
+    "pause": ("Freeze", "Freeze this worker in every lane without releasing its tasks"),
     "resume": ("Resume", "Resume this worker in every lane"),
     "slow down": ("Slow down", "Halve this worker's speed in every lane"),
     "speed up": ("Speed up", "Double this worker's speed in every lane"),

@@ -114,7 +114,7 @@ class Loads:
             )
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise SavedRunError(
-                "The broker's counts in this saved run are damaged.", do="Save the run again."
+                "The broker's counts in this saved run are corrupted.", do="Save the run again."
             ) from error
 
 

@@ -105,7 +105,7 @@ def _reason(load: Load, what: str, more: bool, settled: bool) -> str:
     if more and what == "acknowledged":
         return "another client with the same name also sent acknowledgements"
     if more:
-        return "the worker disconnected before reading everything that was sent to it"
+        return "the worker disconnected before reading all of its deliveries"
     if what == "acknowledged" and load.automatic:
         return "auto-ack deliveries aren't counted as acknowledgements"
     if load.stale:

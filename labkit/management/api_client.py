@@ -115,7 +115,7 @@ class ApiClient:
         if status == 401:
             raise AccessRefusedError(
                 f"The management API denied access to user {self.username} ({reason or 'no reason given'}).",
-                do="Check the username and password. The user also needs the management or monitoring tag.",
+                do="Check the username and password. The user also needs the 'management' or 'monitoring' tag.",
                 address=self.url,
                 reply_code=status,
                 reply_text=reason,

@@ -276,7 +276,7 @@ class Management(ApiClient):
         except AccessRefusedError as error:
             raise AccessRefusedError(
                 f"User {self.username} isn't allowed to set policies.",
-                do="Use an account with the policymaker or administrator tag. The management tag isn't enough.",
+                do="Use an account with the 'policymaker' or 'administrator' tag. The 'management' tag isn't enough.",
                 address=self.url,
                 reply_code=error.reply_code,
                 reply_text=error.reply_text,

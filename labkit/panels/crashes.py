@@ -104,8 +104,8 @@ ACKNOWLEDGEMENTS = Experiment(
         Setting("crash_in", "On which of her tasks", ORDINALS, 2, "{} task"),
     ),
     questions=(
-        "Which settings lose a task? Which ones process a task twice?",
-        "Can you time the acknowledgement to avoid both, no matter when Ada crashes?",
+        "Which settings cause a task to be lost? Which cause a task to be processed twice?",
+        "Can you time the acknowledgement to avoid both loss and duplicates, no matter when Ada crashes?",
         "If the workers never acknowledge, how much work is repeated after a late crash?",
     ),
     perform=acknowledgements,

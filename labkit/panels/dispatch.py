@@ -80,7 +80,7 @@ ROUND_ROBIN = Experiment(
     questions=(
         "With equal tasks, are two workers twice as fast as one? What about long and short tasks?",
         "With long and short tasks, which is faster: three workers or four?",
-        "Who gets the tasks if the workers start after publishing?",
+        "Who gets the tasks if the workers start after the tasks have been published?",
     ),
     perform=round_robin,
 )
@@ -100,8 +100,8 @@ FAIR_DISPATCH = Experiment(
         Setting("slow_worker", "Ben works at", {False: "full speed", True: "half speed"}, False, "Ben at {}"),
     ),
     questions=(
-        "How high can the prefetch go before it's no better than having no limit?",
-        "With equal tasks, does the prefetch matter? What if Ben is slow?",
+        "How high can the prefetch count go before it's no better than having no limit?",
+        "With equal tasks, does the prefetch count matter? What if Ben is slow?",
     ),
     perform=fair_dispatch,
     shows_load=True,

@@ -198,7 +198,7 @@ REJECTIONS = Experiment(
     questions=(
         "What decides the fate of task 2: the choice between nack and reject, or the requeue flag?",
         "Can more workers get rid of a task that keeps being requeued?",
-        "Does the queue end up any different if you acknowledge the failed task instead of rejecting it?",
+        "Does it make any difference to the queue if you acknowledge the failed task instead of rejecting it?",
     ),
     perform=rejections,
 )
@@ -222,8 +222,8 @@ RETRIES = Experiment(
         ),
     ),
     questions=(
-        "What is the lowest limit that lets a task succeed after failing twice?",
-        "Does the limit also stop a task that crashes the worker?",
+        "What is the lowest delivery limit that lets a task succeed after failing twice?",
+        "Does the delivery limit also stop a task that crashes the worker?",
         "Where does task 2 end up without a dead-letter queue?",
     ),
     perform=retries,

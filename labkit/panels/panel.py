@@ -21,7 +21,8 @@ STYLE = Path(__file__).with_name("panel.css")
 COMPARISON = "Compare runs"
 INVITATION = "Choose your settings and press Run."
 CELL_RUNNING = (
-    "A cell is still running, and restarting the broker would break it. Wait for it, then press Run."
+    "A cell is still running, and restarting the broker would break it. Wait for the cell to finish, then"
+    " press Run."
 )
 
 

@@ -82,7 +82,7 @@ DURABILITY = Experiment(
         Setting("persistent", "Messages", {True: "persistent", False: "transient"}, False),
     ),
     questions=(
-        "Is a durable queue enough to keep the messages? Are persistent messages enough?",
+        "Is a durable queue enough for messages to survive a restart? Is it enough to make them persistent?",
         "Does a quorum queue lose transient messages?",
         "Can a quorum queue be non-durable?",
     ),

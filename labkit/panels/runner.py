@@ -95,4 +95,4 @@ class Runner(threading.Thread):
         for lab in open_labs.labs():
             if isinstance(lab, Lab) and lab.lesson == self._lesson:
                 return lab
-        raise UsageError("The lab is closed.", do="Run this cell again to reopen it.")
+        raise UsageError("The lab is closed.", do="Run this cell again to reopen the panel.")

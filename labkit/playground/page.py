@@ -25,7 +25,8 @@ from labkit.playground.widget import Message, PageWidget
 from labkit.playground.workload import FILE
 
 NEEDS_LAB = (
-    "The playground needs a running kernel. Run this cell, or start it with python3 -m labkit playground."
+    "The playground needs a running kernel. Run this cell, or start the playground with python3 -m labkit"
+    " playground."
 )
 INVITATION = "Press Run to race the strategies, or open a saved comparison."
 REFRESH_INTERVAL = 0.2  # seconds; during a run, the fault buttons follow the workers

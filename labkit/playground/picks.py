@@ -18,7 +18,8 @@ PREFETCH_SUMMARY = (
 # Where the command line's explanation of a setting would be wrong on a form
 HINTS = {
     "prefetch": "The number of unacknowledged tasks a worker may hold. Leave it empty for no limit.",
-    "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” never acks.",
+    "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” means that the worker"
+    " never acks.",
     "queue_type": "",
     "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }

@@ -46,7 +46,8 @@ def read(path: Path) -> SavedComparison:
     files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
     if not files:
         raise SavedRunError(
-            f"{path} doesn't contain any saved runs.", do="Choose a folder that the playground saved."
+            f"{path} doesn't contain any saved runs.",
+            do="Choose a folder that contains a comparison saved from the playground.",
         )
     runs = [Run.load(file) for file in files]
     settings = None

@@ -256,7 +256,7 @@ class Settings:
             do = f"Each speed must be greater than 0 and at most {MAX_SPEED:g}; normal speed is 1."
             raise UsageError("Enter the number of workers, or one speed per worker.", do=do, field="speeds")
         if not (checks.is_number(self.seconds_per_dot) and 0 <= self.seconds_per_dot <= MAX_DOT):
-            raise UsageError(f"Use 0 to {MAX_DOT:g} seconds per dot.", field="seconds_per_dot")
+            raise UsageError(f"Use a value from 0 to {MAX_DOT:g} seconds per dot.", field="seconds_per_dot")
         if not (checks.is_number(self.latency) and 0 <= self.latency <= MAX_LATENCY):
             raise UsageError(
                 f"Use a latency of 0 to {2000 * MAX_LATENCY:,.0f} ms per round trip.", field="latency"
@@ -266,7 +266,9 @@ class Settings:
             raise UsageError("Latency can only be simulated for worker threads.", do=do, field="latency")
         if self.worker_kind == "command" and set(self.speeds) != {1}:
             do = "Enter the number of workers instead of their speeds."
-            raise UsageError("The lab can't change the speed of your command.", do=do, field="speeds")
+            raise UsageError(
+                "The lab can't change the speed of workers that run your own command.", do=do, field="speeds"
+            )
 
     def _check_strategies(self) -> None:
         if not 1 <= len(self.strategies) <= MAX_STRATEGIES:
@@ -288,7 +290,7 @@ class Settings:
                 )
             if twin is not None:
                 raise strategy.impossible(
-                    f"would behave like {twin.label!r}, because your command controls prefetch and acks",
+                    f"would behave like {twin.label!r}, because your command controls the prefetch count and acks",
                     do="Remove one of them.",
                 )
             by_label[runnable.label] = strategy
@@ -356,7 +358,7 @@ class Settings:
             return cls(**{**fields, **restored})
         except (KeyError, TypeError, ValueError) as error:
             what = f"The saved settings are corrupted: {error}."
-            raise SavedRunError(what, do="Choose another folder, or save again.") from error
+            raise SavedRunError(what, do="Choose another folder, or save the comparison again.") from error
 
 
 def _check_without_threads(plan: ComparisonPlan) -> None:

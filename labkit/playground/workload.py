@@ -58,7 +58,7 @@ class Workload:
         if self.name == FILE:
             if not seconds_per_dot:
                 raise UsageError(
-                    "Task durations from a file can't be converted to dots that take no time.",
+                    "Task durations from a file can't be converted to dots when a dot takes 0 seconds.",
                     do="Set the seconds per dot to more than 0.",
                     field="seconds_per_dot",
                 )

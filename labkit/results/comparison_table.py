@@ -73,13 +73,13 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         yield _count(
             "Stranded",
             lambda result: result.stranded,
-            "tasks that were still in a queue, or unacknowledged at a worker, when the run ended",
+            "tasks that were still in a queue, or held unacknowledged by a worker, when the run ended",
         )
     if any(result.run.counts.handed_over for result in results):
         yield _count(
             "Unknown",
             lambda result: result.run.counts.handed_over,
-            "tasks that left their queue, but that the lab never saw a worker process",
+            "tasks that left their queue without the lab ever seeing a worker process them",
         )
     if verdict.focus == "order":
         yield _Metric(
@@ -125,7 +125,8 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         "Load balance",
         lambda result: result.spread,
         lambda result: f"{result.spread:.2f}",
-        "Jain's fairness index, which is 1 if all workers were equally busy and 0.5 if one of two did all the work",
+        "Jain's fairness index, which is 1 if all workers were equally busy and 0.5 if one of two workers did all"
+        " the work",
     )
     yield _count("Redelivered", lambda result: result.redelivered)
     yield _count(

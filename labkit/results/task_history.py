@@ -29,7 +29,7 @@ _EVENT_TEXT = {
     Kind.REJECTED: "{worker} rejects it",
     Kind.DEAD_LETTERED: "dead-lettered",
     Kind.DELAYED: "{worker} moves it to a retry queue",
-    Kind.DUE: "its delay is over, so {worker} moves it to its task queue",
+    Kind.DUE: "its delay is over, so {worker} moves it back to the task queue",
     Kind.RETRIED: "{worker} republishes it for a retry, so it isn't done after all",
     Kind.REPLAYED: "republished from the queue of parked tasks",
     Kind.LOST: "lost: neither the broker nor any worker has it",

@@ -40,7 +40,7 @@ def _findings(verdict: Verdict) -> Iterator[str]:
     if verdict.incomplete:
         yield from _losses(verdict)
     if verdict.unfair:
-        yield "This wasn't a fair comparison, because the runs weren't hit by the same faults"
+        yield "This wasn't a fair comparison, because the runs didn't all experience the same faults"
     elif len(verdict.complete) == 1:
         yield from _single(verdict)
     elif verdict.trade_off:
@@ -136,9 +136,9 @@ def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> 
             yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in others])
     elif 1 < len(behind) <= MAX_LISTED:
         values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
-        yield f"By comparison, it was {values}"
+        yield f"By comparison, the result was {values}"
     else:
-        yield f"By comparison, it was {measure.text(worst)} with {quoted(worst.name)}"
+        yield f"By comparison, the result was {measure.text(worst)} with {quoted(worst.name)}"
 
 
 def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:

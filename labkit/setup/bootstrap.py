@@ -216,7 +216,7 @@ def _make_venv(why: str) -> None:
     python = base_python()  # before .venv is deleted: Python 3.10 finds it by a link in there
     if not STAMP.exists() and os.path.lexists(VENV):
         VENV.rename(kept := backup_path(VENV))
-        say(f"{why} It has been renamed to {kept.name}, and the lab will create its own.")
+        say(f"{why} It has been renamed to {kept.name}, and the lab will create a new one.")
     elif os.path.lexists(VENV):
         say(f"{why} Rebuilding it.")
         try:

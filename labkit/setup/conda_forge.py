@@ -133,6 +133,6 @@ def _require_working_erlang(programs: Path) -> None:
         )
     except (OSError, subprocess.SubprocessError) as error:
         raise SetupError(
-            "The Erlang from conda-forge doesn't run on this system.",
-            do="If the lab's drive doesn't allow running programs, set LABKIT_HOME to a folder on another one.",
+            "The Erlang build from conda-forge doesn't run on this system.",
+            do="If the lab's drive doesn't allow running programs, set LABKIT_HOME to a folder on another drive.",
         ) from error

@@ -33,7 +33,9 @@ def docker(
     """
     program = shutil.which("docker")
     if program is None:
-        raise EngineError("Docker is not installed.", do="Install Docker, or use an installed RabbitMQ.")
+        raise EngineError(
+            "Docker is not installed.", do="Install Docker, or use a local installation of RabbitMQ."
+        )
     try:
         # Into files: if this process dies, writing to a pipe would end Docker's, too.
         with tempfile.TemporaryFile() as output, tempfile.TemporaryFile() as errors:

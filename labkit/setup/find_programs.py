@@ -75,7 +75,7 @@ def find_rabbitmq(node: Path | None = None) -> RabbitMQ:
         )
     if program.erlang is None:
         raise BrokerNotInstalledError(
-            f"RabbitMQ {program.version_text} is installed, but Erlang, which it needs, is not.",
+            f"RabbitMQ {program.version_text} is installed, but it needs Erlang, which is missing.",
             do="Install Erlang (https://www.rabbitmq.com/docs/which-erlang), and make sure `erl` is on the PATH.",
         )
     return program
@@ -92,7 +92,8 @@ def required_series(node: Path | None) -> Version | None:
         raise UsageError(
             f"LABKIT_RABBITMQ_VERSION is {as_text(requested)}, which can't read the data that "
             f"RabbitMQ {as_text(data)} wrote.",
-            do=f"Unset it. Or, to start with an empty broker, stop the broker and rename or move {node}.",
+            do="Unset the variable. Alternatively, to start with an empty broker, stop the broker and rename or"
+            f" move {node}.",
             field="LABKIT_RABBITMQ_VERSION",
         )
     return requested or (data[:2] if data else None)
@@ -130,7 +131,7 @@ def _choose(node: Path | None) -> RabbitMQ:
         name = f"RabbitMQ {as_text(series)}" if series else "RabbitMQ"
         raise BrokerNotInstalledError(
             f"{name} is not installed on this machine.",
-            do=f"Run `python3 -m labkit` to get it, or install it yourself: {DOWNLOAD_PAGE}.",
+            do=f"Run `python3 -m labkit` to install it automatically, or install it yourself: {DOWNLOAD_PAGE}.",
         )
     return max(programs, key=lambda program: (program.erlang is not None, program.version))
 

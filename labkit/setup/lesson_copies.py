@@ -117,7 +117,7 @@ class Copies:
         renamed = f"Lesson {short} is now {self._mine.name}/{name}."
         if not _same_cells(former, self._remembered / former.name):
             say(f"{renamed} You've edited {former.name}, so it wasn't removed.")
-            say(f"  → To turn it into a dated backup, run `python3 -m labkit reset {short}`.")
+            say(f"  → To rename your copy as a dated backup, run `python3 -m labkit reset {short}`.")
             return
         already_told = _read_cells(former) == [("markdown", _forwarding_text(name))]
         backup = self._retire_former_copy(name)
@@ -239,5 +239,5 @@ def _report_write_errors(folder: Path) -> Iterator[None]:
     except OSError as error:
         raise SetupError(
             f"The lessons can't be copied to {folder}: {error}.",
-            do="Make sure that it's a writable folder and that the disk isn't full, then try again.",
+            do="Make sure the folder is writable and the disk isn't full, then try again.",
         ) from error

@@ -46,7 +46,7 @@ def _where_to_get_one():  # type: () -> str
             "    python3 -m labkit\n"
         )
     with_uv = (
-        "uv (https://docs.astral.sh/uv/) can install a newer version on any Linux, without root:\n\n"
+        "uv (https://docs.astral.sh/uv/) can install a newer version on any Linux distribution, without root:\n\n"
         "    uv python install %s\n"
         "    python%s -m labkit\n" % (RECOMMENDED_VERSION, RECOMMENDED_VERSION)
     )

@@ -91,7 +91,7 @@ def require_trusted_owner(path: Path) -> None:
     """Raise SetupError if a folder from which the lab takes programs or configuration belongs to another user."""
     if belongs_to_another_user(path):
         raise SetupError(
-            f"{path} belongs to another user, who could make the lab run any program.",
+            f"{path} belongs to another user, who could use it to make the lab run arbitrary programs.",
             do="Delete it, or set LABKIT_HOME to a folder of your own.",
         )
 

@@ -102,7 +102,7 @@ def _what_is_missing(node: Path | None) -> str:
 
 def _how_to_change_series(node: Path | None) -> str:
     if node and node_version.has_data(node):
-        return f"Or, to start with an empty broker on another version, rename or move {node}."
+        return f"Alternatively, to start with an empty broker on another version, rename or move {node}."
     return "Or unset LABKIT_RABBITMQ_VERSION."
 
 

@@ -278,7 +278,9 @@ def test_a_requested_port_that_is_taken_is_refused(tmp_path, monkeypatch):
         with pytest.raises(PortTakenError, match=f"LABKIT_AMQP_PORT requests port {port}, which is in use"):
             node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_MANAGEMENT_PORT", str(port))
-    with pytest.raises(PortTakenError, match=f"LABKIT_MANAGEMENT_PORT requests port {port}, but so does"):
+    with pytest.raises(
+        PortTakenError, match=f"LABKIT_MANAGEMENT_PORT and another .* both request port {port}"
+    ):
         node.start(on_progress=quiet)
     monkeypatch.setenv("LABKIT_AMQP_PORT", "amqp")
     with pytest.raises(PortTakenError, match="LABKIT_AMQP_PORT is 'amqp', which is not a port"):
@@ -299,7 +301,7 @@ def test_labkit_private_restarts_a_node_that_has_the_usual_password(node, monkey
     before, said = state_of(node), []
     monkeypatch.setenv("LABKIT_PRIVATE", "1")
     node.start(on_progress=said.append)
-    assert "Restarting RabbitMQ to change its password, as LABKIT_PRIVATE requests." in said
+    assert "Restarting RabbitMQ to update its password to match the LABKIT_PRIVATE setting." in said
     assert node.login.is_secret
     assert state_of(node)["broker"] != before["broker"]
     assert state_of(node)["ports"] == before["ports"]

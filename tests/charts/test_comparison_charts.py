@@ -193,7 +193,7 @@ def test_the_load_chart_compares_what_the_management_api_reported():
 def test_the_load_chart_says_so_if_runs_were_too_short_for_the_api():
     brief = simulated("brief", workload(0.4, 0.4), 2)
     alone = charts.loads(Comparison((brief,)))
-    assert "too short for the API's one-second statistics, so this shows totals" in all_text(alone)
+    assert "too short for the API's one-second statistics, so this chart shows totals" in all_text(alone)
     mixed = charts.loads(Comparison((brief, simulated("long", workload(6.0, 6.0), 2))))
     assert "A run of 0.40 s is too short" in all_text(mixed)
 

@@ -170,7 +170,7 @@ def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
     ("run", "caveat"),
     [
         (lambda: sampled(Ada=[0] * 5 + [4] * 5, age=DEFAULT_AGE), "refreshes its statistics only about every 5 s"),
-        (lambda: sampled(Ada=[SILENT] * 20), "statistics were too slow: it had no data"),
+        (lambda: sampled(Ada=[SILENT] * 20), "too slowly, so most of the run has no data"),
         (lambda: sampled(Ada=[0, 0]), "too short to show load over time"),
         (lambda: [no_limit(), sampled("quick", Ada=[0, 0])], "quick: This run was too short"),
     ],

@@ -148,4 +148,4 @@ def test_rabbitmq_3_9_is_used_with_a_note_about_dead_letters(tmp_path, doctor, m
         "RabbitMQ", LABKIT_RABBITMQ_HOME=stub_rabbitmq.install(tmp_path), LABKIT_AMQP_URL=None
     )
     assert status == 0
-    assert "[note] RabbitMQ:        3.9.13" in said and "→ Install 3.10 or later" in said
+    assert "[note] RabbitMQ:        3.9.13" in said and "→ Install RabbitMQ 3.10 or later" in said

@@ -118,7 +118,7 @@ def test_a_fault_that_is_due_after_the_end_is_reported_as_too_late(lab):
     faults = [Fault("crash", "worker-1", after=FOREVER)]
     results = lab.compare(["round-robin", "prefetch"], tasks.equal(2), faults=faults, loads=False)
     assert [result.run.about["faults"] for result in results] == [[], []]
-    assert "had already finished before this scheduled fault" in results.text
+    assert "had already finished before this fault was due" in results.text
 
 
 def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):

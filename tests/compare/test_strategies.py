@@ -110,7 +110,7 @@ def test_typed_costs_are_split_into_short_and_long_for_strategies_that_need_that
     )
     assert [task.cost for task in started(reserved.run, "worker-1")] == [0.5, 1]
     assert [task.cost for task in started(priority.run)] == [0.5, 1, 3, 3]
-    assert "less time than the average count as short" in " ".join(reserved.run.about["notes"])
+    assert "less time than average count as short" in " ".join(reserved.run.about["notes"])
 
 
 def test_with_a_queue_per_customer_a_small_customer_does_not_wait_for_the_flood(lab):

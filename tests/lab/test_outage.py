@@ -36,7 +36,7 @@ def test_restarting_the_broker_fails_at_once_when_another_program_took_its_port(
         patch.setattr(type(lab.broker), "addresses", property(lambda _: addresses["now"]))
         patch.setattr(lab.broker, "kill", lambda **_: None)
         patch.setattr(lab.broker, "start", lambda **_: addresses.update(now=elsewhere))
-        with pytest.raises(PortTakenError, match="another program took one of its ports"):
+        with pytest.raises(PortTakenError, match="another program started using one of its ports"):
             lab.kill_broker()
 
 

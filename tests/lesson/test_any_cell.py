@@ -135,7 +135,7 @@ def test_a_cell_that_fails_after_a_skipped_step_says_so(kernel):
 
 
 def test_a_cell_that_needs_a_variable_from_above_names_the_cell_to_run_first(kernel):
-    assert kernel.run("answer").endswith("It starts with this line:\nquestion = 'Who?'\n")
+    assert kernel.run("answer").endswith("That cell starts with this line:\nquestion = 'Who?'\n")
     kernel.run("ask")
     assert kernel.run("answer") == "Who?\n"
 

@@ -71,7 +71,9 @@ def test_an_unchanged_experiment_is_judged_and_explained(execute):
 def test_a_changed_experiment_gets_its_real_outcome_without_a_verdict(execute):
     execute("experiment", "derived", edit=("equal(4)", "equal(10)"))
     shown = execute("outcome")
-    assert "What happened: 5\nYou changed the experiment, so this is the result of your own version." in shown
+    assert (
+        "What happened: 5\nYou changed the experiment, so this result comes from your own version." in shown
+    )
     assert "1 of 3" in shown and "the last value" in shown
     assert "predicted" not in shown and "They take turns" not in shown
     assert "Just as you predicted" in execute("experiment", "derived", "outcome"), "the change was undone"

@@ -110,7 +110,7 @@ def test_an_answer_is_checked_against_the_broker_at_that_moment(lab, capsys):
         ([5, 7], "6", "a different number than 6"),
         (7, "teapots", "a single whole number"),
         ([], "Ada", "isn't reporting this yet"),
-        (["ctag1"], "ctag2", "“ctag2” isn't the answer. Take another look at Connections"),
+        (["ctag1"], "ctag2", "“ctag2” isn't the right answer. Take another look at Connections"),
         (["worker Ada", "worker Ben"], "Worker  ada", "That's right."),
     ],
 )

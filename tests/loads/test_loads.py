@@ -488,7 +488,7 @@ def test_expected_loads_follow_from_the_ledger():
         (
             Load("a", 5, 3),
             True,
-            "2 more deliveries for a (the worker disconnected before reading everything that was sent to it)",
+            "2 more deliveries for a (the worker disconnected before reading all of its deliveries)",
         ),
     ],
     ids=["lag", "gone", "automatic", "unread"],

@@ -156,7 +156,7 @@ ASSUMED_ACK = "pika.frame.Method(1, pika.spec.Basic.Ack())"
         (deliver({GET: ASSUMED_ACK}), "Missing: order"),
         (deliver({"try:": "try:\n            left = list(orders)"}), "in the queue twice"),
         (deliver({CONFIRM: "", GET: ASSUMED_ACK}), "Without confirms"),
-        (deliver({", persistent)": ")"}), "throw away"),
+        (deliver({", persistent)": ")"}), "discard"),
     ],
 )
 def test_a_producer_that_loses_or_repeats_orders_is_refused(broker, wrong, said):
@@ -165,7 +165,7 @@ def test_a_producer_that_loses_or_repeats_orders_is_refused(broker, wrong, said)
 
 @pytest.mark.parametrize("right", [confirmed_one_by_one, a_connection_each])
 def test_a_producer_that_republishes_unconfirmed_orders_is_accepted(broker, right):
-    accepted(lesson_04.deliver, right, "Order 12 is there twice")
+    accepted(lesson_04.deliver, right, "Order 12 is in the queue twice")
 
 
 def test_connections_that_a_producer_left_open_are_closed(broker):
@@ -267,7 +267,7 @@ def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
         (
             lesson_04.serve,
             serve({"do(body)": f"{ACK}; do(body)", f"\n        {ACK}\n": "\n"}),
-            "before its work is done",
+            "before it has finished processing it",
         ),
         (lesson_04.serve, serve({ACK: "", "queue, work)": "queue, work, auto_ack=True)"}), "auto_ack"),
     ],

@@ -57,7 +57,7 @@ def test_a_missing_rabbitmq_or_erlang_is_reported(machine):
         find_programs.find_rabbitmq()
     installed(machine / "usr/lib/rabbitmq/lib", "4.3.6")
     next((machine / "bin").glob("erl*")).unlink()
-    with pytest.raises(BrokerNotInstalledError, match="Erlang, which it needs, is not"):
+    with pytest.raises(BrokerNotInstalledError, match="needs Erlang, which is missing"):
         find_programs.find_rabbitmq()
 
 

@@ -8,7 +8,7 @@ from labkit.lesson.lesson_file import HEADING
 from support.kernels import client_of, kernel_of, problems, run
 from support.lessons import LESSONS, number_of
 
-YOUR_VERSION = "so this is the result of your own version"
+YOUR_VERSION = "so this result comes from your own version"
 # An edit to producer.py: pika's I/O thread falls behind, as on a busy machine, so "published" is printed too early.
 SLOW_IO_THREAD = (
     "        channel.basic_publish(",

@@ -39,7 +39,7 @@ def test_programs_that_send_no_heartbeats_are_named_with_the_cause(tap, ledger, 
         assert f"[!] The broker closed {name}'s connection: {REASON}" in output
     assert "[-] blocking_pika.py was disconnected for missed heartbeats" in output
     assert ".py disconnected" not in output
-    assert output.count("blocks the thread that sends the heartbeats") == 1
+    assert output.count("is blocking the thread that sends the heartbeats") == 1
     assert ledger.counts().waiting == 1
     assert "missed heartbeats" in charts.timeline(Run("tap", ledger)).title
 
@@ -55,7 +55,7 @@ def test_a_program_is_not_blamed_for_heartbeats_that_the_tap_held_back(tap, ledg
     until(lambda: connection.is_closed, "the client to notice")
     output = capsys.readouterr().out
     assert REASON in output
-    assert "blocks the thread" not in output
+    assert "is blocking the thread" not in output
 
 
 @pytest.mark.parametrize("fault", ["kill", "cut", "network"])

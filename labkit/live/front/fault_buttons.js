@@ -38,7 +38,7 @@ export class FaultButtons {
   #inject(fault, target) {
     this.press(fault, target);
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#notify("The kernel is busy. The fault will be injected when the cell has finished."), ANSWER_TIMEOUT);
+    this.#timer = setTimeout(() => this.#notify("The kernel is busy. The fault will be injected when the current cell finishes."), ANSWER_TIMEOUT);
   }
 
   #notify(text) {

@@ -176,7 +176,7 @@ export class Picture {
     } else if (this.send && take === newest.take) {
       this.send({ task, lane });
     } else {
-      this.history.show("This run is too large for the picture to include task histories. To see one, call <code>tables.task_history(run, task)</code>.");
+      this.history.show("This run is too large for the picture to include task histories. To see a task's history, call <code>tables.task_history(run, task)</code>.");
     }
   }
 }
