@@ -29,7 +29,7 @@ def reveal_late(lab: Lab, prediction: Prediction, run: Run) -> None:
         " minutes, customers can keep ordering.",
     )
     claims: Claims = {
-        "Ada got every email, in order": (delivered, published),
+        "Ada received every email, in order": (delivered, published),
         "she acknowledged all of them": (run.counts.done, len(published)),
     }
     lesson.claims(lab, claims)
@@ -43,7 +43,7 @@ def ask_ui_question(lab: Lab, teapots: int) -> None:
         at="queues",
         queue="orders",
         answer=lambda: [teapots, f"{teapots} teapots for table 4"],
-        why="RabbitMQ carries the body from one program to another without ever interpreting it.",
+        why="RabbitMQ carries the message body from one program to another without ever interpreting it.",
     )
 
 
@@ -69,13 +69,12 @@ def reveal_topic(lab: Lab, prediction: Prediction, patterns: dict[str, str]) -> 
     print("messages in each queue:", waiting)
     prediction.reveal(
         waiting["email"],
-        "order.* matches order.paid and order.sent, but not login. To add a service, you bind a"
-        " new queue, and no producer has to change."
-        "\nA third type, the direct exchange, has no patterns: the routing key has to equal the"
-        " binding's key.",
+        "The pattern 'order.*' matches 'order.paid' and 'order.sent', but not 'login'. To add a service, you just"
+        " bind a new queue, without changing any producers.\nA third type of exchange, the direct exchange,"
+        " doesn't use patterns: the routing key has to match the binding key exactly.",
     )
     expected = {"shipping": 1, "email": 2, "audit": 3}
-    lesson.claims(lab, {"each queue got the messages that match its pattern": (waiting, expected)})
+    lesson.claims(lab, {"each queue received the messages that match its pattern": (waiting, expected)})
 
 
 def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -90,10 +89,9 @@ def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
     print("peak queue length:", peak)
     prediction.reveal(
         outcome,
-        "Ada needs 1.5 seconds per burst, so she can clear each one before the next arrives, and"
-        " no task is ever turned away."
-        "\nWithout a queue, you need enough workers for your busiest moment. With a queue, you"
-        " need enough for the average load, as long as tasks can wait a little.",
+        "Ada needs 1.5 seconds per burst, so she can clear each burst before the next one arrives. No task is"
+        " ever turned away.\nWithout a queue, you need enough workers for your busiest moment. With a queue, you"
+        " only need enough workers for the average load, as long as tasks can wait a little.",
     )
     claims: Claims = {
         "the queue never held two full bursts": peak < 30,
@@ -106,8 +104,8 @@ def reveal_by_hand(lab: Lab, prediction: Prediction, body: bytes | None, text: s
     """Show the outcome for “Fetch a single message with basic_get”."""
     prediction.reveal(
         type(body).__name__,
-        "RabbitMQ only carries bytes, so pika encodes a string as UTF-8 when you publish it."
-        " body.decode() turns it back into a string.",
+        "RabbitMQ only carries bytes, so pika encodes a string as UTF-8 when you publish it. Call body.decode()"
+        " to turn the bytes back into a string.",
     )
     lesson.claims(lab, {"the body is the string, encoded as UTF-8": (body, text.encode())})
 
@@ -124,8 +122,8 @@ def reveal_typo(lab: Lab, prediction: Prediction, still_open: bool, waiting: dic
         outcome = "it is silently dropped"
     prediction.reveal(
         outcome,
-        "When no queue matches, RabbitMQ discards the message without telling anyone. Lesson 07"
-        " shows how a producer can find out.",
+        "When no queue matches, RabbitMQ discards the message without telling anyone. Lesson 07 shows how a"
+        " producer can detect this.",
     )
     claims: Claims = {
         "the channel stayed open": still_open,

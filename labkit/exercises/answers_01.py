@@ -16,7 +16,7 @@ def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Two workers, one queue”."""
     prediction.reveal(
         shares.who_got_which(run),
-        "RabbitMQ delivers each message to one worker, and the workers take turns, busy or not."
+        "RabbitMQ delivers each message to one worker, and the workers take turns whether they're busy or not."
         " Ben finishes early but can't help Ada, because her tasks have already been delivered to her.",
     )
     ada_seconds = sum(span.ended - span.started for span in run.ledger.spans() if span.worker == "Ada")
@@ -35,10 +35,10 @@ def reveal_surprise(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Workers that start late”."""
     prediction.reveal(
         shares.how_many_each(run),
-        "RabbitMQ delivers the whole backlog as soon as anyone subscribes, and Ada subscribed first."
-        " The tasks stay with her even though Ben is idle. Lesson 05 fixes this with a per-worker limit.",
+        "RabbitMQ delivers the whole backlog as soon as the first worker subscribes, and Ada subscribed first."
+        " She keeps all the tasks even though Ben is idle. Lesson 05 fixes this with a per-worker limit.",
     )
-    lesson.claims(lab, {"Ada got all 20 tasks": (shares.delivery_counts(run), {"Ada": 20, "Ben": 0})})
+    lesson.claims(lab, {"Ada received all 20 tasks": (shares.delivery_counts(run), {"Ada": 20, "Ben": 0})})
 
 
 def ask_ui_question(lab: Lab) -> None:
@@ -51,7 +51,7 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="tasks",
         answer=lambda: lab.management.queue("tasks").unacknowledged,
-        why="None are Ready, so a third worker would get nothing.",
+        why="No tasks are Ready, so a third worker would receive nothing.",
     )
 
 
@@ -74,13 +74,13 @@ def reveal_restart(lab: Lab, prediction: Prediction, run: Run) -> None:
     prediction.reveal(
         plural(after_restart, "task") if after_restart else "nothing",
         "When Ben stopped, his unacknowledged tasks went back to the queue. Ada was the only consumer at that"
-        " moment, so RabbitMQ redelivered all of them to her.\nA worker that you add to deal with a backlog has"
-        " the same problem: the other workers already hold every task.",
+        " moment, so RabbitMQ redelivered all of them to her.\nYou run into the same problem when you add a"
+        " worker to deal with a backlog: the other workers already hold every task.",
     )
     lesson.claims(
         lab,
         {
-            "Ben got ten tasks at first": (counts["Ben"], 10),
+            "Ben initially received ten tasks": (counts["Ben"], 10),
             "the tasks he hadn't started went to Ada": counts["Ada"] > 15,
             "nothing was left for him after the restart": (after_restart, 0),
             "every task was done": (run.counts.done, 20),
@@ -94,10 +94,13 @@ def reveal_joins(lab: Lab, prediction: Prediction, run: Run) -> None:
     counts = {name: run.loads.final[name].delivered for name in run.workers}
     prediction.reveal(
         counts["Cleo"],
-        "Cleo only gets a share of the 12 tasks published after she subscribes, which comes to 4 per worker."
-        " She ends up idle while Ada and Ben still hold tasks that they haven't started.",
+        "Only the 12 tasks published after Cleo subscribes are split three ways, which comes to 4 per worker."
+        " Cleo ends up idle while Ada and Ben still hold tasks they haven't started.",
     )
-    lesson.claims(lab, {"Ada and Ben got 8 each, and Cleo got 4": (counts, {"Ada": 8, "Ben": 8, "Cleo": 4})})
+    lesson.claims(
+        lab,
+        {"Ada and Ben received 8 tasks each, and Cleo received 4": (counts, {"Ada": 8, "Ben": 8, "Cleo": 4})},
+    )
 
 
 def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> None:
@@ -110,8 +113,9 @@ def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> 
         happened = options.get(round(speedup), happened)
     prediction.reveal(
         happened,
-        "One worker was already keeping up, so there was no backlog to share. More workers help only while tasks are"
-        " waiting, so check the management UI first. Lesson 13 shows how to work out how many workers you need.",
+        "One worker was already keeping up, so there was no backlog to share. More workers help only while tasks"
+        " are waiting, so check the management UI for a backlog before you add any. Lesson 13 shows how to"
+        " calculate how many workers you need.",
     )
     lesson.claims(lab, {"three workers weren't clearly faster": speedup < 1.25})
 
@@ -125,14 +129,16 @@ def reveal_compute(lab: Lab, prediction: Prediction, seconds: dict[str, list[flo
     if len(winners) == len(others) == 2:
         happened = "both"
     why = (
-        "In standard Python, the global interpreter lock (GIL) lets only one thread compute at a time. Two"
-        f" processes really do run in parallel, as long as two cores are free (this machine has {os.cpu_count()}).\n"
-        "For CPU-bound work, start one worker process per free core. For work that mostly waits, such as email,"
-        " HTTP and database calls, threads are enough, and you can run many more workers than you have cores."
+        "In standard Python, the global interpreter lock (GIL) lets only one thread run Python code at a time."
+        " Two processes really do run in parallel, as long as two cores are free (this machine has"
+        f" {os.cpu_count()}).\nFor CPU-bound work, start one worker process per free core. For work that mostly"
+        " waits, such as email, HTTP and database calls, threads are enough, and you can run many more workers"
+        " than you have cores."
     )
     if "two threads" in winners:
         why += (
-            "\nTwo threads won this time only by chance: the machine was busy during the first measurement."
+            "\nTwo threads were faster this time, but only by chance: the machine was busy during the first"
+            " measurement."
         )
     prediction.reveal(happened, why)
     unfinished = [name for name, measurements in seconds.items() if 0 in measurements]

@@ -25,14 +25,14 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> Non
         outcome = {"8": prediction.options[0], "7": prediction.options[1]}.get(outcome, outcome)
     prediction.reveal(
         outcome,
-        "With auto_ack=True, RabbitMQ deletes a message as soon as it has delivered it, and it delivered all ten the"
+        "With auto_ack=True, RabbitMQ deletes a message as soon as it's delivered, and all ten were delivered the"
         " moment Ben subscribed. From then on, the only copies were in Ben's memory. When he was killed,"
-        f" {counts.lost} tasks were lost: the one he was working on, and all those he hadn't started yet.",
+        f" {counts.lost} tasks were lost: the one he was working on and all the ones he hadn't started.",
     )
     claims: Claims = {
         "Ben was killed": (ben.state, "killed"),
         "all ten tasks had been delivered to him": (len(run.ledger.delivered_to("Ben")), 10),
-        "every task that he hadn't finished is lost": 0 < counts.lost == 10 - counts.done,
+        "every task he hadn't finished was lost": 0 < counts.lost == 10 - counts.done,
         "the queue is empty": (lab.depth("tasks")[0], 0),
     }
     lesson.claims(lab, claims)
@@ -46,8 +46,8 @@ def ask_ui_question(lab: Lab, queue: str, auto_ack_tags: Callable[[], list[str]]
         at="queues",
         queue=queue,
         answer=auto_ack_tags,
-        why="Now look at Unacked, near the top of the page. It counts only the other worker's 50 tasks, because"
-        " RabbitMQ has already deleted the rest.",
+        why="Now look at Unacked, near the top of the page. That number includes only the other worker's 50 tasks,"
+        " because RabbitMQ has already deleted the rest.",
         hint="Expand Consumers, and find the row with ○ under Ack required.",
     )
 
@@ -71,13 +71,13 @@ def reveal_deploy(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> N
     """Show the outcome for “Does a deployment lose messages too?”"""
     prediction.reveal(
         lesson_02.lost_tasks(run),
-        "Unless a program handles SIGTERM, it exits immediately, and the tasks in its memory go with it."
-        " Nothing crashed, yet this worker loses its backlog on every deployment and every Ctrl-C.",
+        "Unless a program handles SIGTERM, it exits immediately, and the tasks in its memory are lost. Nothing"
+        " crashed, yet this worker loses its backlog on every deployment and every Ctrl-C.",
     )
     claims: Claims = {
         "Ben exited when he was asked to": (ben.state, "ended"),
         "all ten tasks had been delivered to him": (len(run.ledger.delivered_to("Ben")), 10),
-        "every task that he hadn't finished is lost": 0 < run.counts.lost == 10 - run.counts.done,
+        "every task he hadn't finished was lost": 0 < run.counts.lost == 10 - run.counts.done,
         "the queue is empty": (lab.depth("tasks")[0], 0),
     }
     lesson.claims(lab, claims)
@@ -91,10 +91,10 @@ def reveal_error(lab: Lab, prediction: Prediction, still_open: dict[str, bool], 
         lab.wait(lab.ledger.closures, "the lab to record RabbitMQ's reason")
     prediction.reveal(
         outcome,
-        "RabbitMQ had already deleted the message, so it didn't recognize the delivery tag and closed the"
-        " channel with error 406. basic_ack itself doesn't raise an exception, because RabbitMQ never replies"
-        " to an acknowledgement. The worker just stops receiving messages, and the reason appears only in pika's"
-        " log, which logging.basicConfig() turns on.",
+        "RabbitMQ had already deleted the message, so it didn't recognize the delivery tag and closed the channel"
+        " with error 406. The basic_ack call itself doesn't raise an exception, because RabbitMQ never replies to"
+        " an acknowledgement. The worker just stops receiving messages, and the reason appears only in pika's"
+        " log. Calling logging.basicConfig() turns that log on.",
     )
     reasons = [
         (closure.code, "unknown delivery tag 1" in closure.reason) for closure in lab.ledger.closures()
@@ -114,16 +114,16 @@ def reveal_two(lab: Lab, prediction: Prediction, run: Run, queue: str) -> None:
     delivered_to_ben = len(run.ledger.delivered_to("Ben"))
     prediction.reveal(
         len(lost),
-        f"RabbitMQ had delivered {delivered_to_ben} tasks to Ben, and he had finished 2 of them. Ada was idle"
-        " by the end and could have processed the rest, but RabbitMQ no longer had them to give to her.",
+        f"RabbitMQ had delivered {delivered_to_ben} tasks to Ben, and he had finished 2 of them. Ada was idle by"
+        " the end and could have processed the rest, but RabbitMQ had already deleted those messages.",
     )
     claims: Claims = {
         "Ben finished two tasks": (len(run.ledger.finished_by("Ben")), 2),
-        "every task that Ada didn't get and Ben didn't finish is lost": (
+        "every task was lost except Ada's and the ones Ben finished": (
             len(lost),
             20 - len(run.ledger.delivered_to("Ada")) - 2,
         ),
-        "none of Ada's tasks are lost": not set(lost) & set(run.ledger.delivered_to("Ada")),
+        "none of Ada's tasks were lost": not set(lost) & set(run.ledger.delivered_to("Ada")),
         "the queue is empty": (lab.depth(queue)[0], 0),
     }
     lesson.claims(lab, claims)
@@ -136,12 +136,12 @@ def reveal_reads(lab: Lab, prediction: Prediction, ada: Worker, count: int, queu
     ready = lab.depth(queue)[0]
     prediction.reveal(
         str(ready or "none"),
-        "They are all in the memory of Ada's process. Ten times as many would use 1 GB, and a large enough"
-        " backlog would exhaust the worker's memory. Every client that keeps reading while it works behaves this"
-        " way, including pika.Connection, aio-pika, and the Java and Go clients. pika's older BlockingConnection"
-        " doesn't read while it works, so it receives only what fits in the network buffers.\nThe usual"
-        " protection is a prefetch limit (lesson 05). But prefetch counts unacknowledged messages, and with"
-        " auto_ack=True there aren't any, so it has no effect.",
+        "All the tasks are in the memory of Ada's process. Ten times as many tasks would use 1 GB, and a large"
+        " enough backlog would exhaust the worker's memory. This happens with any client that keeps reading from"
+        " the network while a task is running, including pika.Connection, aio-pika, and the Java and Go clients."
+        " pika's older BlockingConnection doesn't read during a task, so it receives only what fits in the"
+        " network buffers.\nThe usual protection is a prefetch limit (lesson 05). But prefetch counts"
+        " unacknowledged messages, and with auto_ack=True there aren't any, so the limit has no effect.",
     )
     claims: Claims = {
         "Ada holds all 100 MB in memory": ada.buffered >= 499,

@@ -19,16 +19,17 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:
     redelivered = lesson_03.redelivered(run)
     prediction.reveal(
         len(redelivered),
-        "Nothing was lost. When Ben's process died, its connection closed, and RabbitMQ requeued every message that he"
-        " hadn't acknowledged: the task he was working on, and the ones he hadn't started. Ada processed them after"
-        " her own. So “redelivered” means that a message has been delivered before, not that anyone has worked on it.",
+        "Nothing was lost. When Ben's process died, his connection closed, and RabbitMQ requeued every message he"
+        " hadn't acknowledged: the task he was working on and the ones he hadn't started. Ada processed them"
+        " after finishing her own tasks. So “redelivered” means that a message has been delivered before, not"
+        " necessarily that anyone has worked on it.",
     )
     delivered_to_ben = run.ledger.delivered_to("Ben")
     unacknowledged = set(delivered_to_ben) - set(run.ledger.acknowledged_by("Ben"))
     claims: Claims = {
         "five tasks had been delivered to Ben": (len(delivered_to_ben), 5),
         "he was killed before he had acknowledged them all": bool(unacknowledged),
-        "exactly his unacknowledged tasks were redelivered": (set(redelivered), unacknowledged),
+        "his unacknowledged tasks were redelivered, and no others": (set(redelivered), unacknowledged),
         "Ada processed them": unacknowledged <= set(run.ledger.acknowledged_by("Ada")),
         "all ten tasks were acknowledged": (run.counts.done, 10),
     }
@@ -40,9 +41,10 @@ def reveal_gap(lab: Lab, prediction: Prediction, run: Run, workers: list[Program
     sent = lesson_03.emails_sent(run, workers)
     prediction.reveal(
         lesson_03.describe_emails(sent),
-        "Ben sent email 2, but RabbitMQ never found out. To RabbitMQ, a worker that dies just after the work"
-        " looks exactly like one that dies just before it. So it redelivered the message, and Ada sent email"
-        " 2 again. Task 4 was redelivered too, but Ben hadn't finished it, so that email went out only once.",
+        "Ben sent email 2, but RabbitMQ never found out. To RabbitMQ, a worker that dies just after doing the"
+        " work looks exactly like one that dies just before doing it. So RabbitMQ redelivered the message, and"
+        " Ada sent email 2 again. Task 4 was redelivered too, but Ben hadn't finished it, so that email went out"
+        " only once.",
     )
     claims: Claims = {
         "RabbitMQ received no acknowledgement from Ben": (run.ledger.acknowledged_by("Ben"), []),
@@ -61,7 +63,8 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="forgotten",
         answer=lambda: lab.management.queue("forgotten").unacknowledged,
-        why="They are all still Unacked. If that number only ever grows, a worker is forgetting to acknowledge.",
+        why="All of Ben's messages are still Unacked. If that number keeps growing and never drops,"
+        " a worker is forgetting to acknowledge.",
         hint="Which number counts the messages that have been delivered but not acknowledged?",
     )
 
@@ -78,13 +81,14 @@ def reveal_early(lab: Lab, prediction: Prediction, run: Run) -> None:
         outcome = plural(len(lost), "task")
     prediction.reveal(
         outcome,
-        "Ben had already acknowledged that task, so RabbitMQ had deleted it. The tasks he hadn't started were"
-        " requeued as usual. RabbitMQ takes an acknowledgement at face value, so send it only once the result"
-        " exists: the email has gone out, the file has been written, or the transaction has been committed.",
+        "Ben had already acknowledged the interrupted task, so RabbitMQ had deleted it. The tasks he hadn't"
+        " started were requeued as usual. RabbitMQ takes an acknowledgement at face value, so don't send one"
+        " until the work is really done: the email has gone out, the file has been written, or the transaction"
+        " has been committed.",
     )
     claims: Claims = {
         "one task was interrupted": (len(interrupted), 1),
-        "that task is lost, and no other": (lost, interrupted),
+        "only that task was lost": (lost, interrupted),
         "the queue is empty": (lab.depth("tasks")[0], 0),
     }
     lesson.claims(lab, claims)
@@ -97,13 +101,13 @@ def reveal_twice(
     totals = f"list {sum(as_list)}, dictionary {sum(as_dict.values())}"
     prediction.reveal(
         totals,
-        "RabbitMQ never received the ack for payment 1, so it redelivered that payment, and book() ran twice"
-        " for it. The second run added another entry to the list, but in the dictionary it only replaced a"
-        " value with the same value. To make work idempotent, store each result under a key that identifies"
-        " the task, instead of appending or adding.",
+        "RabbitMQ never received the ack for payment 1, so it redelivered that payment, and book() ran twice for"
+        " it. The second call added a duplicate entry to the list, but in the dictionary it just overwrote the"
+        " existing entry with the same value. To make work idempotent, store each result under a key that"
+        " identifies the task, instead of appending to a list or adding to a total.",
     )
     claims: Claims = {
-        "six payments took seven deliveries": (len(run.ledger.deliveries()), 7),
+        "there were seven deliveries for six payments": (len(run.ledger.deliveries()), 7),
         "one of them was marked as redelivered": (len(lesson_03.redelivered(run)), 1),
         "the list has seven entries": (len(as_list), 7),
         "the dictionary has six entries": (len(as_dict), 6),
@@ -115,7 +119,7 @@ def reveal_twice(
 def check_ids(lab: Lab, properties: pika.BasicProperties) -> None:
     """Check the results for “Detect duplicates with a message ID”."""
     lesson.claims(
-        lab, {"the ID that the producer set reaches the worker": (properties.message_id, "receipt-4711")}
+        lab, {"the worker receives the ID that the producer set": (properties.message_id, "receipt-4711")}
     )
 
 
@@ -140,9 +144,9 @@ def reveal_beats(lab: Lab, prediction: Prediction, workers: list[Program], run: 
     prediction.reveal(
         ", ".join(f"{name} {how_often.get(times, 'repeatedly')}" for name, times in sent.items()),
         "BlockingConnection can't send heartbeats while work() is running, so RabbitMQ closes the connection"
-        " after about 3 seconds and requeues the message. older.py finishes the task, fails to acknowledge"
-        " it, reconnects, and gets the same task again, forever. pika.Connection, which worker.py uses, sends"
-        " heartbeats from a background thread.",
+        " after about 3 seconds and requeues the message. older.py finishes the task, fails to acknowledge it,"
+        " reconnects, and receives the same task again. This cycle repeats forever. In contrast, worker.py uses"
+        " pika.Connection, which sends heartbeats from a background thread.",
     )
     claims: Claims = {
         "worker.py sent its email once": (sent["worker.py"], 1),
@@ -164,11 +168,11 @@ def reveal_silent(lab: Lab, prediction: Prediction, run: Run, heartbeat: int, si
         outcome = "after the heartbeat timeout" if waited >= heartbeat else f"after {waited:.1f} seconds"
     prediction.reveal(
         outcome,
-        f"It took {waited:.1f} seconds with a timeout of 1 second; with the default of 60, expect two to three"
-        " minutes. Until then, RabbitMQ shows a healthy worker with one unacknowledged message, and the"
-        " worker also believes that it's connected. Finally RabbitMQ logs “missed heartbeats from client”,"
-        " closes the connection, and requeues the message. A shorter timeout detects the failure sooner, but"
-        " values below 5 seconds cause false alarms.",
+        f"With a heartbeat timeout of 1 second, redelivery took {waited:.1f} seconds. With the default of 60"
+        " seconds, expect two to three minutes. During that time, RabbitMQ shows a healthy worker with one"
+        " unacknowledged message, and the worker thinks it's still connected. Eventually, RabbitMQ logs “missed"
+        " heartbeats from client”, closes the connection, and requeues the message. A shorter timeout detects the"
+        " failure sooner, but values below 5 seconds cause false alarms.",
     )
     claims: Claims = {
         "one connection was silenced": (silenced, 1),

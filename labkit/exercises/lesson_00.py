@@ -101,7 +101,8 @@ def work(answer: Function) -> str:
     for email in emails:
         expect(
             is_printed(email),
-            f"Your function received {email.decode()!r}, but didn't print it. The email is the last argument.",
+            f"Your function received {email.decode()!r}, but didn't print it. The email is in your function's"
+            " last argument.",
         )
     expect(
         not acknowledged_early,

@@ -31,19 +31,24 @@ def take_orders(answer: Function) -> str:
             list(orders),
             until=lambda: min(len(got(email)), len(got(billing))) >= 12,
         )
-    counts = f"Of the {len(orders)} orders, email got {len(got(email))} and billing got {len(got(billing))}."
+    counts = (
+        f"Of the {len(orders)} orders, 'email' received {len(got(email))}"
+        f" and 'billing' received {len(got(billing))}."
+    )
     expect(
         got(email) or got(billing),
         f"{counts} Is a consumer subscribed, and do the published orders reach a queue?",
     )
     expect(
         not email.queues & billing.queues,
-        f"{counts} Both consume from the same queue, so each message goes to only one of them."
+        f"{counts} Both services consume from the same queue, so each message goes to only one of them."
         " (Publishing everything twice works only until one service starts a second worker.)",
     )
     for name, service in {"email": email, "billing": billing}.items():
-        expect(set(got(service)) == set(orders), f"{counts} Some orders never reach {name}.")
-        expect(len(got(service)) == len(orders), f"{counts} Each service should get each order only once.")
+        expect(set(got(service)) == set(orders), f"{counts} Some orders never reach the {name} service.")
+        expect(
+            len(got(service)) == len(orders), f"{counts} Each service should receive each order only once."
+        )
     return f"{counts} Each service has its own queue and can run as many workers as it needs."
 
 
@@ -65,7 +70,9 @@ def _judge_share(ada: list[bytes], ben: list[bytes], tasks: list[bytes]) -> str:
     expect(len(ada) + len(ben) == len(tasks), f"{counts} Publish each of the {len(tasks)} tasks once.")
     expect(ada and ben, f"{counts} One of them subscribed too late, or not at all.")
     almost = [*ada[:1], *ben[:1]] == tasks[1::-1]
-    expect(not almost, f"{counts} Almost, but ben was served first. Which one subscribed first?")
+    expect(
+        not almost, f"{counts} You're close, but ben received the first task. Which worker subscribed first?"
+    )
     in_turn = (ada, ben) == (tasks[0::2], tasks[1::2])
     expect(in_turn, f"{counts} Each worker should get every other task.")
-    return f"{counts} Both had subscribed before the first task was published."
+    return f"{counts} Both workers had subscribed before the first task was published."

@@ -72,10 +72,10 @@ program = "\n".join(f"{number:>2}  {line}" for number, line in enumerate(PROGRAM
 def _numbers(answer: object, what: str, of: str) -> tuple[int, ...]:
     """Return the answer without duplicates, sorted; raise Wrong unless it is a list of whole numbers."""
     if isinstance(answer, Mapping | str) or not isinstance(answer, Iterable):
-        raise Wrong(f"{what} should be a list of {of} numbers, but it is {answer!r}.")
+        raise Wrong(f"'{what}' should be a list of {of} numbers, but it is {answer!r}.")
     numbers = list(answer)
     if any(not isinstance(number, int) or isinstance(number, bool) for number in numbers):
-        raise Wrong(f"{what} should contain only {of} numbers, but it is {answer!r}.")
+        raise Wrong(f"'{what}' should contain only {of} numbers, but it is {answer!r}.")
     return tuple(sorted(set(numbers)))
 
 
@@ -85,7 +85,8 @@ def risky(answer: Iterable[int]) -> str:
     expect(set(numbers) <= {*range(1, program.count("\n") + 2)}, "The program has no line with that number.")
     expect(
         not {3, 6} & set(numbers),
-        "The worker can crash while it is sending. But which line let RabbitMQ delete the message before that?",
+        "The worker can crash while it's sending a letter or an email. But which line lets RabbitMQ delete the"
+        " message before it's sent?",
     )
     expect(12 not in numbers, "Line 12 subscribes correctly. When are the letters acknowledged?")
     expect(numbers != (2,), "Yes, line 2 loses letters. Which line loses the emails?")
@@ -105,7 +106,7 @@ def gone(answer: Iterable[int]) -> str:
     )
     add_up = "Add up the durations of Ben's tasks, one by one. Which tasks has he finished after 0.9 seconds?"
     said = {
-        (2, 4, 6, 8, 10, 12): "Not all of them: Ben finished some tasks in those 0.9 seconds.",
+        (2, 4, 6, 8, 10, 12): "Not all of those tasks are lost: Ben finished some in those 0.9 seconds.",
         (6,): "That's the task he was working on. What else had RabbitMQ already delivered to him?",
         (8, 10, 12): "Those are the tasks he hadn't started. What about the one he was working on?",
     }
@@ -128,10 +129,14 @@ def peek(answer: Function) -> str:
         kept = ready()
         trial.end_program()
         left, order = ready(), trial.fetch(queue)
-    expect(seen is not None, "peek(…) returned nothing. Did you forget return, or print the body instead?")
+    expect(
+        seen is not None,
+        "peek(…) returned nothing. Did you forget the return statement, or print the body instead of returning it?",
+    )
     expect(seen in (b"first", "first"), f"The first message is b'first', but peek(…) returned {seen!r}.")
     expect(
-        left == 3, f"The queue is down to {left} of its 3 messages. The one you peeked at is gone for good."
+        left == 3,
+        f"The queue is down to {left} of its 3 messages. The message you peeked at is gone for good.",
     )
     expect(
         kept == 3,

@@ -79,8 +79,8 @@ def settle(answer: Function) -> str:
     missing = report.never(except_for=ping)
     expect(
         not missing,
-        f"Your worker crashed during its third task, and {missing}. If it acknowledges before the work is done, it"
-        " loses tasks.",
+        f"Your worker crashed during its third task, and {missing}. A worker that acknowledges a message before"
+        " the work is done can lose tasks.",
     )
     expect(not report.attempts_at(ping), "A ping is not a task, so don't call do(…) for it.")
     report.expect_nothing_left()
@@ -105,7 +105,8 @@ def once(answer: Function) -> str:
         problem = f"Your worker crashed {when}, and {listed(twice)} {'was' if len(twice) == 1 else 'were'} sent twice."
         if not sent:
             problem += (
-                " Your function added nothing to the sent set, and its own variables don't survive a crash."
+                " Your function didn't add anything to the set 'sent', and the function's own variables don't"
+                " survive a crash."
             )
         expect(not twice, problem)
         report.expect_nothing_left()

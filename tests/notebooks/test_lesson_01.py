@@ -66,15 +66,18 @@ def to_a_missing_exchange(channel, mail, books, orders):
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [
-        (one_queue_for_both, "email got 6 and billing got 6. Both consume from the same queue"),
+        (
+            one_queue_for_both,
+            "'email' received 6 and 'billing' received 6. Both services consume from the same queue",
+        ),
         (
             everything_twice_into_one_queue,
-            "email got 12 and billing got 12. Both consume from the same queue",
+            "'email' received 12 and 'billing' received 12. Both services consume from the same queue",
         ),
-        (two_queues_and_one_of_them_published_to, "never reach billing"),
-        (bound_to_no_exchange, "email got 0 and billing got 0"),
+        (two_queues_and_one_of_them_published_to, "never reach the billing service"),
+        (bound_to_no_exchange, "'email' received 0 and 'billing' received 0"),
         (twice_to_each, "once"),
-        (half_the_orders_for_each, "never reach email"),
+        (half_the_orders_for_each, "never reach the email service"),
         (to_a_missing_exchange, "NOT_FOUND"),
     ],
 )
@@ -119,7 +122,7 @@ PUBLISH = 'for task in tasks:\n        channel.basic_publish("", queue, task)'
     [
         ([PUBLISH, ADA, BEN], "delivered 12 tasks to ada and 0 to ben. One of them subscribed too late"),
         ([ADA, PUBLISH, BEN], "delivered 12 tasks to ada and 0 to ben. One of them subscribed too late"),
-        ([BEN, ADA, PUBLISH], "ben was served first"),
+        ([BEN, ADA, PUBLISH], "ben received the first task"),
         ([ADA, BEN, PUBLISH, PUBLISH], "once"),
         ([ADA, BEN, PUBLISH, "channel.start_consuming()"], "start_consuming"),
         (['channel.basic_consume("no such queue", ada)'], "NOT_FOUND"),

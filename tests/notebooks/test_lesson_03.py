@@ -73,8 +73,11 @@ IF_TASK = 'if body != b"ping":\n            do(body)'
     ("changes", "said"),
     [
         ({f"\n        {ACK}": f"\n            {ACK}"}, "3 of 7 messages went back"),
-        ({IF_TASK: f"{ACK}\n        {IF_TASK}", f"\n        {ACK}\n\n": "\n\n"}, "it loses tasks"),
-        ({ACK: "", **AUTOMATIC}, "it loses tasks"),
+        (
+            {IF_TASK: f"{ACK}\n        {IF_TASK}", f"\n        {ACK}\n\n": "\n\n"},
+            "before the work is done can lose tasks",
+        ),
+        ({ACK: "", **AUTOMATIC}, "before the work is done can lose tasks"),
         ({f"\n        {ACK}": f"\n            {ACK[:-1]}, multiple=True)"}, "1 of 7 messages went back"),
         (
             {
