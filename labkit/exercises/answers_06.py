@@ -29,7 +29,7 @@ def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
         {
             "only the first two emails were sent": (run.counts.done, 2),
             "email 3 was delivered repeatedly": len(run.ledger.deliveries()) > 4,
-            "the other eight are still in the queue": (lab.depth("tasks")[0], 8),
+            "the other eight emails are still in the queue": (lab.depth("tasks")[0], 8),
         },
     )
 
@@ -42,7 +42,7 @@ def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
         crashes,
         "Ada's process died on the first delivery and on each of the three redeliveries,"
         " and was restarted every time. Then RabbitMQ moved email 3 to the queue 'failed',"
-        " and Ada could finally send email 4. Email 2 went there right away, because Ada"
+        " and Ada could finally send email 4. Email 2 was dead-lettered right away, because Ada"
         " rejected it with requeue=False.",
     )
     print(describe_dead_letters(reasons, "failed"))
@@ -98,9 +98,8 @@ def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[st
     """Show the outcome for “Retries with exponential backoff”."""
     prediction.reveal(
         tasks_behind_a_retry(run),
-        "Email 3 waits in a delay queue, so it isn't in anyone's way. It makes that trip"
-        " twice, with a longer delay the second time. Click email 3 in the chart to see"
-        " its history.",
+        "Email 3 waits in a delay queue, so it doesn't hold up the other emails. It's delayed twice, and the"
+        " second delay is longer. Click email 3 in the chart to see its history.",
     )
     starts = start_times(run)["3"]
     lesson.claims(
@@ -160,9 +159,9 @@ def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(
         lab,
         {
-            "all ten are in the dead-letter queue": (dead_lettered, 10),
+            "all ten tasks are in the dead-letter queue": (dead_lettered, 10),
             "the table counts them as dead-lettered": (run.counts.dead_lettered, 10),
-            "at most three were ever started": len(start_times(run)) <= 3,
+            "at most three tasks were ever started": len(start_times(run)) <= 3,
         },
     )
 
@@ -172,10 +171,9 @@ def reveal_crash_between(lab: Lab, prediction: Prediction, copies: dict[str, int
     places = {0: "lost", 1: "in one queue", 2: "in both queues"}
     prediction.reveal(
         {(step, "the task is"): places.get(count, f"there {count} times") for step, count in copies.items()},
-        "So publish first: a duplicate is harmless if the task is idempotent (lesson 03)."
-        " Rejecting into a dead-letter exchange is a single step inside RabbitMQ, so a worker"
-        " crash can't split it. The trade-off is that every rejected message goes to the"
-        " same place, and you can't add a header.",
+        "Always publish first, because a duplicate is harmless if the task is idempotent (lesson 03). Rejecting"
+        " into a dead-letter exchange is a single step inside RabbitMQ, so a worker crash can't leave it half"
+        " done. The trade-off is that every rejected message goes to the same place, and you can't add a header.",
     )
     lesson.claims(
         lab,
@@ -192,7 +190,7 @@ def check_replay(lab: Lab, replay: Program, run: Run, retries: Retries) -> None:
         lab,
         {
             "five tasks were replayed": "replayed 5" in replay.output,
-            "all five are done": (run.counts.done, 5),
+            "all five tasks are done": (run.counts.done, 5),
             "nothing is parked anymore": (lab.depth(retries.parked)[0], 0),
         },
     )

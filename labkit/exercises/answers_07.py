@@ -22,13 +22,16 @@ def reveal_typo(lab: Lab, prediction: Prediction, replies: dict[bool, list[str]]
         lesson_07.describe_answers(replies[False]),
         "The order was confirmed, and yet it's lost. A confirm only says that RabbitMQ has finished handling"
         " the message, and a message that matches no queue is simply discarded. With mandatory=True, RabbitMQ"
-        " returns the message before confirming it. So use both.",
+        " returns the message before confirming it. That's why you need both confirms and the mandatory flag.",
     )
     lesson.claims(
         lab,
         {
             "a message that matches no queue is confirmed": (replies[False], ["Basic.Ack"]),
-            "with mandatory, it's returned first": (replies.get(True), ["Basic.Return", "Basic.Ack"]),
+            "with mandatory, the message is returned first": (
+                replies.get(True),
+                ["Basic.Return", "Basic.Ack"],
+            ),
             "the queue is empty": (lab.depth("orders")[0], 0),
         },
     )
@@ -63,8 +66,8 @@ def ask_ui_question(lab: Lab, loser: str) -> None:
         "Which channel is losing messages? Check the “unroutable (drop)” column, and enter the channel's name.",
         at="channels",
         answer=lambda: lesson_07.channel_of(lab, loser),
-        why=f"That channel belongs to {loser}. RabbitMQ confirms its messages and then discards them, so this"
-        " number is worth an alert.",
+        why=f"That channel belongs to {loser}. RabbitMQ confirms its messages and then discards them, so it's worth"
+        " setting an alert on this metric.",
     )
 
 
@@ -149,7 +152,7 @@ def reveal_frames(
         " every message in the window is in doubt, so hold on to each one until it's confirmed.\n"
         "\n"
         "**Transactions** (`tx_select`, `tx_commit`) give you the same guarantee for a single queue. If you"
-        " commit after every message, though, they're no faster than waiting for each confirm."
+        " commit after every message, though, transactions are no faster than waiting for each confirm."
     )
 
 
@@ -183,8 +186,8 @@ def reveal_crash(lab: Lab, prediction: Prediction, message_ids: list[str], stock
     """Show the outcome for “When the outbox relay crashes”."""
     prediction.reveal(
         str(len(message_ids)),
-        "Order 4 is in the queue twice, with the same ID. Marking it as sent before publishing would avoid the"
-        " duplicate, but then a crash could lose the order.",
+        "Order 4 is in the queue twice, with the same ID. Marking the order as sent before publishing it would"
+        " avoid the duplicate, but then a crash could lose the order.",
     )
     claims: Claims = {
         "the queue held eleven messages": (len(message_ids), 11),

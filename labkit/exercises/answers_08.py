@@ -47,8 +47,8 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
     prediction.reveal(
         latest.failure.name,
         "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
-        " acknowledged, a rule has to outlast the longest task. To be sure that a backlog keeps growing, it"
-        " has to outlast a burst.",
+        " acknowledged, a rule has to wait longer than the longest task takes. To be sure that a backlog keeps"
+        " growing, a rule has to wait longer than a burst of traffic lasts.",
     )
     claims: Claims = {
         **{
@@ -91,7 +91,7 @@ def check_table(lab: Lab, seen: list[Watched]) -> None:
             by_alert["NothingAcknowledged"].after.unacknowledged,
             5,
         ),
-        "killing a worker leaves one consumer fewer": (
+        "killing a worker leaves one less consumer": (
             (killed.before.consumers, killed.after.consumers),
             (2, 1),
         ),
@@ -121,8 +121,8 @@ def ask_ui_question(lab: Lab) -> None:
         "Which queue is redelivering the same task over and over: emails, parcels or reports?",
         at="queues",
         answer=lambda: parcels,
-        why="Its deliver / get rate is high, but its ack rate is 0. The queue emails has 5 unacked messages, and"
-        " reports has 5 ready messages.",
+        why="Its deliver / get rate is high, but its ack rate is 0. The queue 'emails' has 5 unacked messages, and"
+        " the queue 'reports' has 5 ready messages.",
     )
 
 
@@ -148,8 +148,8 @@ def reveal_late(
     law = {queue: counts[queue] / rate[queue] for queue in counts}
     prediction.reveal(
         outcome,
-        f"A new email would wait {counts['emails']} / {rate['emails']:.0f} = {law['emails']:.1f} s, and a new report"
-        f" {counts['reports']} / {rate['reports']:.1f} = {law['reports']:.1f} s.",
+        f"A new email would wait {counts['emails']} / {rate['emails']:.0f} = {law['emails']:.1f} s, and a new"
+        f" report would wait {counts['reports']} / {rate['reports']:.1f} = {law['reports']:.1f} s.",
     )
     claims: Claims = {
         "every task was processed": (run.counts.done, 38),

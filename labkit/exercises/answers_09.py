@@ -32,7 +32,7 @@ def reveal_kill(
     prediction.reveal(
         outcome,
         f"Nothing was confirmed for {failover.gap:.1f} s, until node {new_leader} took over from {old_leader} as"
-        " leader. A confirm means that a majority of the replicas, here two of three, have the message. So at"
+        " leader. A confirm means that a majority of the replicas (two out of three here) have the message. So at"
         " least one surviving node has every confirmed order, and the survivors elect a new leader. This is the best"
         " case, because kill -9 closes the node's connections immediately. If a machine freezes or loses power,"
         " the other nodes need five to ten seconds to notice.",

@@ -39,7 +39,7 @@ class Incident(Exercise):
             "Diagnose an incident",
             self._judge,
             hints=[
-                "Open the queue list in the management UI. Is Ready growing, is Unacked growing, or neither?",
+                "Open the queue list in the management UI. Which count is growing: Ready, Unacked, or neither?",
                 "If Ready is growing, check whether there are any consumers. If Unacked is growing, check whether"
                 " anything is being acknowledged.",
                 "If neither is growing, check the Redelivered rate and the queue 'failed', and run"

@@ -63,13 +63,14 @@ def declare(answer: Function) -> str:
         failed = trial.unique_name("failed")
         trial.call(trial.channel(), queue, failed)
         declared = {event.queue: event.settings for event in trial.wire.all(amqp_events.QueueDeclared)}
-        expect(queue in declared, "Declare the main queue, using the name in the parameter queue.")
+        expect(queue in declared, "Declare the main queue, using the name in the parameter 'queue'.")
         trial.publish(queue, [b"invoice 1"])
         deliveries = _reject_until_gone(trial.channel(), queue)
         _expect_dead_lettering(declared[queue].arguments, failed)
         expect(
             failed in declared,
-            "The invoice was lost, because the dead-letter queue doesn't exist. Declare failed as well.",
+            "The invoice was lost, because the dead-letter queue doesn't exist. Declare that queue too, using the"
+            " name in the parameter 'failed'.",
         )
         expect(
             deliveries < MAX_DELIVERIES,
@@ -135,7 +136,7 @@ def settle(answer: Function) -> str:
     tries = report.attempts_at(poison)
     expect(not missing, f"{missing}.")
     expect(
-        tries == 1, f"Your worker tried email 2 {tries} times. It has no recipient, so retrying can't help."
+        tries == 1, f"Your worker tried email 2 {tries} times. It has no recipient, so retrying won't help."
     )
     report.expect_nothing_left()
     expect(
@@ -145,11 +146,11 @@ def settle(answer: Function) -> str:
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(
         parked == "email 2",
-        f"The queue 'parked' contains {parked}. It should contain only email 2, once.",
+        f"The queue 'parked' contains {parked}. It should contain just one copy of email 2.",
     )
     expect(
         _published_before_answer(report.last_wire, poison),
-        "You acknowledge first and then publish, so a crash in between would lose the email.",
+        "Your worker acknowledges the email before publishing the copy, so a crash in between would lose the email.",
     )
     expect_confirmed_copies(answer, ["parked"], error)
     return (
@@ -182,11 +183,11 @@ def give_up(answer: Function) -> str:
     emails = [b"email 1", hopeless, flaky]
     report = try_worker(worker, emails, crash_at="work", errors=errors, queues=["wait", "parked"])
     tries = report.attempts_at(hopeless)
-    gone = f"Email 2 always fails. After {plural(tries, 'attempt')} it's gone, but it isn't in 'parked'."
+    gone = f"Email 2 always fails. It vanished after {plural(tries, 'attempt')} and isn't in 'parked'."
     expect(hopeless in report.parked or report.left, gone)
     expect(
         not report.never(except_for=hopeless),
-        "Email 1 succeeds on its first attempt and email 3 on its third, but one of them was never sent.",
+        "Email 1 should succeed on its first attempt and email 3 on its third, but one of them was never sent.",
     )
     expect(
         tries == 3,
@@ -196,7 +197,8 @@ def give_up(answer: Function) -> str:
     report.expect_nothing_left()
     parked = ", ".join(body.decode(errors="replace") for body in report.parked)
     expect(
-        parked == "email 2", f"The queue 'parked' contains {parked}. It should contain only email 2, once."
+        parked == "email 2",
+        f"The queue 'parked' contains {parked}. It should contain just one copy of email 2.",
     )
     expect_confirmed_copies(worker, ["wait", "parked"], error)
     return "Email 3 was sent on its third attempt, and email 2 was parked after three failures."
@@ -229,12 +231,17 @@ def read(answer: Mapping[str, object]) -> str:
     )
     expect(
         answer["attempts"] == 3,
-        "To get the attempts, count the lines where a worker starts the task. A delivery alone doesn't count.",
+        "To find the number of attempts, count the lines where a worker starts the task. A delivery alone doesn't"
+        " count.",
     )
     expect(
         isinstance(wait, int | float) and 0.9 <= wait <= 1.6,
-        "For the longest wait, look in the + column for the longest time from a delay queue to the next delivery.",
+        "For the longest wait, use the + column to find the longest gap between a move to a delay queue and the"
+        " next delivery.",
     )
     expect(now in ("parked", "dead-lettered"), "Where is the task now? Look at the last line.")
-    expect(kind in ("temporary", "passing"), "A task with a permanent error isn't retried. Was this one?")
-    return "The error outlasted all three attempts, even though the delay doubled, so the worker parked the task."
+    expect(
+        kind in ("temporary", "passing"),
+        "A task with a permanent error isn't retried. Was this task retried?",
+    )
+    return "Even though the delay doubled, all three attempts failed, so the worker parked the task."

@@ -114,7 +114,8 @@ def deliver(answer: Function) -> str:
     possible = _names(gone - typo - {*for_full[1:]})
     expect(
         not possible,
-        f"RabbitMQ had room for {possible}, which never arrived. Does your function keep going after the first error?",
+        f"Your function didn't get {possible} into a queue, even though there was room. Does your function keep"
+        " going after the first error?",
     )
     missed = gone - {*left}
     why = f"The queue only had room for {for_full[0].decode()}. How does RabbitMQ tell you that a queue is full?"
@@ -167,7 +168,7 @@ def next_step(answer: Mapping[str, object]) -> str:
         found = str(answer[event]).strip().lower()
         expect(found in {*"abcd"}, f"For {event!r}, choose a letter from a to d, not {answer[event]!r}.")
         expect(found == letter, f"For {event!r}, {found} isn't the right step. {why}")
-    return "Only a confirm without a return means that the order is safe. In every other case, hold on to it."
+    return "Only a confirm without a return means that the order is safe. In every other case, hold on to the order."
 
 
 # How many were published; the frames that arrived before the connection was lost (what, tag, multiple); a hint.
@@ -201,14 +202,17 @@ def settle(answer: Function) -> str:
             doubt, refused = (set(each) for each in found)
         except (TypeError, ValueError):
             raise Wrong(
-                f"Return two sets, in_doubt and refused. Your function returned {brief(found)}."
+                f"Return two sets: in_doubt and refused. Your function returned {brief(found)}."
             ) from None
         expect(
             (doubt, refused) == _expected_sets(count, frames),
             f"settle({count}, {frames}) reported {_in_order(doubt)} as in doubt and {_in_order(refused)} as refused,"
             f" which isn't correct. {hint}.",
         )
-    return "Republish the messages that are in doubt, with the same IDs. What to do with the refused ones is up to you."
+    return (
+        "Republish the messages that are in doubt, with the same IDs. It's up to you what to do with the"
+        " refused messages."
+    )
 
 
 def _in_order(tags: Iterable[object]) -> list[object]:
@@ -243,9 +247,7 @@ def alarmed(lab: Lab, publish: Callable[[], object], queue: str) -> tuple[str, i
 def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
     """Show a button that does the same and shows the result. Nothing happens unless it is clicked."""
     if can_alarm(lab.broker):
-        text = (
-            "The lab raises the alarm with rabbitmqctl while the shop publishes, and clears it seconds later."
-        )
+        text = "The lab raises the alarm with rabbitmqctl while the shop publishes, and clears it a few seconds later."
     else:
         text = "The lab doesn't own this broker, so it won't raise an alarm that would block every producer."
 

@@ -148,7 +148,7 @@ def may_die(answer: object) -> str:
         )
         expect(
             2 * (left - 1) <= members,
-            f"With {members} nodes, you can afford to lose more, because {left - 1} of {members} is still a majority.",
+            f"With {members} nodes, you can afford more failures, because {left - 1} of {members} is still a majority.",
         )
     return "A fourth replica adds cost but no fault tolerance, which is why queues use an odd number of replicas."
 

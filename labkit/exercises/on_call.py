@@ -130,7 +130,7 @@ CAUSES = {
         right="        channel.basic_reject(method.delivery_tag, requeue=False)\n",
         wrong="",
         shows=lambda incident: incident.lab.ledger.counts().waiting > 10,
-        hint="Each worker is holding one email and sitting idle. What was the last thing it printed?",
+        hint="Each worker is holding one email and sitting idle. What was the last thing each worker printed?",
         why="When an email had no recipient, the worker neither acknowledged nor rejected it. With prefetch_count=1,"
         " RabbitMQ then stopped delivering to that worker (lesson 03). The NothingAcknowledged alert would have"
         " caught this.",
@@ -141,8 +141,8 @@ CAUSES = {
         right="        return\n",
         wrong="",
         shows=lambda incident: all(worker.exit_code is not None for worker in incident.workers),
-        hint="The queue has no consumers. What did the workers print last? How many times did they ack or reject that"
-        " email?",
+        hint="The queue has no consumers. What did the workers print last? How many times did they ack or reject"
+        " the last email?",
         why="After rejecting an email with no recipient, the worker went on to acknowledge it as well. RabbitMQ"
         " responded by closing the channel, and the worker exited (lesson 03b). The NobodyConsumes alert would have"
         " caught this.",
@@ -180,8 +180,8 @@ class OnCallIncident(Exercise):
             "On call",
             self._judge,
             hints=[
-                "Open the queue's page in the management UI. Is Ready growing, is Unacked growing, or neither? How many"
-                " consumers are there?",
+                "Open the queue's page in the management UI. Which count is growing: Ready, Unacked, or neither?"
+                " How many consumers are there?",
                 cause.hint,
                 f"One line of {cause.file} is wrong or missing.",
             ],
@@ -226,7 +226,8 @@ class OnCallIncident(Exercise):
     def _judge(self, folder: Path) -> str:
         for name in PROGRAMS:
             expect(
-                (folder / name).is_file(), f"{folder / name} is missing. Start a new incident to get it back."
+                (folder / name).is_file(),
+                f"{folder / name} is missing. Start a new incident to restore the file.",
             )
         if all(
             (folder / name).read_text("utf-8", "replace") == text

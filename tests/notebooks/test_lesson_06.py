@@ -62,7 +62,7 @@ def on_error(branch, **changes):
         (on_error(REJECT), "the email is gone"),
         (on_error(ACK), "the email is lost"),
         (on_error(PARK), "never been acknowledged"),
-        (on_error(f"{ACK}; {PARK}"), "acknowledge first"),
+        (on_error(f"{ACK}; {PARK}"), "acknowledges the email before publishing"),
         (on_error(f"{PARK}; {PARK}; {ACK}"), "contains email 2, email 2"),
         (on_error(f"{PARK}; {ACK}", **{"            send_email(body)": f"            {PARK}"}), "never done"),
         (on_error(ACK, ValueError="KeyError"), "ValueError"),

@@ -15,7 +15,7 @@ RIGHT = {2: 0, 3: 1, 4: 1, 5: 2}
         ({**RIGHT, 2: 1}, "a majority is more than half"),
         ({**RIGHT, 4: 2}, "a majority is more than half"),
         ({**RIGHT, 3: 2}, "still a majority?"),
-        ({**RIGHT, 5: 1}, "afford to lose more"),
+        ({**RIGHT, 5: 1}, "afford more failures"),
         ({**RIGHT, 5: 6}, "between 0 and 5"),
         ({**RIGHT, 3: "one"}, "3 should be a number"),
         ({3: 1}, "a number for each key: {2: …,"),
