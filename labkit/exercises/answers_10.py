@@ -64,7 +64,7 @@ def reveal_who(
         outcome = "the connection fails"
     prediction.reveal(
         outcome,
-        "The traffic is encrypted, but the attacker holds the key, and forwards everything to RabbitMQ so"
+        "The traffic is encrypted, but the attacker holds the key. They forward everything to RabbitMQ so"
         " that nobody notices. CERTIFICATE_VERIFY_FAILED is there to protect you. Instead of turning the"
         " check off, tell the client which certificate authority to trust.",
     )
@@ -73,9 +73,9 @@ def reveal_who(
     kinds = [type(result).__name__ for result in results.values()]
     claims: Claims = {
         "the client connects to the real server": (results.get("our server"), "connected"),
-        "it refuses the three bad certificates": (kinds[1:4], ["SSLCertVerificationError"] * 3),
+        "the client refuses the three bad certificates": (kinds[1:4], ["SSLCertVerificationError"] * 3),
         "the careless client connects to the attacker": (list(results.values())[-1], "connected"),
-        "the attacker can read its password": "open-sesame" in text,
+        "the attacker can read the careless client's password": "open-sesame" in text,
     }
     lesson.claims(lab, claims)
 
@@ -86,16 +86,16 @@ def reveal_rights(lab: Lab, prediction: Prediction, answers: dict[tuple[str, str
     prediction.reveal(
         outcomes,
         "Read permission on a queue also lets a user purge it. When RabbitMQ refuses an operation, it closes the"
-        " channel with 403 ACCESS_REFUSED and says what it refused. Patterns match anywhere in a name, so write"
-        " ^orders$. The pattern orders on its own would also match bank-reorders.",
+        " channel with 403 ACCESS_REFUSED and says what it refused. A pattern can match anywhere in a name, so"
+        " anchor it, as in ^orders$. Without the anchors, the pattern 'orders' would also match bank-reorders.",
     )
     refused = [answer for answer in answers.values() if isinstance(answer, Closure)]
     claims: Claims = {
-        "web can only publish": (
+        "the user 'web' can only publish": (
             [what for what, name in outcomes if name == "web" and outcomes[what, name] == "allowed"],
             ["publish an order"],
         ),
-        "kitchen can get messages and empty the queue": (
+        "the user 'kitchen' can get messages and empty the queue": (
             [what for what, name in outcomes if name == "kitchen" and outcomes[what, name] == "allowed"],
             ["get an order", "empty the queue"],
         ),
@@ -140,7 +140,7 @@ def reveal_limits(lab: Lab, prediction: Prediction, results: dict[str, object]) 
         "Each virtual host has its own limits, queues, and permissions.",
     )
     claims: Claims = {
-        "the bank is refused with code 530": "(530)" in str(bank_result),
+        "the bank's connection is refused with code 530": "(530)" in str(bank_result),
         "the shop is unaffected": (shop_result, "connected"),
     }
     lesson.claims(lab, claims)
@@ -158,14 +158,14 @@ def reveal_living(
     """Show the outcome for “Revoke a permission”."""
     prediction.reveal(
         "it's published" if attempts["immediately"] == "published" else "it's refused",
-        "RabbitMQ caches the permissions of a busy channel.",
+        "As long as a channel is busy, RabbitMQ uses its cached permissions.",
     )
     claims: Claims = {
         "the next message is still published": (attempts["immediately"], "published"),
-        "a new channel is refused": attempts["on a new channel"].startswith("refused"),
-        "after a pause, the old channel is refused too": attempts.get("after a pause", "").startswith(
-            "refused"
-        ),
+        "a publish on a new channel is refused": attempts["on a new channel"].startswith("refused"),
+        "after a pause, a publish on the old channel is refused too": attempts.get(
+            "after a pause", ""
+        ).startswith("refused"),
         "deleting the user closes its connection": connection.is_closed,
     }
     lesson.claims(lab, claims)

@@ -76,7 +76,7 @@ def reveal_week(lab: Lab, prediction: Prediction, shop: Shop, count: int, run: R
     """Show the outcome for “A bad week in 15 seconds”."""
     prediction.reveal(
         lesson_11.describe_damage(shop.counts, count),
-        "Nothing reported an error, and every order was eventually acknowledged.",
+        "No errors were reported, and every order was eventually acknowledged.",
     )
     everyone = {str(n) for n in range(1, 25)}
     again = {event.task_id for event in run.ledger.events({Kind.REDELIVERED})}
@@ -86,7 +86,7 @@ def reveal_week(lab: Lab, prediction: Prediction, shop: Shop, count: int, run: R
     lesson.claims(
         lab,
         {
-            "the kill, the lost acknowledgement and the restart each hit an order": (
+            "the kill, the lost acknowledgement and the restart each affected an order": (
                 all(lesson_11.orders_struck(run).values())
             ),
             "every order was completed": [set(counts) for counts in shop.counts.values()] == [everyone] * 3,
@@ -142,12 +142,12 @@ def check_safe_week(lab: Lab, run: Run, shop: Shop) -> None:
     lesson.claims(
         lab,
         {
-            "each of the three faults hit an order": all(struck.values()),
+            "each of the three faults affected an order": all(struck.values()),
             "every order has one picture and one sale": counts["picture"] == counts["sale"] == once_each,
             "every order has at least one email": (set(counts["email"]), set(once_each)),
             "the email that Ada sent just before she was killed went out again": struck["kill"]
             <= emailed_again,
-            "the lost acknowledgement caused no second email": not struck["lost ack"] & emailed_again,
+            "the lost acknowledgement didn't cause a second email": not struck["lost ack"] & emailed_again,
         },
     )
 
@@ -178,7 +178,7 @@ def reveal_twice(lab: Lab, prediction: Prediction, shop: Shop) -> None:
     prediction.reveal(
         str(len(shop.emails)),
         "The worker processed all nine messages. For the last three, its database showed that the email had"
-        " already been sent. Two workers that process both copies at the same moment could still each send one.",
+        " already been sent. Two workers that process both copies at the same moment could still each send the email.",
     )
     lesson.claims(lab, {"every order has one picture, one sale and one email": _all_once(shop.counts, 6)})
 

@@ -36,10 +36,10 @@ def reveal_prefetch(lab: Lab, prediction: Prediction, working: Rates, high: int,
     lesson.claims(lab, {"automatic acknowledgement is faster than prefetch 1": quicker})
     return Markdown(
         "There's no gain from prefetching more than a worker can process in one round trip. The"
-        " [documentation](https://www.rabbitmq.com/docs/confirms#channel-qos-prefetch-throughput) suggests 100"
-        " to 300, so see whether your chart agrees. If the worker crashes, all of its prefetched messages are"
-        " redelivered. With automatic acknowledgement, the worker sends nothing back, but a crash loses those"
-        " messages (lesson 02)."
+        " [documentation](https://www.rabbitmq.com/docs/confirms#channel-qos-prefetch-throughput) suggests a"
+        " prefetch of 100 to 300, so see whether your chart agrees. If the worker crashes, all of its prefetched"
+        " messages are redelivered. With automatic acknowledgement, the worker sends nothing back, but if it"
+        " crashes, you lose those messages (lesson 02)."
     )
 
 
@@ -69,7 +69,8 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue=queue,
         answer=lambda: {channel.prefetch for channel in lab.management.channels() if queue in channel.queues},
-        why="That's fine for long tasks, but with tiny ones the worker often has to wait for the network.",
+        why="A prefetch that low is fine for long tasks, but with tiny ones the worker often has to wait for"
+        " the network.",
     )
 
 
@@ -85,13 +86,14 @@ def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]
         outcome = f"{lesson_12.describe_factor(gain, 2, 5)} times as fast"
     prediction.reveal(
         outcome,
-        f"Reusing both was {gain:.1f} times as fast as a new connection per message, and {channel_gain:.1f} times"
-        " as fast as a new channel. Opening a channel takes one round trip, and a connection takes several.",
+        f"Reusing the connection and channel was {gain:.1f} times as fast as opening a connection per message,"
+        f" and {channel_gain:.1f} times as fast as opening a channel per message. Opening a channel takes one"
+        " round trip, and opening a connection takes several.",
     )
     lesson.claims(lab, {"reusing the connection is faster": gain > 1.5})
     return Markdown(
         "So open a [connection](https://www.rabbitmq.com/docs/connections#high-connection-churn) when the"
-        " program starts, and keep it, together with its channel."
+        " program starts, and keep both the connection and its channel open."
     )
 
 
@@ -129,7 +131,7 @@ def reveal_type(prediction: Prediction, types: Rates) -> Markdown:
     return Markdown(
         "A quorum queue waits until its log has been flushed to disk. That's expensive on a slow disk, while"
         " on a fast one you may see no difference. A classic queue also writes to disk, but since RabbitMQ 3.13,"
-        " it confirms without waiting for the flush. So measure on the hardware that you'll actually use."
+        " it confirms messages without waiting for the flush. So measure on the hardware that you'll actually use."
     )
 
 
@@ -167,7 +169,7 @@ def reveal_more(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]
     )
     lesson.claims(lab, {"three workers are faster than one": faster > 1.3})
     return Markdown(
-        "For I/O-bound tasks, adding workers helps more than any setting. For CPU-bound tasks, run one worker"
+        "For I/O-bound tasks, adding workers helps more than tuning any setting. For CPU-bound tasks, run one worker"
         " per core. The settings in this lesson matter when your tasks take a millisecond or less, or when the"
         " network latency to RabbitMQ is high."
     )

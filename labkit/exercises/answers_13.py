@@ -26,7 +26,7 @@ def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Ma
     prediction.reveal(
         outcome,
         f"Orders waited {times:.0f} times as long. Every so often, several orders arrive together. Workers that are"
-        " idle half the time clear that backlog quickly. With only 10% of their time to spare, they're still"
+        " idle half the time clear that backlog quickly. Workers with only 10% of their time to spare are still"
         " working on it when the next orders arrive.",
     )
     lesson.claims(lab, {"orders wait longer when workers are busier": times > 2})
@@ -42,7 +42,7 @@ def reveal_fifth(prediction: Prediction, made: Plan, workers: list[int]) -> Mark
     """Show the outcome for “Add one more worker”."""
     before, after = (made.setting(count, 1).waited_95 for count in workers[:2])
     if after < 0.4 * before:
-        outcome = "a third as long, or less"
+        outcome = "at most a third as long"
     elif after < 0.6 * before:
         outcome = "half as long"
     elif 0.75 * before < after < 0.85 * before:
@@ -68,8 +68,8 @@ def ask_ui_question(lab: Lab) -> None:
         at="queues",
         queue="look",
         answer=lambda: lesson_13.capacity(lab, "look"),
-        why="It's the fraction of the time that the queue could deliver a message immediately. If it's well below"
-        " 100%, more workers would help.",
+        why="Consumer capacity is the fraction of the time that the queue could deliver a message immediately."
+        " If it's well below 100%, more workers would help.",
     )
 
 
@@ -88,6 +88,6 @@ def reveal_bursts(prediction: Prediction, made: Plan, speeds: list[float]) -> No
         outcome = f"{ratio:.1f} times as long"
     prediction.reveal(
         outcome,
-        f"A burst takes {ratio:.1f} times as long. Without a limit, RabbitMQ delivers every fourth picture to the"
-        " slow worker, and the others end up idle while it catches up.",
+        f"A burst takes {ratio:.1f} times as long. Without a prefetch limit, RabbitMQ delivers every fourth"
+        " picture to the slow worker, and the others end up idle while it catches up.",
     )

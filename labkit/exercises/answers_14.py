@@ -22,7 +22,7 @@ def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, 
         lab,
         {
             "the response was 202 Accepted": (response.status_code, 202),
-            "it arrived before work on the report had started": took < 2,
+            "the response arrived before work on the report had started": took < 2,
         },
     )
 
@@ -31,7 +31,7 @@ def reveal_night(lab: Lab, prediction: Prediction, first_click: requests.Respons
     """Show the outcome for “Idle connections and heartbeats”."""
     prediction.reveal(
         lesson_14.describe_response(first_click),
-        "pika.Connection sends heartbeats in the background. The older BlockingConnection sends none while the"
+        "pika.Connection sends heartbeats in the background. The older BlockingConnection doesn't send any while the"
         " program is idle, so the first customer in the morning would get an error.",
     )
     lesson.claims(lab, {"both orders are in the queue": (lab.depth("reports")[0], 2)})
@@ -88,7 +88,7 @@ def reveal_testing(lab: Lab, prediction: Prediction, passed: dict[str, bool]) ->
     )
     return Markdown(
         "Use a mock to check *what* your code publishes, and how often. Only a real broker can show whether the"
-        " message arrives, so start one for your tests and delete their queues afterward, as this lab does."
+        " message arrives, so start a broker for your tests and delete the test queues afterward, as this lab does."
         " With `mandatory=True`, RabbitMQ returns any message that it can't route to a queue."
     )
 

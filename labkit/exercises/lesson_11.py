@@ -118,5 +118,5 @@ def _each_once(shop: Shop, order_id: str, trial: str) -> None:
     problem = f"{trial}. The order now has {listed(missing + more)}."
     message_ids = [email["Message-ID"] for email in shop.emails if email["Message-ID"]]
     if len(message_ids) > len(set(message_ids)):
-        problem += " A Message-ID doesn't prevent a second email: only some mailboxes hide the duplicate."
+        problem += " A Message-ID doesn't prevent a second email, and not all mailboxes hide duplicates."
     expect(not (missing or more), problem)

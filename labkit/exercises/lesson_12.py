@@ -41,19 +41,19 @@ def round_trip(answer: object) -> str:
     )
     expect(prefetch >= 4, f"prefetch: that allows at most {prefetch * 400:,.0f} messages per second.")
     expect(prefetch == 4, "prefetch: that works, but so does a smaller value.")
-    return "Prefetch 1 gives 400 messages per second. Prefetch 4 gives 4 every 2.5 ms, or 1,600 per second."
+    return "Prefetch 1 gives 400 messages per second. Prefetch 4 gives 4 messages every 2.5 ms, or 1,600 per second."
 
 
 # ---------------------------------------------------------------- settings
 
 _RIGHT = {"clicks": "a", "orders": "b", "films": "c"}
 _WHY = {
-    "clicks b": "clicks: this is safe, but it costs you most of the throughput, and you can afford to lose a few.",
+    "clicks b": "clicks: this is safe, but it costs most of the throughput, and you can afford to lose a few clicks.",
     "clicks c": "clicks: this is the slowest option for tiny messages.",
     "orders a": "orders: you'd lose some orders the first time a worker or the broker crashed.",
     "orders c": "orders: this is safe, but with prefetch 1 and tiny tasks, the worker mostly waits for the network.",
     "films a": "films: if a worker crashes, all the films that were delivered to it are lost.",
-    "films b": "films: one worker could hold a hundred of them while the others sit idle.",
+    "films b": "films: one worker could hold a hundred films while the others sit idle.",
 }
 
 

@@ -74,10 +74,13 @@ def staff(answer: object) -> str:
         fewest != 3,
         "fewest: 3 workers would be busy all the time, so the backlog would never shrink.",
     )
-    expect(fewest == 4, "fewest: how many seconds of work arrive per minute? How many can one worker handle?")
+    expect(
+        fewest == 4,
+        "fewest: how many seconds of work arrive per minute? How much of that work can one worker handle?",
+    )
     expect(
         busy in (60, 0.6),
-        "busy: 5 workers have 300 seconds per minute between them. How many are spent working?",
+        "busy: 5 workers have 300 seconds per minute between them. How many of those seconds are spent working?",
     )
     return "30 × 6 s is 180 s of work per minute. That keeps 3 workers fully busy, or 5 workers 60% busy."
 
@@ -90,7 +93,8 @@ def little(answer: object) -> str:
     expect(checks.is_number(answer), f"The answer should be a number of seconds, not {answer!r}.")
     expect(
         answer != 20 * 300,
-        "Don't multiply. If tasks arrive faster and the queue stays the same length, each one waits less.",
+        "Don't multiply. If tasks arrive faster and the queue stays the same length, each task spends less time"
+        " waiting.",
     )
     expect(answer == 15, "How long does it take for 300 new tasks to arrive?")
     return "It takes 15 s for 300 tasks to pass through the queue, so each one waits 15 s on average."

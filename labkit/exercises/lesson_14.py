@@ -104,7 +104,7 @@ def order(answer: Function) -> str:
         raise Wrong(
             "RabbitMQ was down, but the database still says 'waiting'. No worker will ever generate this report."
         )
-    return "Your function saves first, then responds with 202 if RabbitMQ has the task and 503 if it doesn't."
+    return "Your function saves the status first. It returns 202 if RabbitMQ has the task, and 503 otherwise."
 
 
 def _published_first(order: Function) -> bool:

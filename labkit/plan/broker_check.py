@@ -84,7 +84,7 @@ class Checked:
     def __str__(self) -> str:
         slowdown = f"this computer is busy, so the tasks took {self.longer * 100:.0f}% longer than planned"
         if not self.shown:
-            return f"The check is inconclusive: {slowdown}. Try again when it has less to do."
+            return f"The check is inconclusive: {slowdown}. Try again when the load is lower."
         is_part = self.tasks < self.all_tasks
         if is_part:
             replayed = f"the busiest part ({self.tasks:,} of {self.all_tasks:,} tasks)"
@@ -104,7 +104,9 @@ class Checked:
         )
         if self.longer > NOTICEABLY_LONGER:
             planned = f"{duration(self.planned_median)} and {duration(self.planned_95)}"
-            sentences.append(f"Note that {slowdown}. Otherwise, the model would predict {planned}.")
+            sentences.append(
+                f"Note that {slowdown}. Without that slowdown, the model would predict {planned}."
+            )
         if is_part:
             sentences.append(f"Across the whole workload, the 95th percentile is {duration(self.all_95)}.")
         return " ".join(sentences)

@@ -117,7 +117,7 @@ def plan(
     if not workload.seconds.any():
         raise UsageError(
             f"Every task has a duration of 0. {workload.understood}".rstrip(". ") + ".",
-            do="Use a column that measures the work, with enough precision to show short tasks.",
+            do="Use a column with the processing times, and make sure it's precise enough for short tasks.",
         )
     target = Target.parse(wait) if isinstance(wait, str) else wait
     if workers is None and speeds is None and target is None and not workload.arrivals[-1]:

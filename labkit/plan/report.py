@@ -257,7 +257,7 @@ def rows(tried: TriedSettings) -> list[Mapping[str, float | int | str | None]]:
         attributes["total_time"] = "burst_longest"
     caveats = [caveat.what for caveat in tried.workload.caveats]
     if not tried.knows_waits:
-        caveats.insert(0, f"{UNKNOWN_WAITS}. These numbers are only the delay that a setting would add.")
+        caveats.insert(0, f"{UNKNOWN_WAITS}. These numbers show only the delay that each setting would add.")
     warning = {"warning": " ".join(caveats)} if caveats else {}
     return [
         {

@@ -115,7 +115,9 @@ def dots(cost: int, text: str = "task") -> Task:
     checks.whole("cost", cost, 0, MAX_COST)
     if not isinstance(text, str) or "." in text:
         raise checks.refused(
-            "text", text, "Remove the dots, because each one counts as work. Use cost=… to set their number."
+            "text",
+            text,
+            "Remove the dots, because each one counts as work. Set the number of dots with cost=… instead.",
         )
     return Task(fresh_id(), f"{text} {'.' * cost}".strip().encode(), float(cost))
 

@@ -201,7 +201,7 @@ def _add_caveats(
     if len(seconds) > 1 and seconds.min() >= EARLIEST and not (seconds % DAY).any() and not stand_ins:
         what = f"`{name}` has only dates, without the time of day."
         assumption = "each day's tasks arrive at once"
-        in_file = "Include the time when you export it."
+        in_file = "Include the time of day in the export."
         arrivals.caveats.append(
             Caveat(what, in_file, ("arrival=COLUMN",), assumption, is_about_arrivals=True)
         )

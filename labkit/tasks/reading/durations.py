@@ -172,7 +172,7 @@ def _from_column_alone(times: Times, candidates: list[str]) -> Durations:
     if took in columns.guessed:
         if is_wait:
             raise _not_the_work(
-                f"{took!r} is the time from a task's arrival to its start, so it measures the wait."
+                f"{took!r} is the time from a task's arrival to its start, so it measures the waiting time."
             )
         if role_of(took) is Role.LATENCY and times.filled(columns.arrivals) and times.filled(columns.ends):
             raise _not_the_work(
