@@ -39,7 +39,7 @@ def test_the_chart_of_start_times_claims_no_waiting_times():
     chart = charts.plan(plan(tasks.read(BACKLOG)))
     texts = " ".join(text.get_text() for text in chart.findobj(lambda artist: hasattr(artist, "get_text")))
     assert "unknown" in texts and "Delay added" in texts
-    assert "wait no longer" not in texts and not CIRCULAR.search(texts)
+    assert "Wait time" not in texts and not CIRCULAR.search(texts)
 
 
 def test_start_times_show_how_many_workers_are_too_few():
