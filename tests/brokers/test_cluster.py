@@ -91,7 +91,9 @@ def test_a_leader_without_a_majority_confirms_nothing(cluster, capsys):
     """Learners run this in lesson 09."""
     with Lab("split", broker=cluster, progress=False, on_progress=quiet) as lab:
         lesson_09.partition(lab, lab.queue("split", type="quorum"))
-    at_once, later = re.findall(r"alone: (\d+); through .: (\d+)", capsys.readouterr().out)
+    at_once, later = re.findall(
+        r"had confirmed (\d+) messages, and node . had confirmed (\d+)", capsys.readouterr().out
+    )
     # One message was on its way: if another node had stored it before the cut, it may be confirmed late.
     assert int(later[0]) <= int(at_once[0]) + 1
     assert int(later[1]) > int(at_once[1]) + 1

@@ -213,8 +213,9 @@ def test_a_laptop_joins_with_fingerprint_and_code(school, tmp_path):
     assert join_class.fingerprint(school.address) == school.fingerprint
     with pytest.raises(AccessRefusedError, match="isn't valid for this class"):
         join_class.join(school.address, "nobodyss", school.fingerprint, tmp_path)
+    wrong_fingerprint = ("11" if school.fingerprint.startswith("00") else "00") + school.fingerprint[2:]
     with pytest.raises(SetupError):
-        join_class.join(school.address, school.codes["learner-01"], "00" + school.fingerprint[2:], tmp_path)
+        join_class.join(school.address, school.codes["learner-01"], wrong_fingerprint, tmp_path)
     found = join_class.join(school.address, school.codes["learner-01"], school.fingerprint, tmp_path)
     with Program(sys.executable, "-c", JOINED, **found) as lab:
         lab.wait_for(r"6 done at 127.0.0.1:\d+")

@@ -25,9 +25,10 @@ CLUSTER = "09"  # runs at night: three nodes are expensive, and tests/brokers/te
 INTERRUPTED = "02"  # the lesson that is also interrupted and run again
 WITHOUT_TASKS = ("10", "14")  # the lessons that have no experiment of the lab to interrupt
 MEASURES = "12"  # the lesson that measures in several rounds, of which one is enough here
-ONE_ROUND = """from labkit.bench import costs
+ONE_ROUND = """import inspect
+from labkit.bench import costs
 for measure in (costs.publishing, costs.working, costs.computing):
-    measure.__kwdefaults__["rounds"] = 1"""
+    inspect.unwrap(measure).__kwdefaults__["rounds"] = 1"""
 RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
 LONG = re.compile(r"judge\(|bad_week\(|lab\.(restart|kill)_")
 MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
