@@ -62,7 +62,7 @@ def restart_whenever_it_ends(lab: Lab, worker: Program, until: Callable[[], bool
 
 def _survives(lab: Lab, worker: Program, until: Callable[[], bool]) -> bool:
     """Wait until the worker ends, or this is true; print what it said, and return True if it still runs."""
-    lab.wait(lambda: worker.state != "running" or until(), "the end of this worker, or of all tasks")
+    lab.wait(lambda: worker.state != "running" or until(), "this worker to exit or all tasks to finish")
     # RabbitMQ may know that a worker has ended before the lab does.
     survives = not becomes_true(lambda: worker.state != "running", END_TIMEOUT)
     print(worker.output)

@@ -72,7 +72,7 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     prediction.reveal(
         {(result.name, "the order is"): "broken" if result.out_of_order else "kept" for result in comparison},
         "RabbitMQ delivers in order, but when two workers have updates for the same account, the later"
-        " update can finish first. Order is guaranteed only if one worker handles the account. With a"
+        " update can finish first. Order is guaranteed only if a single worker handles the whole account. With a"
         " single active consumer, the same worker handles every account, so you're limited to the speed"
         " of one worker. Hashing assigns each account to a worker, so several workers can run in"
         " parallel. A hash ignores the load, though, so some workers get more tasks than others.",

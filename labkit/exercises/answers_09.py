@@ -62,8 +62,9 @@ def reveal_alone(
         outcome,
         "The producer gets neither a confirm nor an error. The surviving node can't tell whether the other two are"
         " down or just unreachable. If they're still running, they will have elected their own leader, and two"
-        " leaders could make conflicting promises. That's why only a majority can confirm a message. A producer"
-        " shouldn't wait forever, though. After a few seconds, it should reconnect and publish again.",
+        " leaders could make conflicting promises. That's why a message is confirmed only once a majority of the"
+        " nodes have stored it. A producer shouldn't wait forever, though. After a few seconds, it should reconnect"
+        " and publish again.",
     )
     claims: Claims = {
         "a lone node doesn't confirm anything": (later, confirmed),

@@ -167,7 +167,7 @@ def next_step(answer: Mapping[str, object]) -> str:
     for event, (letter, why) in steps.items():
         found = str(answer[event]).strip().lower()
         expect(found in {*"abcd"}, f"For {event!r}, choose a letter from a to d, not {answer[event]!r}.")
-        expect(found == letter, f"For {event!r}, {found} isn't the right step. {why}")
+        expect(found == letter, f"Option {found} isn't the right way to handle {event!r}. {why}")
     return "Only a confirm without a return means that the order is safe. In every other case, hold on to the order."
 
 

@@ -52,8 +52,8 @@ _WHY = {
     "clicks c": "clicks: this is the slowest option for tiny messages.",
     "orders a": "orders: you'd lose some orders the first time a worker or the broker crashed.",
     "orders c": "orders: this is safe, but with prefetch 1 and tiny tasks, the worker mostly waits for the network.",
-    "films a": "films: if a worker crashes, all the films that were delivered to it are lost.",
-    "films b": "films: one worker could hold a hundred films while the others sit idle.",
+    "films a": "films: if a worker crashes, all the videos that were delivered to it are lost.",
+    "films b": "films: one worker could hold a hundred videos while the others sit idle.",
 }
 
 

@@ -117,7 +117,7 @@ def dots(cost: int, text: str = "task") -> Task:
         raise checks.refused(
             "text",
             text,
-            "Remove the dots, because each one counts as work. Set the number of dots with cost=… instead.",
+            "Remove the dots, because each dot adds simulated work time. Set the number of dots with cost=… instead.",
         )
     return Task(fresh_id(), f"{text} {'.' * cost}".strip().encode(), float(cost))
 

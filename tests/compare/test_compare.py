@@ -157,7 +157,7 @@ def test_each_strategy_can_have_its_own_workers(lab):
     burst = 3 * 2 * SECONDS_PER_DOT  # the work in one
     assert min(one.bursts) >= 0.99 * burst and min(quick.bursts) >= 0.99 * burst / 4
     table = str(Comparison((one, three, quick)))
-    assert "\nworkers " in table and "\ntime per burst " in table
+    assert "\nWorkers " in table and "\nTime per burst " in table
 
 
 def test_tasks_without_an_acknowledgement_are_not_counted_as_done(lab):

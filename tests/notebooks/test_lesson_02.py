@@ -63,8 +63,8 @@ def test_lost_tasks_are_only_described_as_a_range_if_they_are_one(lost, said):
     [
         ([2], "Which line loses the emails?"),
         ([13], "Which line loses the letters?"),
-        ([3], "before that"),
-        ([2, 6], "before that"),
+        ([3], "before it's sent"),
+        ([2, 6], "before it's sent"),
         ([12, 13], "subscribes correctly"),
         ([2, 10, 13], "too early"),
         ([2, 15], "no line"),
