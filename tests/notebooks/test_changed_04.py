@@ -28,7 +28,7 @@ def test_the_result_describes_the_queues_and_messages_as_they_really_were(learne
     assert YOUR_VERSION in shown
     chart = learner.run("restart-chart")
     assert "After the restart, no message survived" in chart
-    assert "kept 0 of 4 transient messages" in chart
+    assert "0 of 4 transient messages survived" in chart
 
 
 def test_nothing_is_lost_without_a_restart(learner):

@@ -19,7 +19,7 @@ CHANGES = {
     "workers that prefetch the whole flood": (
         "flood",
         ("prefetch=1", "prefetch=100"),
-        "Bakery's typical wait, with a queue each: about as long",
+        "Bakery's typical wait, with a queue per customer: about as long",
     ),
     "one worker keeps the order": ("order", ("workers=4", "workers=1"), "prefetch 1, the order is: kept"),
     "two tasks per consumer": ("several", ("count=1", "count=2"), "What happened: 4"),
