@@ -22,7 +22,7 @@ import time
 
 from labkit import live
 
-duty = on_call.start(lab, "no answer")
+incident = on_call.start(lab, "missing reject")
 with live.watch(lab):
     time.sleep(5)"""
 PROGRAMS_TEXT = """\
@@ -48,7 +48,7 @@ def _replacements(name: str) -> dict[str, list[NotebookNode]]:
     """Return the example's cells, by the id of the notebook's cell that they replace."""
     if name == "on_call":
         return {
-            "call": [new_markdown_cell(ON_CALL_NOTE), new_markdown_cell("## The call")],
+            "call": [new_markdown_cell(ON_CALL_NOTE), new_markdown_cell("## The incident")],
             "start": [_output_only(INCIDENT_CODE)],
             "repair": [new_markdown_cell(PROGRAMS_TEXT)],
             "check": [_output_only(PROGRAMS_CODE)],
