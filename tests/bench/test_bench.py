@@ -57,6 +57,7 @@ def test_the_dispatch_section_measures_every_workload(bench):
     assert all(result.keys() == MEASURE_KEYS and result["value"] > 0 for result in found)
 
 
+@pytest.mark.night
 def test_the_race_section_compares_a_race_with_turns(bench):
     duration, total_time, wait = bench("race")["found"]
     assert duration["value"] > 0 and duration["limit"] == 1.7
@@ -72,6 +73,7 @@ def test_the_live_section_compares_runs_with_and_without_the_view(bench):
     assert frames["value"] > 0
 
 
+@pytest.mark.night
 def test_the_clients_section_measures_installed_clients_and_names_the_others(bench, monkeypatch, capsys):
     monkeypatch.setattr(clients, "CLIENTS", ("pika", "no-such-client"))
     found = bench("clients")["found"]
@@ -80,6 +82,7 @@ def test_the_clients_section_measures_installed_clients_and_names_the_others(ben
     assert "pip install no-such-client" in capsys.readouterr().out
 
 
+@pytest.mark.night
 def test_a_client_that_fails_is_an_error_but_the_others_are_measured(bench, monkeypatch):
     # pytest is installed, but there is no consumer of that name.
     monkeypatch.setattr(clients, "CLIENTS", ("pytest", "pika"))

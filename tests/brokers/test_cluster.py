@@ -101,7 +101,8 @@ def test_a_leader_without_a_majority_confirms_nothing(cluster, capsys):
         assert not any(node["partitions"] for node in api.get("nodes")), "its API would hang for a minute"
 
 
-@pytest.mark.parametrize("kills", [False, pytest.param(True, marks=pytest.mark.night)])
+@pytest.mark.night
+@pytest.mark.parametrize("kills", [False, True])
 def test_the_benchmark_measures_the_cluster(cluster, monkeypatch, kills):
     monkeypatch.setattr(brokers, "find", lambda **_: cluster)
     monkeypatch.setattr(cluster_bench, "PUBLISH_SECONDS", 0.5)

@@ -54,7 +54,16 @@ def with_longer_emails():
     return text
 
 
-@pytest.mark.parametrize("cause", on_call.CAUSES)
+QUICK_CAUSES = ("requeue loop", "wrong queue name")  # one bug in each program; the others run at night
+
+
+@pytest.mark.parametrize(
+    "cause",
+    [
+        pytest.param(cause, marks=() if cause in QUICK_CAUSES else pytest.mark.night)
+        for cause in on_call.CAUSES
+    ],
+)
 def test_an_incident_is_solved_by_fixing_its_bug_and_not_by_hiding_it(call, cause, monkeypatch):
     monkeypatch.setattr(on_call, "ENOUGH", 24)  # emails, among them two that cannot be sent
     if cause == "no prefetch limit":

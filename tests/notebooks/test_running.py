@@ -22,6 +22,7 @@ ALL_TWICE = 1  # the seed with which every cell runs twice
 PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from the management API
 LONGEST = ("04", "01", "06")  # with which a parallel run begins
 CLUSTER = "09"  # runs at night: three nodes are expensive, and tests/brokers/test_cluster.py has them by day
+SLOW = ("08", "11", "13")  # these run at night too, to keep CI within its 20 minutes
 INTERRUPTED = "02"  # the lesson that is also interrupted and run again
 WITHOUT_TASKS = ("10", "14")  # the lessons that have no experiment of the lab to interrupt
 MEASURES = "12"  # the lesson that measures in several rounds, of which one is enough here
@@ -98,6 +99,8 @@ def test_a_notebook_runs_in_a_kernel(path, seed, broker, tmp_path, request):
     whole = night or request.config.getoption("--integration")
     if number_of(path) == CLUSTER and not whole:
         pytest.skip("It needs three nodes, and runs at night.")
+    if number_of(path) in SLOW and not whole:
+        pytest.skip("It is slow, and runs at night.")
     notebook = nbformat.read(path, as_version=4) if whole else core(path)
     cells = notebook.cells
     restarts = [cell for cell in cells if RESTARTS.search(cell.source) and "can_restart" not in cell.source]
