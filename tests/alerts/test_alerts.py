@@ -24,7 +24,7 @@ def later(**changes):
     return replace(WELL, time=5.0, **changes)
 
 
-RESTART = {"BrokerAway": pytest.mark.night}  # by day lesson 08 restarts the broker for it
+RESTART = {"BrokerAway": pytest.mark.night}  # restarting the broker is slow
 
 
 @pytest.mark.parametrize(
