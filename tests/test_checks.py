@@ -10,6 +10,8 @@ from labkit import checks
 from labkit.compare import Strategy
 from labkit.errors import UsageError
 
+pytestmark = pytest.mark.quick
+
 
 class Stubborn:
     def __repr__(self):

@@ -11,6 +11,8 @@ import pytest
 from labkit.errors import LabError, QueueMissingError
 from labkit.lesson.claims import ClaimError
 
+pytestmark = pytest.mark.quick
+
 PARTS = ("clients", "compare", "lab", "ledger", "lesson", "live", "management", "results", "setup", "tap")
 COPIES = {
     "pickle": lambda error: pickle.loads(pickle.dumps(error)),

@@ -8,6 +8,8 @@ from support.terminal import ROOT
 
 import labkit
 
+pytestmark = pytest.mark.quick
+
 
 def without_packages(code):
     """Run the code in a Python that has only the standard library and this checkout."""

@@ -16,6 +16,8 @@ from labkit.commands.help_text import Parser
 from labkit.errors import LabError
 from labkit.typed_commands import as_typed, join_command, lab_command
 
+pytestmark = pytest.mark.quick
+
 ADVICE = "Run `LABKIT_AMQP_PORT=5700 python3 -m labkit broker restart`."
 needs_scripts = pytest.mark.skipif(sys.platform == "win32", reason="shell scripts stand in for the Pythons")
 

@@ -7,6 +7,8 @@ from labkit import charts
 from labkit.alerts import Detection
 from labkit.errors import UsageError
 
+pytestmark = pytest.mark.quick
+
 # Amounts.
 
 

@@ -15,6 +15,8 @@ from labkit.clients.program_windows import posix_status
 from labkit.errors import UsageError
 from labkit.setup.paths import ROOT
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def install(tmp_path, monkeypatch):

@@ -8,6 +8,8 @@ from labkit.clients.messages import ReceivedMessage
 from labkit.clients.republisher import Republisher, Step
 from labkit.ledger import Kind
 
+pytestmark = pytest.mark.quick
+
 ERROR = ValueError("cannot be done")
 
 

@@ -13,6 +13,8 @@ from labkit.clients import event_loop, ticks
 from labkit.clients.event_loop import EventLoop, TimerQueue
 from labkit.tap.proxy_loop import ProxyLoop
 
+pytestmark = pytest.mark.quick
+
 
 def run_until_stopped(loop, run):
     thread = threading.Thread(target=run, daemon=True)

@@ -14,6 +14,8 @@ from support.terminal import ROOT, variables
 
 from labkit.setup import streams
 
+pytestmark = pytest.mark.quick
+
 LINE = "Starting… Zoë → 3 × 1 ✔ 日本"
 
 

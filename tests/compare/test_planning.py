@@ -11,6 +11,8 @@ from labkit.compare import SCENARIOS, STRATEGIES, Fault, Strategy, plan_comparis
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 
+pytestmark = pytest.mark.quick
+
 OLD = BrokerFeatures((3, 10, 8), has_hash_exchange=False)
 NEW = BrokerFeatures((4, 2, 5), has_hash_exchange=True)
 ALIKE = tasks.equal(4)

@@ -5,6 +5,8 @@ import pytest
 from labkit import tasks
 from labkit.ledger import Kind
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.parametrize("ack", ["manual", "automatic"])
 def test_round_robin_gives_each_worker_every_third_task_and_the_broker_counts_the_same(lab, ack):

@@ -15,6 +15,8 @@ from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.tap import Tap
 
+pytestmark = pytest.mark.quick
+
 SOLUTIONS = {"keep": lesson_04.keep, "serve": lesson_04.serve}
 KINDS = ("transient", "persistent")  # of messages: delivery modes 1 and 2
 RESTART_TIMEOUT = 120  # seconds that one check waits for the other

@@ -15,6 +15,8 @@ from labkit.exercises import (
     lesson_05b,
 )
 
+pytestmark = pytest.mark.quick
+
 LESSONS = (lesson_00, lesson_01, lesson_02, lesson_03, lesson_03b, lesson_04, lesson_05, lesson_05b)
 RESTART = (lesson_04.keep, lesson_04.serve)  # their checks restart the broker: see test_outages.py
 MEASURE_SPEED = ("prefetch",)  # a busy machine may fail them at first

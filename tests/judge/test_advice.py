@@ -13,6 +13,8 @@ from labkit.judge.advice import advice_text, library_of
 from labkit.tap import amqp_events
 from labkit.trial import WireLog
 
+pytestmark = pytest.mark.quick
+
 TEXTS = json.loads(Path(advice.__file__).with_name("advice.json").read_text(encoding="utf-8"))
 TOPICS = list(TEXTS["clients"])
 FRAMEWORKS = list(TEXTS["frameworks"])

@@ -11,6 +11,8 @@ from labkit.errors import UsageError
 from labkit.judge.task_file import read_tasks, write_tasks
 from labkit.judge.user_tasks import UserTask, UserTasks
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def saved(tmp_path):

@@ -16,6 +16,8 @@ from labkit.judge.task_log import REQUEUED, TaskLog
 from labkit.tap import amqp_events
 from labkit.trial import WireLog
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def log():

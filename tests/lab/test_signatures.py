@@ -13,6 +13,8 @@ from labkit.clients.worker_settings import options
 from labkit.compare import compare
 from labkit.lab.experiment import Experiment
 
+pytestmark = pytest.mark.quick
+
 
 def signature(function, without=()):
     """Return the type and the default of each parameter that has a default."""

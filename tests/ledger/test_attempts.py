@@ -5,6 +5,8 @@ import pytest
 from labkit.ledger import Kind, Ledger
 from labkit.results.tables import who_had_what
 
+pytestmark = pytest.mark.quick
+
 VERDICTS = {
     "ack": Kind.ACKNOWLEDGED, "requeue": Kind.REQUEUED, "reject": Kind.REJECTED, "dead": Kind.DEAD_LETTERED,
     "crash": Kind.CRASHED, "stop": Kind.STOPPED, "cut": Kind.DISCONNECTED,

@@ -5,6 +5,8 @@ from support.tapped_runs import ledger
 
 from labkit import tasks
 
+pytestmark = pytest.mark.quick
+
 
 def run(*deliveries, mode="foreign 1"):
     """Return a ledger of one worker with these deliveries: (delivered, acknowledged), in seconds."""

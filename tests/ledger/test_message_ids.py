@@ -1,8 +1,11 @@
 """Messages keep their task ids while the broker moves them from queue to queue."""
 
+import pytest
 from support.counting import steps
 
 from labkit.ledger.task_identity import ANY_QUEUE, MessageIds
+
+pytestmark = pytest.mark.quick
 
 
 def test_a_moved_message_is_not_mistaken_for_one_whose_id_begins_alike():

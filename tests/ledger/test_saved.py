@@ -10,6 +10,8 @@ from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.results.run import Run
 
+pytestmark = pytest.mark.quick
+
 
 def test_a_saved_ledger_is_the_same_when_it_is_loaded(tmp_path):
     workload = tasks.alternating(4)

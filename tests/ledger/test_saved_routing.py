@@ -10,6 +10,8 @@ from labkit.errors import SavedRunError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.ledger.routing import Routing, Subscription
 
+pytestmark = pytest.mark.quick
+
 NAMES = ["", "plain", "lane/short", 'a "b"\n', "é$<b>", "ledger", "events", "\\ud800"]
 JUNK = [None, True, -1, 1.5, 10**30, "", "text", [], [1], [["a"]], {}, {"a": 1}, float("nan"), "\ud800"]
 TASK_FIELDS = ["key", "class", "priority", "queue", "transient", "message_priority"]

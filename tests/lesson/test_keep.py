@@ -6,6 +6,8 @@ from labkit.clients import program_lookup
 from labkit.errors import UsageError
 from labkit.lesson import kept_programs, version
 
+pytestmark = pytest.mark.quick
+
 OLD, NEW, LATER = "print('lesson 03')\n", "print('lesson 04')\n", "print('lesson 06')\n"
 
 

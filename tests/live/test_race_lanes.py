@@ -17,6 +17,8 @@ from labkit.live.race_film import MAX_LANE_SCENES, lane_film, last_lane
 from labkit.results.run import Run
 from labkit.tasks import Task
 
+pytestmark = pytest.mark.quick
+
 MIXED = [
     Task("1", b"", cost=5, task_class="long"),
     Task("2", b"", cost=5, task_class="long"),

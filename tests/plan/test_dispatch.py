@@ -7,6 +7,8 @@ import pytest
 
 from labkit.plan.dispatch import dispatch
 
+pytestmark = pytest.mark.quick
+
 
 def waits(arrivals, seconds, speeds, prefetch, **others):
     arrivals, seconds = np.array(arrivals, float), np.array(seconds, float)

@@ -8,6 +8,8 @@ import pytest
 from labkit import charts
 from labkit.results.run import Run
 
+pytestmark = pytest.mark.quick
+
 FOLDER = Path(__file__).parent
 # What the broker had counted in each (the tasks that each worker acknowledged), and what happened to the tasks.
 SAVED = {

@@ -9,6 +9,8 @@ from support.simulated_runs import took
 
 from labkit.results.comparison import Comparison
 
+pytestmark = pytest.mark.quick
+
 RELEASED_COLUMNS = (
     "strategy,done,published,workers,makespan_seconds,ratio_to_greedy,ratio_to_lower_bound,burst_median_seconds,"
     "waiting_median_seconds,waiting_95_percent_seconds,spread_jain,redelivered,done_twice,lost,"

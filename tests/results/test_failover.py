@@ -9,6 +9,8 @@ from labkit.loads import Loads, Sample
 from labkit.results.failover import Failover
 from labkit.results.run import Run
 
+pytestmark = pytest.mark.quick
+
 
 def led(*samples):
     """A run that is confirmed at 1, 2, 5 and 6 s; ``samples`` are time, leader, term and index."""

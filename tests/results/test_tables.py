@@ -8,6 +8,8 @@ from labkit.ledger import Kind, Ledger
 from labkit.results import tables
 from labkit.results.run import Run
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.fixture
 def ledger():

@@ -14,6 +14,8 @@ from labkit.results.comparison import Comparison, Result
 from labkit.results.run import Run
 from labkit.results.task_measures import Waits
 
+pytestmark = pytest.mark.quick
+
 
 def winners(comparison):
     return [result.name for result in comparison.winners]

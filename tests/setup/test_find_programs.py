@@ -9,6 +9,8 @@ from support.fake_machine import add_erlang, downloaded, empty_machine, installe
 from labkit.errors import BrokerNotInstalledError, BrokerTooOldError, UsageError
 from labkit.setup import find_erlang, find_programs, node_version
 
+pytestmark = pytest.mark.quick
+
 with_downloads = pytest.mark.skipif(
     sys.platform == "win32", reason="conda-forge has no RabbitMQ for Windows."
 )

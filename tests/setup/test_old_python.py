@@ -9,6 +9,8 @@ from support.terminal import ROOT
 
 from labkit.setup import old_python
 
+pytestmark = pytest.mark.quick
+
 needs_scripts = pytest.mark.skipif(sys.platform == "win32", reason="shell scripts stand in for the Pythons")
 # What Python 2.7 can't parse, beyond what `feature_version` rejects.
 NEWER_SYNTAX = (ast.JoinedStr, ast.AnnAssign, ast.Starred, ast.Nonlocal, ast.YieldFrom)

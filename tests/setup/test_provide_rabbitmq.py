@@ -10,6 +10,8 @@ from labkit.errors import BrokerNotInstalledError, SetupError
 from labkit.setup import conda_forge, node_version
 from labkit.setup.find_programs import find_rabbitmq
 
+pytestmark = pytest.mark.quick
+
 PACKAGES = "usr/lib/rabbitmq/lib"
 not_on_windows = pytest.mark.skipif(
     sys.platform == "win32", reason="conda-forge has no RabbitMQ for Windows."

@@ -15,6 +15,8 @@ from labkit import tasks
 from labkit.errors import TaskError, UsageError
 from labkit.tasks.handlers import HANDLERS, MAX_FACTORS, field, parse, perform
 
+pytestmark = pytest.mark.quick
+
 JSON = "application/json"
 
 

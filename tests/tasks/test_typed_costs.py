@@ -13,6 +13,8 @@ from labkit.errors import UsageError
 from labkit.tasks.handlers import parse, perform
 from labkit.tasks.typed_costs import MAX_TYPED_TASKS, parse_costs
 
+pytestmark = pytest.mark.quick
+
 seeded = settings(max_examples=150, derandomize=True, deadline=None)
 
 
