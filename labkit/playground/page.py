@@ -167,7 +167,9 @@ class Page:
             with _charts_lock:
                 action()
 
-        self._background.submit(self._attempt, draw)
+        # A run can end after the executor has shut down, as it does when Python exits. Nobody sees the page then.
+        with ignoring(RuntimeError):
+            self._background.submit(self._attempt, draw)
 
     def _download(self, gallery: ChartGallery, title: str, request: Message) -> None:
         self.widget.download(gallery.download(title, request["value"]), request)

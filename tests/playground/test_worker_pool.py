@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 from support.live_frames import Replay
+from support.simulated_runs import uneven
 from support.waiting import until
 
 from labkit import tasks
@@ -45,6 +46,7 @@ def events(result, kind):
     return [event.worker for event in result.run.ledger.events({kind})]
 
 
+@pytest.mark.realtime
 def test_processes_can_be_killed_frozen_and_cut_off(playground):
     playground.start()
     until(lambda: done(playground), "tasks are done")
@@ -84,6 +86,7 @@ def test_a_learners_own_command_runs_and_is_shown(playground):
     assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
 
 
+@pytest.mark.realtime
 def test_a_fault_is_injected_on_schedule(broker):
     with (
         Lab("pool", broker=broker, seconds_per_dot=0.05, progress=False, on_progress=lambda _: None) as lab,
@@ -108,6 +111,15 @@ def test_the_page_shows_processes_in_turn_and_says_why(broker):
     assert "only the lab&#39;s own worker threads can race" in page.widget.state
     # Drawing changes the warning filters, which would disturb the next test.
     page._background.shutdown(cancel_futures=True)
+
+
+def test_results_that_arrive_after_the_page_has_shut_down_are_not_drawn():
+    page = Page(Playground(SETTINGS))
+    page._background.shutdown()
+    page.playground.results = uneven()
+    page.update()
+    assert page.gallery.results is page.playground.results
+    assert page.gallery.drawn == {}
 
 
 def test_a_pool_refuses_what_its_processes_would_ignore(lab):
