@@ -15,6 +15,7 @@ from labkit.compare import Comparison, Strategy, compare, measure, time_estimate
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
+from labkit.results.task_measures import TaskMeasures, Waits
 from labkit.tap.tcp_proxy import TcpProxy
 
 untimed = settings(deadline=None)  # the machine may be busy
@@ -109,7 +110,8 @@ def test_fair_dispatch_holds_one_task_at_a_time_while_no_limit_gives_one_worker_
         kinds = [event.kind for event in events if event.worker == name]
         assert kinds == [Kind.DELIVERED, Kind.ACKNOWLEDGED] * len(fair.run.ledger.delivered_to(name))
     assert plain.ratio > 1.3  # 25 dots for one worker, where 15 or 16 each would do
-    assert fair.waiting_median <= fair.waiting_95
+    measures = TaskMeasures(fair.run)
+    assert measures.waits(workload) == Waits(fair.waiting_median, fair.waiting_95, 10)
     assert plain.run.about["strategy"]["prefetch"] is None
 
 
@@ -178,10 +180,10 @@ def test_each_worker_has_its_own_speed(lab, how):
 
 
 def test_several_rounds_give_one_result_per_strategy(lab):
-    before = len(lab.management.queues("lab."))
+    before = len(lab.management.queues())
     comparison = lab.compare([Strategy()], tasks.equal(4), 2, repeat=2, loads=False)
     assert len(comparison) == 1
-    assert len(lab.management.queues("lab.")) <= before + 1
+    assert len(lab.management.queues()) <= before + 1
 
 
 def test_with_latency_each_window_of_prefetched_tasks_costs_a_round_trip(lab):

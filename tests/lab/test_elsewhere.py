@@ -76,6 +76,7 @@ def lab_and_queue(request, lab):
     return lab, queue
 
 
+@pytest.mark.realtime
 def test_finish_waits_for_unmonitored_consumers_and_counts_their_tasks_as_done_elsewhere(lab_and_queue):
     lab, classic = lab_and_queue
     quorum = lab.queue("shared-quorum", type="quorum")
@@ -203,6 +204,7 @@ def test_tasks_dropped_by_a_full_queue_are_lost(lab, by_policy):
 
 
 @pytest.mark.parametrize(("by_policy", "declared_earlier"), [(False, False), (True, False), (False, True)])
+@pytest.mark.realtime
 def test_tasks_dead_lettered_by_a_full_queue_are_counted_as_dead_lettered(lab, by_policy, declared_earlier):
     letters = lab.queue("letters")
     settings = {"max-length": 2, "dead-letter-exchange": "", "dead-letter-routing-key": letters}

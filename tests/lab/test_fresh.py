@@ -65,8 +65,10 @@ def test_a_queue_declared_as_classic_is_classic_where_quorum_is_the_default(quor
         queue, quorum = lab.queue("plain"), lab.queue("quorum", type="quorum")
         assert lab.management.queue(queue).type == "classic"
         assert lab.management.queue(quorum).type == "quorum"
-        survival.Survival(lab, count=1)
-        for queue in lab.management.queues("lab."):
+        experiment = survival.Survival(lab, count=1)
+        declared = lab.management.queues()
+        assert len(declared) >= 2 + len(experiment.cells)
+        for queue in declared:
             wanted = "quorum" if "quorum" in queue.name.rpartition(".")[2] else "classic"
             assert queue.type == wanted, queue.name
 

@@ -50,10 +50,11 @@ def test_workers_returns_when_the_broker_shows_them(lab):
 def test_a_paused_worker_finishes_its_task_before_it_stops(lab):
     queue = lab.queue("paused")
     (worker,) = lab.workers(1, queue)
-    lab.publish(queue, tasks.equal(2, cost=10))
+    lab.publish(queue, tasks.equal(2, ENDLESS))
     wait_until_working(lab, worker)
     worker.pause()
     lab.wait(lambda: worker.state == "paused", "the pause")
+    worker.speed = ENDLESS
     worker.stop(timeout=PATIENCE)
     assert not worker.is_alive()
     assert len(lab.ledger.acknowledged_by(worker.name)) == 1
@@ -163,7 +164,7 @@ def test_a_paused_worker_keeps_its_task_until_it_is_resumed(lab):
 def test_acknowledging_before_the_work_loses_the_task_in_a_crash(lab):
     queue = lab.queue("early")
     (worker,) = lab.workers(1, queue, ack_when="before", prefetch=1)
-    lab.publish(queue, tasks.equal(3, 100))
+    lab.publish(queue, tasks.equal(3, ENDLESS))
     wait_until_working(lab, worker)
     worker.crash()
     run = lab.finish()
@@ -368,16 +369,22 @@ def test_a_notebooks_connection_stays_open_between_cells_because_it_has_no_heart
     connection.close()
 
 
-def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(broker):
+def test_close_deletes_a_queue_that_a_cell_declared_with_a_name_of_the_lab(broker, monkeypatch):
+    monkeypatch.setenv("LABKIT_VHOST", broker.vhost)  # a virtual host of the lab's own is deleted as a whole
     with (
         Lab("cell", broker=broker, progress=False, on_progress=lambda _: None) as lab,
         lab.channel() as channel,
     ):
-        name, never = lab.name("mine"), lab.name("never-declared")
+        assert lab.broker.vhost == broker.vhost
+        lab.name("never-declared")
+        name = lab.name("mine")
         channel.queue_declare(name, durable=True, arguments={"x-queue-type": "classic"})
-    with brokers.connect(broker.parameters("test")) as connection, pytest.raises(ChannelClosedByBroker):
+    with (
+        brokers.connect(broker.parameters("test")) as connection,
+        pytest.raises(ChannelClosedByBroker) as error,
+    ):
         connection.channel().queue_declare(name, passive=True)
-    assert never != name
+    assert error.value.reply_code == 404
 
 
 def test_nothing_is_left_after_close(broker):
@@ -502,11 +509,12 @@ def test_invalid_lessons_queues_counts_and_rates_are_refused(lab, broker):
 def test_cancel_ends_an_experiment_in_another_thread_at_once(lab, doing):
     queue = lab.queue("cancelled")
     (worker,) = lab.workers(1, queue, prefetch=1)
+    workload = [*tasks.equal(1), *tasks.equal(49, ENDLESS)]  # only the first task is ever finished
     ended = []
 
     def experiment():
         try:
-            lab.publish(queue, tasks.equal(50), rate=2 if doing == "publishing" else None, timeout=60)
+            lab.publish(queue, workload, rate=2 if doing == "publishing" else None, timeout=60)
             if doing == "between two steps":
                 lab.wait(lambda: False, "the end", timeout=60)
             lab.finish(timeout=60)
@@ -530,12 +538,13 @@ def test_cancel_ends_an_experiment_in_another_thread_at_once(lab, doing):
 def test_starting_a_worker_does_not_wait_for_a_paused_one_that_lost_its_connection(lab):
     queue = lab.queue("paused-and-cut")
     lab.publish(queue, tasks.equal(4, cost=3))
-    (paused,) = lab.workers(1, queue, loads=False)
+    (paused,) = lab.workers(1, queue, speed=1 / FOREVER, loads=False)
     lab.wait(lambda: paused.state == "working", "it to work")
     paused.pause()
     assert paused.cut()  # it reconnects after it was resumed
     (other,) = lab.workers(1, queue, loads=False)
     assert other.consuming
     lab.wait(lambda: not paused.consuming, "it to notice")
+    paused.speed = 1
     paused.resume()
     assert lab.finish().counts.done == 4

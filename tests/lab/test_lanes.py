@@ -49,6 +49,7 @@ def start_endless_work(lab, name):
     return lane, worker
 
 
+@pytest.mark.realtime
 def test_each_lane_has_its_own_loads_which_agree_with_its_ledger(lab):
     task_counts = {"plain": 20, "several queues": 17, "polling": 14, "polling quorum": 11}
     settings = {

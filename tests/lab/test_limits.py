@@ -12,6 +12,7 @@ from labkit.setup.docker_cli import docker
 SECONDS_PER_DOT = 0.1
 
 
+@pytest.mark.realtime
 def test_reject_and_crash_always_count_but_nack_and_timeout_only_before_4_3(lab):
     counts = delivery_limits.matrix(lab, versions=[])
     ((here,),) = ({version for _, version in counts},)
@@ -22,11 +23,11 @@ def test_reject_and_crash_always_count_but_nack_and_timeout_only_before_4_3(lab)
         == delivery_limits.DELIVERY_LIMIT + 1
     )
     assert counts[delivery_limits.NACK, here] == ends
-    assert (
-        counts.get((delivery_limits.TIMEOUT, here), ends) == ends
-    )  # not tried on a broker that the lab does not own
+    timeout = (delivery_limits.TIMEOUT, here)
+    if lab.broker.can_restart or timeout in counts:  # it may be skipped on a broker that the lab doesn't own
+        assert counts[timeout] == ends
     with management.of(lab.broker) as api:
-        assert api.queues(f"lab.limits.{stale_resources.owner()}") == []
+        assert api.queues("limits-") == []
 
 
 def test_another_version_is_started_beside_the_labs_broker_and_deleted_afterwards(lab):

@@ -93,10 +93,11 @@ def low_memory(lab):
 
 def test_a_worker_with_a_wrong_password_reports_the_refusal_and_does_not_consume(lab):
     queue = lab.queue("refused")
+    lab.publish(queue, tasks.equal(1))
     parameters = lab.parameters("intruder", credentials=pika.PlainCredentials("guest", "wrong"))
     worker = Worker(parameters, queue, name="intruder", ledger=lab.ledger, reconnect=False)
     worker.start()
     worker.join(PATIENCE)
     assert isinstance(worker.error, AccessRefusedError)
-    assert lab.depth(queue)[1] == 0
-    assert Outcome.LOST not in lab.ledger.outcomes().values()
+    assert lab.depth(queue) == (1, 0)
+    assert list(lab.ledger.outcomes().values()) == [Outcome.WAITING]

@@ -7,6 +7,7 @@ import time
 import psutil
 import pytest
 from support.processes import dead, started
+from support.servers import server
 from support.terminal import BROKER
 from support.terminal import Program as Terminal
 from support.waiting import FOREVER, until
@@ -16,7 +17,6 @@ from labkit.clients.program import Program
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
 from labkit.lab import Lab, program_launcher
 from labkit.setup import bootstrap, progress
-from labkit.setup.ports import port_free
 
 TIMEOUT = 60
 # RabbitMQ's tutorial two, written anew from its description; the tests change where it connects to.
@@ -40,7 +40,7 @@ BY_URL = TUTORIAL.replace("CONNECT", "pika.URLParameters(os.environ['AMQP_URL'])
 BY_HOST = TUTORIAL.replace(
     "CONNECT", "pika.ConnectionParameters(os.environ['AMQP_HOST'], int(os.environ['AMQP_PORT']))"
 )
-FIXED = TUTORIAL.replace("CONNECT", "pika.ConnectionParameters(host='localhost')")
+FIXED = TUTORIAL.replace("CONNECT", "pika.ConnectionParameters(host='127.0.0.1', port=PORT)")
 
 
 def child_processes():
@@ -62,6 +62,19 @@ def lab_to_close(broker):
         "programs-closed", broker=broker, seconds_per_dot=0.03, progress=False, on_progress=lambda _: None
     ) as lab:
         yield lab
+
+
+@pytest.fixture
+def waits_for_exit(monkeypatch):
+    """Make ``lab.program`` wait until a short program has exited, however long it takes to start."""
+    monkeypatch.setattr(program_launcher, "EARLY_EXIT_TIME", TIMEOUT)
+
+
+@pytest.fixture
+def own_port():
+    """The port of a server that closes every connection without an answer."""
+    with server(b"") as port:
+        yield port
 
 
 @pytest.fixture
@@ -121,10 +134,10 @@ def test_the_tasks_of_a_killed_process_are_done_by_the_other_one(lab):
 
 def test_a_frozen_process_holds_its_task_until_it_is_thawed(lab):
     queue = lab.queue("q")
-    (one,) = lab.processes(1, queue, prefetch=1, seconds_per_dot=0.3)
-    lab.publish(queue, tasks.equal(2))
-    lab.wait(lambda: "Received" in one.output, "it to be in a task")
+    (one,) = lab.processes(1, queue, prefetch=1)
     one.freeze()
+    lab.publish(queue, tasks.equal(2))
+    lab.wait(lambda: lab.depth(queue) == (1, 1), "the first task to be delivered")
     assert lab.programs["process-1"].state == "frozen"
     with pytest.raises(WaitTimeoutError, match="2 tasks still waiting") as error:
         lab.finish(timeout=3)
@@ -134,6 +147,7 @@ def test_a_frozen_process_holds_its_task_until_it_is_thawed(lab):
 
 
 @pytest.mark.timeout(180)
+@pytest.mark.realtime
 def test_the_task_of_a_frozen_process_is_redelivered_when_its_heartbeats_are_missed(lab):
     queue = lab.queue("q")
     short = lab.parameters("short", heartbeat=2)
@@ -149,10 +163,11 @@ def test_the_task_of_a_frozen_process_is_redelivered_when_its_heartbeats_are_mis
     )
 
 
+@pytest.mark.realtime
 def test_a_process_finishes_its_task_before_it_stops(lab):
     queue = lab.queue("q")
     (one,) = lab.processes(1, queue, prefetch=1, seconds_per_dot=0.5)
-    lab.publish(queue, tasks.equal(2))
+    lab.publish(queue, tasks.equal(2), wait=False)  # on a busy disk, the confirms take longer than the tasks
     lab.wait(lambda: "Received" in one.output, "it to be in a task")
     one.stop()
     assert one.state == "ended" and one.output.count("Done") == 1
@@ -238,6 +253,7 @@ def test_a_program_may_declare_the_queue_that_it_consumes_from(lab, script, new_
     assert lab.depth(queue) == (0, 1)
 
 
+@pytest.mark.usefixtures("waits_for_exit")
 def test_a_command_runs_unchanged_in_the_current_folder(lab, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (one,) = lab.program([sys.executable, "-c", "import os; print(os.getcwd())"], names=["x"])
@@ -246,11 +262,13 @@ def test_a_command_runs_unchanged_in_the_current_folder(lab, tmp_path, monkeypat
     assert two.name.endswith("-1") and lab.programs == {"x": one, two.name: two}
 
 
+@pytest.mark.usefixtures("waits_for_exit")
 def test_a_program_may_end_at_once_with_exit_status_0(lab, script):
     (one,) = lab.program(script("print('sent')", "new_task.py"))
     assert (one.state, one.exit_code, one.output) == ("ended", 0, "sent\n")
 
 
+@pytest.mark.usefixtures("waits_for_exit")
 def test_the_output_of_an_ended_program_is_complete(lab, script, monkeypatch):
     read = Program._read
     monkeypatch.setattr(Program, "_read", lambda program: (time.sleep(0.3), read(program)))
@@ -258,6 +276,7 @@ def test_the_output_of_an_ended_program_is_complete(lab, script, monkeypatch):
     assert (one.state, one.output) == ("ended", "sent\n")
 
 
+@pytest.mark.usefixtures("waits_for_exit")
 def test_a_program_that_fails_at_once_raises_an_error_with_its_output(lab, script):
     file = script("import time, sys; n = sys.argv[1]\nif n: sys.exit('oh no')")
     with pytest.raises(ProgramError, match=r"worker\.py exited immediately, with exit status 1") as error:
@@ -296,23 +315,25 @@ def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, m
     assert child_processes() == []
 
 
-def test_an_error_says_what_to_change_in_the_tutorials_worker(lab, script):
+def test_an_error_says_what_to_change_in_the_tutorials_worker(lab, script, own_port):
     queue = lab.queue("q")
-    if not lab.broker.address().endswith(":5672") and not port_free(5672):
-        pytest.skip("Somebody else's broker is at 5672, and gets none of our queues.")
-    with pytest.raises((ProgramError, WaitTimeoutError)) as error:
-        lab.program(script(FIXED), arguments=[queue], consumers=queue, timeout=3)
+    file = script(FIXED.replace("PORT", str(own_port)))
+    with pytest.raises(ProgramError) as error:
+        lab.program(file, arguments=[queue], consumers=queue, timeout=TIMEOUT)
     assert "AMQP_URL, or open lab.tap(port=5672)" in error.value.do
 
 
-def test_a_program_gets_the_given_parameters_in_its_environment(lab, script):
-    parameters = lab.parameters("elsewhere", host="127.0.0.1", port=9, heartbeat=3)
+@pytest.mark.usefixtures("waits_for_exit")
+def test_a_program_gets_the_given_parameters_in_its_environment(lab, script, own_port):
+    parameters = lab.parameters("elsewhere", host="127.0.0.1", port=own_port, heartbeat=3)
     names = "AMQP_URL", "RABBITMQ_URL", "CELERY_BROKER_URL", "AMQP_HOST", "AMQP_PORT", "RABBITMQ_PORT"
     (one,) = lab.program(
         script(f"import os\nfor name in {names}: print(os.environ[name])"), parameters=parameters
     )
     *urls, host, port, other = one.output.split()
-    assert set(urls) == {urls[0]} and urls[0].endswith(f"@127.0.0.1:9/{lab.broker.vhost}?heartbeat=3")
+    assert set(urls) == {urls[0]} and urls[0].endswith(
+        f"@127.0.0.1:{own_port}/{lab.broker.vhost}?heartbeat=3"
+    )
     assert host == "127.0.0.1" and port == other, "of the relay that leads there"
 
 

@@ -79,7 +79,7 @@ def test_all_observers_use_the_same_id_for_a_message_without_one(lab, broker):
         channel = sender.channel()
         for _ in range(5):
             channel.basic_publish("", queue, b"Hello World!")
-        channel.basic_publish("", queue, b"crash .....")
+        channel.basic_publish("", queue, b"crash " + b"." * 80_000)
     (worker,) = lab.workers(1, queue, names=["Ada"], prefetch=3, reconnect=False)
     lab.wait(lambda: worker.current and lab.ledger.counts().done == 5, "Ada to be in the long task")
     worker.crash()
@@ -249,11 +249,12 @@ def test_the_task_of_a_killed_process_is_redelivered_and_both_processes_are_in_t
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no SIGSTOP")
+@pytest.mark.realtime
 def test_the_timeline_shows_a_process_as_frozen_only_if_the_lab_froze_it(lab):
     queue = lab.queue("frozen")
     lab.tap()
     ada, ben = lab.processes(2, queue, prefetch=1, seconds_per_dot=0.5, names=["Ada", "Ben"])
-    lab.publish(queue, tasks.equal(2))
+    lab.publish(queue, tasks.equal(2), wait=False)  # on a busy disk, the confirms take longer than the tasks
     lab.wait(lambda: "Received" in ada.output and "Received" in ben.output, "both to be in a task")
     ada.freeze()
     os.kill(ben.pid, signal.SIGSTOP)  # not by the lab
