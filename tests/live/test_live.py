@@ -227,10 +227,11 @@ def test_the_picture_follows_the_run_and_ends_with_its_last_state(lab):
 def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
     queue = lab.queue("work")
     first, _ = lab.workers(2, queue, prefetch=3, speed=0.5)
+    first.speed = 1 / FOREVER
     view, frames = watch(lab)
     with view:
         lab.publish(queue, tasks.equal(12, cost=2))
-        lab.wait(lambda: lab.ledger.finished_by(first.name), "something done", TIMEOUT)
+        lab.wait(lambda: first.state == "working", "it to work", TIMEOUT)
         first.crash()
         lab.finish(timeout=TIMEOUT)
     crashed = [frame for frame in frames if "crashed" in statuses(frame)]
@@ -241,7 +242,7 @@ def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
 
 def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):
     queue = lab.queue("work")
-    (worker,) = lab.workers(1, queue, ack="automatic")
+    (worker,) = lab.workers(1, queue, ack="automatic", speed=1 / FOREVER)
     view, _ = watch(lab)
     with view:
         lab.publish(queue, tasks.equal(6, cost=4))
@@ -251,19 +252,20 @@ def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):
     last = view.scene
     lost = [label for label, look in looks(last).items() if look == "lost"]
     assert lost == [task.rpartition("-")[2] for task in run.ledger.lost()]
-    assert lost
+    assert len(lost) == 6
     assert last["caption"].startswith("After worker-1 crashed, ")
 
 
 def test_a_paused_worker_and_its_progress_stand_still(lab):
     queue = lab.queue("work")
-    (worker,) = lab.workers(1, queue)
+    (worker,) = lab.workers(1, queue, speed=1 / FOREVER)
     view, frames = watch(lab)
     with view:
-        lab.publish(queue, tasks.equal(1, cost=20))
+        lab.publish(queue, tasks.equal(1, cost=2))
         lab.wait(lambda: worker.state == "working", "it works", TIMEOUT)
         worker.pause()
         lab.wait(lambda: statuses(frames[-1]) == ["paused"], "the pause is drawn", TIMEOUT)
+        worker.speed = 1  # without the pause, its progress would now change with every frame
         progress = frames[-1]["workers"][0]["progress"]
         more = len(frames) + 2
         lab.wait(lambda: len(frames) >= more, "more frames", TIMEOUT)
@@ -356,10 +358,11 @@ def test_an_error_in_the_view_is_shown_and_does_not_end_the_run(lab):
 def test_the_clock_stops_at_the_end_of_the_work_also_after_a_crash_and_in_a_playback(lab):
     queue = lab.queue("work")
     first, _ = lab.workers(2, queue, prefetch=2)
+    first.speed = 1 / FOREVER
     view, frames = watch(lab)
     with view:
         lab.publish(queue, tasks.equal(8, cost=3))
-        lab.wait(lambda: lab.ledger.finished_by(first.name), "something done", TIMEOUT)
+        lab.wait(lambda: first.state == "working", "it to work", TIMEOUT)
         first.crash()
         run = lab.finish(timeout=TIMEOUT)
     end = shown_end(run)

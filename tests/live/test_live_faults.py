@@ -9,7 +9,7 @@ import pika
 import pytest
 from pika.exceptions import AMQPError
 from support.live_frames import Replay, workers
-from support.waiting import until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks
 from labkit.errors import UsageError
@@ -136,22 +136,24 @@ def test_delay_makes_answers_late_until_release(lab, view, client):
     ask = lambda: channel.queue_declare(queue, passive=True)  # noqa: E731
     press(view, "delay", "bare")
     assert took(ask) >= LATE
+    lab.taps[0].delay(PATIENCE / 2, "bare")  # so long that a busy machine can't be mistaken for the delay
     press(view, "release", "bare")
-    until(lambda: took(ask) < LATE, "it is quick again")
+    assert took(ask) < PATIENCE / 2
 
 
 def test_tasks_of_a_cut_connection_are_redelivered_in_the_picture(lab, view):
     queue = lab.queue("work")
     with lab.tap():
-        lab.processes(2, queue, names=["Ada", "Ben"], prefetch=2)
-        lab.publish(queue, tasks.equal(12, cost=3))
-        lab.wait(lambda: lab.ledger.acknowledged_by("Ada"), "Ada works", TIMEOUT)
-        press(view, "cut", "Ada")
+        lab.processes(1, queue, names=["Ada"], prefetch=2, seconds_per_dot=FOREVER)
+        lab.processes(1, queue, names=["Ben"], prefetch=2)
+        lab.publish(queue, tasks.equal(12))
+        lab.wait(lambda: len(lab.ledger.delivered_to("Ada")) == 2, "Ada to hold two tasks", TIMEOUT)
+        press(view, "cut", "Ada")  # she would reconnect only after her endless task
         run = lab.finish(timeout=TIMEOUT)
     assert [event.note for event in run.ledger.events({Kind.DISCONNECTED}) if event.worker == "Ada"][:1] == [
         "cut at the tap"
     ]
-    assert any(run.ledger.events({Kind.REDELIVERED}))
+    assert [event.worker for event in run.ledger.events({Kind.REDELIVERED})] == ["Ben", "Ben"]
     assert run.counts.done == 12
 
 

@@ -95,19 +95,19 @@ def test_a_watch_shows_a_race_between_two_experiments_and_replays_it(lab, screen
 
 def test_a_fault_button_hits_every_lane(lab, endless_race):
     view = live.RaceView()
-    stop = endless_race(view, in_turn=False)
+    remote = Remote()
+    stop = endless_race(view, remote, in_turn=False)
     until(
         lambda: worker_statuses(view) == [["working", "working"], ["standby", "working"]],
         "both lanes to work",
     )
     until(lambda: len(view.scene["faults"]["targets"]) == 2, "the buttons")
-
-    def crash():
-        """The race refuses faults until its clock has noticed the first task, and a second crash of one worker."""
-        view.press("crash", "worker-1")
-        return worker_statuses(view) == [["crashed", "working"]] * 2
-
-    until(crash, "the crash in both lanes", poll=0.2)
+    until(
+        lambda: all(lane.ledger.first_task_time() is not None for lane in remote.race.lanes),
+        "the race's clock to start, because it refuses faults until then",
+    )
+    view.press("crash", "worker-1")
+    until(lambda: worker_statuses(view) == [["crashed", "working"]] * 2, "the crash in both lanes")
     stop()
     assert view.problem is None
     assert lanes_of(view, "status") == ["Stopped with 0 of 4 done"] * 2
