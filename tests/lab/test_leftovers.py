@@ -69,10 +69,14 @@ def kill_in_the_middle(notebook, folder, random):
 
 
 def resources(broker):
-    """Return the names of the broker's queues and connections."""
+    """Return the names of the broker's virtual hosts, and of the queues and connections in all of them."""
     with management.of(broker) as api:
-        queues = {f"queue {each.name}" for each in api.queues()}
-        return queues | {f"connection {each.user_provided_name or each.name}" for each in api.connections()}
+        vhosts = {f"virtual host {name}" for name in api.vhosts()}
+        queues = {f"queue {row['name']} in {row['vhost']}" for row in api.get("queues")}
+        connections = {
+            f"connection {row.get('user_provided_name') or row.get('name')}" for row in api.get("connections")
+        }
+    return vhosts | queues | connections
 
 
 def alive(process):

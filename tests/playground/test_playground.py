@@ -69,16 +69,16 @@ def crashed(ledger):
 
 def left_behind(broker):
     """Return the threads, connections, queues and virtual hosts that a playground has left behind."""
-    api = management.of(broker)
+    with management.of(broker) as api:  # each lab has a virtual host of its own, so look in all of them
+        names = [row.get("user_provided_name") or "" for row in api.get("connections")]
+        queues = [row["name"] for row in api.get("queues") if "playground" in row["vhost"] + row["name"]]
+        vhosts = [name for name in api.vhosts() if name.startswith("lab-playground")]
     threads = [
         one.name
         for one in threading.enumerate()
         if one.name.startswith(("worker-", "producer", "live", "load", "scheduled", "playground"))
     ]
-    names = [one.user_provided_name or "" for one in api.connections()]
     connections = [name for name in names if name.startswith(("worker-", "producer", "lab playground"))]
-    queues = [one.name for one in api.queues("lab.playground")]
-    vhosts = [name for name in api.vhosts() if name.startswith("lab-playground")]
     return threads + connections + queues + vhosts
 
 
