@@ -58,7 +58,8 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
     timeline = charts.timeline(finished)
     assert timeline.title == "43 of 50 tasks were never published" and reason in timeline.sentence
     assert "finished only 7 of 50 tasks" in charts.comparison([finished]).title
-    assert "before it was open" not in repr(finished)
+    assert repr(finished).count("Warning:") == 1
+    assert "during the handshake" not in repr(finished)
     assert "43 were never published" in live.export(finished, tmp_path / "run.html").read_text(
         encoding="utf-8"
     )

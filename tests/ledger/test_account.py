@@ -88,6 +88,16 @@ of_deliveries = st.tuples(
     ],
     1,
 )
+@example(  # a foreign worker holds two tasks at the same time, which random events rarely lead to
+    [
+        (Kind.CONNECTED, None, "Ada", 0, "foreign"),
+        (Kind.DELIVERED, "t-1", "Ada", 1, None),
+        (Kind.DELIVERED, "t-2", "Ada", 2, None),
+        (Kind.ACKNOWLEDGED, "t-2", "Ada", 2, None),
+        (Kind.ACKNOWLEDGED, "t-1", "Ada", 1, None),
+    ],
+    1,
+)
 @settings(deadline=None, max_examples=150)
 def test_ledger_live_view_tables_spans_and_loads_agree_for_any_events(events, at_a_time):
     ledger, state = Ledger(), None

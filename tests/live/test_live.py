@@ -281,6 +281,7 @@ def test_without_a_with_block_the_view_ends_with_the_experiment(lab):
     view, _ = watch(lab)
     lab.run(tasks.equal(3), queue, timeout=TIMEOUT)
     wait_until_ended("live view")
+    assert tasks_done(view.scene) == 3
     assert view.scene["say"].startswith("3 of 3 tasks done")
 
 

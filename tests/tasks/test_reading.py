@@ -415,9 +415,8 @@ def test_a_file_is_read_as_it_was_written_or_the_error_names_the_option_that_dec
     try:
         found = tasks.read(path)
     except UsageError as error:
-        option = next(name for name in options if f"{name}=" in error.do)
+        assert any(f"{name}=" in error.do for name in options), error
         found = tasks.read(path, **options)
-        assert option
     rows.sort()
     assert found.arrivals.tolist() == [at - rows[0][0] for at, _ in rows]
     assert found.seconds.tolist() == pytest.approx([took / 1000 for _, took in rows], abs=0.51 * 10**-digits)
