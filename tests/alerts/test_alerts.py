@@ -5,6 +5,7 @@ import time
 from dataclasses import replace
 
 import pytest
+from support.servers import server
 from support.waiting import until
 
 from labkit import tasks
@@ -30,6 +31,7 @@ RESTART = {"BrokerAway": pytest.mark.night}  # restarting the broker is slow
 @pytest.mark.parametrize(
     "failure", [pytest.param(one, id=one.name, marks=RESTART.get(one.alert, ())) for one in FAILURES]
 )
+@pytest.mark.realtime
 def test_a_failure_raises_its_alert_and_none_before_it(lab, failure):
     if failure not in failures(lab):
         pytest.skip("This broker is somebody else's.")
@@ -187,9 +189,9 @@ def test_a_broker_that_does_not_answer_raises_that_alert_alone(lab, home):
         raise BrokerDownError("Nobody answers.")
 
     lab.workers(1, queue := lab.queue("away"))
-    with Watcher(home, queue, interval=0.05) as watcher:
+    with server(b"") as port, Watcher(home, queue, interval=0.05) as watcher:
         camera, watcher._new_reader = watcher._new_reader, away
-        watcher._reader._metrics.urls = ["http://127.0.0.1:1"]
+        watcher._reader._metrics.urls = [f"http://127.0.0.1:{port}"]
         alert = watcher.wait_for("BrokerAway")
         assert watcher.problem == "Nobody answers."
         watcher._new_reader = camera

@@ -13,6 +13,7 @@ from urllib.parse import quote
 
 import pytest
 import requests
+from support.servers import server
 from support.waiting import FOREVER, PATIENCE, until
 
 import labkit.loads.sampler
@@ -239,12 +240,12 @@ def test_the_ready_count_comes_from_the_depth_function_if_there_is_one(system):
 
 
 def test_a_sampler_reports_that_the_management_api_does_not_answer():
-    with management.Management("http://127.0.0.1:9", "guest", "guest", timeout=0.5) as nowhere:
+    with server(b"") as port, management.Management(f"http://127.0.0.1:{port}", "guest", "guest") as nowhere:
         sampler = LoadSampler(nowhere, ["q"], Ledger(), interval=0.05)
         sampler.start()
         loads = sampler.final()
         sampler.stop()
-    assert loads.final == {} and "management plugin is disabled" in loads.problem
+    assert loads.final == {} and f"127.0.0.1:{port} was interrupted" in loads.problem
     comparison = loads.reconcile(Ledger())
     assert not comparison.agrees and loads.problem in comparison.sentence
 
