@@ -9,15 +9,35 @@ from labkit.errors import UsageError
 from labkit.ledger import Kind
 
 
-def test_a_producer_reconnects_when_its_connection_is_cut_and_loses_no_task(lab):
+def cut_instead_of_confirming(monkeypatch, *counts):
+    """Cut a producer's first connection once it has published ``counts[0]`` tasks, its second at ``counts[1]``, …"""
+    confirmed = Producer._confirmed
+
+    def confirm_or_cut(producer, frame):
+        if producer.connections <= len(counts) and producer.published >= counts[producer.connections - 1]:
+            producer.cut()
+        else:
+            confirmed(producer, frame)
+
+    monkeypatch.setattr(Producer, "_confirmed", confirm_or_cut)
+
+
+def ids_in(channel, queue):
+    """Empty the queue, and return the ID of each message."""
+    ids = []
+    while properties := channel.basic_get(queue, auto_ack=True)[1]:
+        ids.append(properties.message_id)
+    return ids
+
+
+def test_a_producer_reconnects_when_its_connection_is_cut_and_loses_no_task(lab, channel, monkeypatch):
+    cut_instead_of_confirming(monkeypatch, 5)
     queue = lab.queue("cut")
-    producer = lab.publish(queue, tasks.steady(40, every=0.02), wait=False)
-    lab.wait(lambda: producer.published > 5, "the first tasks")
-    before = producer.connections
-    assert producer.cut()
-    producer.wait(20)
-    assert producer.connections > before
-    assert lab.depth(queue)[0] >= 40
+    workload = tasks.steady(40, every=0.02)
+    producer = lab.publish(queue, workload)
+    assert producer.connections == 2
+    ids = [task.id for task in workload]
+    assert ids_in(channel, queue) == ids[:6] + ids[5:], "only the task without a confirm is there twice"
 
 
 def test_cut_returns_false_before_a_client_connects_and_after_it_has_disconnected(lab):
@@ -54,18 +74,18 @@ def test_every_unroutable_message_of_a_window_is_returned(lab):
     assert lab.ledger.counts().unroutable == 30
 
 
-def test_unconfirmed_messages_are_republished_after_a_reconnect(lab):
+def test_unconfirmed_messages_are_republished_after_a_reconnect(lab, channel, monkeypatch):
+    # One confirm can cover a whole window, so the cuts are more than a window apart.
+    cut_instead_of_confirming(monkeypatch, 10, 70, 130)
     queue = lab.queue("windows-cut")
-    producer = lab.publish(queue, tasks.steady(200, every=0.005), confirms=50, wait=False)
-    for _ in range(3):
-        before = producer.published
-        lab.wait(lambda before=before: producer.published > before + 10, "some more")
-        assert producer.cut()
-    producer.wait(30)
-    assert {event.task_id for event in lab.ledger.events({Kind.CONFIRMED})} == {
-        t.id for t in producer.workload
-    }
-    assert lab.depth(queue)[0] >= 200
+    workload = tasks.equal(200)
+    producer = lab.publish(queue, workload, confirms=50)
+    assert producer.connections == 4
+    ids = {task.id for task in workload}
+    assert {event.task_id for event in lab.ledger.events({Kind.CONFIRMED})} == ids
+    stored = ids_in(channel, queue)
+    assert set(stored) == ids
+    assert 200 + 3 <= len(stored) <= 200 + 3 * 50, "each cut repeats at least one task, and at most a window"
 
 
 @pytest.mark.parametrize("confirms", [-1, 65536, "yes", 1.5])

@@ -21,7 +21,8 @@ from labkit.clients.program_lookup import command_line
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 
 READY = "import signal, subprocess, sys, time; print('ready', flush=True)\n"
-WAITS = READY + "time.sleep(1000)"
+# Python handles a signal that arrives just before a sleep only after that sleep, so each one is short.
+WAITS = READY + "while True: time.sleep(0.1)"
 IGNORES_SIGTERM = "import signal; signal.signal(signal.SIGTERM, signal.SIG_IGN)\n" + WAITS
 HANDLES_SIGTERM = "import signal, sys; signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))\n" + WAITS
 CHILD = """child = subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(1000)'])
@@ -58,6 +59,13 @@ def gone(pid):
 
 def child_of(one):
     return int(until(lambda: re.search(r"child (\d+)\s", one.output), "the child to begin")[1])
+
+
+def wait_until_blocked(program):
+    """Wait until the program is inside its blocking call. Python wouldn't notice a signal that came just before."""
+    if sys.platform == "linux":  # other systems report a waiting process as running
+        process = psutil.Process(program.pid)
+        until(lambda: process.status() == psutil.STATUS_SLEEPING, "the program to block")
 
 
 def test_a_program_runs_prints_and_ends(start):
@@ -142,7 +150,7 @@ def test_a_program_that_handles_sigterm_ends_when_it_is_stopped(start):
     "inherited", [signal.default_int_handler, signal.SIG_IGN], ids=["foreground", "background"]
 )
 def test_an_interrupted_program_cleans_up_before_it_exits(start, inherited):
-    code = "import time\ntry:\n print('ready'); time.sleep(1000)\nfinally:\n print('cleaned up')"
+    code = "import time\ntry:\n print('ready')\n while True: time.sleep(0.1)\nfinally:\n print('cleaned up')"
     original = signal.signal(signal.SIGINT, inherited)
     try:
         program = start(code)
@@ -162,6 +170,7 @@ def test_each_signal_reaches_its_own_handler_while_the_program_waits(start, wait
         "signal.signal(signal.SIGINT, lambda *_: sys.exit(8))\n"
         f"{READY}while True: {wait}"
     )
+    wait_until_blocked(program)
     getattr(program, method)(PATIENCE)
     assert (program.exit_code, program.output) == (status, "ready\n")
 
@@ -329,10 +338,10 @@ def test_a_program_is_killed_when_its_guard_ends(start, method):
 
 
 STARTER = """
-import os, sys
+import os, sys, time
 from labkit.clients.program import Program
 one = Program("one", [sys.executable, "-c", {code!r}], os.environ)
-while one.output.count("\\n") < 2: pass  # "ready", and the whole line about the child
+while one.output.count("\\n") < 2: time.sleep(0.01)  # "ready", and the whole line about the child
 if {frozen}: one.freeze()
 print("started", one._guard.pid, one.pid, one.output.split()[-1], flush=True)
 {then}
@@ -340,7 +349,7 @@ print("started", one._guard.pid, one.pid, one.output.split()[-1], flush=True)
 
 
 @pytest.mark.parametrize("frozen", [False, True])
-@pytest.mark.parametrize("then", ["import time; time.sleep(1000)", "os._exit(0)", "sys.exit()"])
+@pytest.mark.parametrize("then", ["time.sleep(1000)", "os._exit(0)", "sys.exit()"])
 def test_no_program_outlives_the_python_that_started_it(frozen, then):
     code = STARTER.format(code=IGNORES_SIGTERM.replace(WAITS, PARENT), frozen=frozen, then=then)
     with Terminal(sys.executable, "-u", "-c", code) as kernel:

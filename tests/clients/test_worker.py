@@ -34,9 +34,10 @@ def times(lab, worker, *kinds):
 def test_a_task_is_redelivered_and_done_again_when_the_connection_was_cut_during_it(lab):
     queue = lab.queue("again")
     (worker,) = lab.workers(1, queue, loads=False)
-    lab.publish(queue, tasks.equal(1, cost=5))
+    lab.publish(queue, tasks.equal(1, cost=FOREVER * 10))
     lab.wait(lambda: worker.state == "working", "it to work")
     assert worker.cut()
+    worker.speed = FOREVER * 10
     lab.wait(lambda: lab.ledger.counts().done == 1, "the task to be done at last")
     assert len(times(lab, worker, Kind.FINISHED)) == 2
     assert worker.connections == 2
@@ -74,6 +75,7 @@ def test_the_ledger_contains_every_task_that_a_handler_did_before_a_crash(lab, o
 
 
 @pytest.mark.parametrize("fails", [False, True])
+@pytest.mark.realtime
 def test_a_task_that_outlasts_the_consumer_timeout_is_done_once_and_others_follow(lab, fails, monkeypatch):
     """RabbitMQ takes its message back, and delivers it again as often as the worker begins anew."""
 
@@ -100,6 +102,7 @@ def test_a_task_that_outlasts_the_consumer_timeout_is_done_once_and_others_follo
 
 
 @pytest.mark.parametrize("body", [b"." * 20, b"."], ids=["the same job", "another job with its id"])
+@pytest.mark.realtime
 def test_a_later_message_with_the_id_of_a_task_that_took_too_long_is_worked_on(lab, channel, body):
     """The broker took the first one back while the worker was still at it, and another worker did it."""
     arguments = {"x-consumer-timeout": 1000} if lab.version >= (4, 3) else None
@@ -160,7 +163,6 @@ def test_a_message_that_is_published_twice_through_a_tap_is_two_tasks(connect, l
         until(
             lambda name=name: ledger.outcomes().get(name) is Outcome.DONE,
             lambda: f"it: {ledger.outcomes()}",
-            10,
         )
     worker.stop()
     assert ledger.counts().done_twice == 0
@@ -214,6 +216,7 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
     )
 
 
+@pytest.mark.realtime
 def test_heartbeats_are_answered_while_a_task_takes_long(lab):
     queue = lab.queue("long")
     worker = Worker(lab.parameters("slow", heartbeat=HEARTBEAT), queue, name="slow", ledger=lab.ledger)
@@ -414,6 +417,7 @@ def test_a_stopped_worker_has_recorded_every_message_that_was_sent_to_it(lab, ac
         lab.begin()
 
 
+@pytest.mark.realtime
 def test_a_worker_with_a_slow_connection_reads_everything_before_it_stops(lab):
     queue, workload = lab.queue("slow-line"), tasks.equal(3000, cost=1)
     with (line := lab.tap()) as parameters:
@@ -421,7 +425,8 @@ def test_a_worker_with_a_slow_connection_reads_everything_before_it_stops(lab):
         worker.start()
         lab.wait(lambda: worker.state == "idle", "it to be connected")
         line.silence()
-        lab.publish(queue, workload, confirms=False)
+        lab.publish(queue, workload, confirms=1000)  # without confirms, the queue might still be empty
+        until(lambda: lab.depth(queue)[0] == 0, lambda: f"all to be delivered: {lab.depth(queue)}")
         line.limit(75_000)  # bytes a second: longer than the timeout for a silent broker
         line.release()
         began = time.monotonic()
@@ -465,9 +470,12 @@ def test_a_paused_timer_resumes_with_the_work_that_was_left(monkeypatch):
 
 def test_the_threads_of_handlers_end_with_the_work(lab):
     queue = lab.queue("threads")
-    lab.workers(2, queue, own_thread=True, handlers={**HANDLERS}, loads=False)
-    lab.run([tasks.arithmetic("sum", 1, 10) for _ in range(20)], queue)
-    lab.wait(lambda: not [t for t in threading.enumerate() if "computes" in t.name], "them to end")
+    threads = []
+    handlers = {"dots": lambda *_: threads.append(threading.current_thread())}
+    lab.workers(2, queue, own_thread=True, handlers=handlers, loads=False)
+    lab.run(tasks.equal(20), queue)
+    assert len(threads) == 20
+    lab.wait(lambda: not any(thread.is_alive() for thread in threads), "them to end")
 
 
 def test_a_worker_keeps_trying_to_connect_when_no_broker_listens(lab):
