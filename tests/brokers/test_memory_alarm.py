@@ -8,15 +8,11 @@ import pytest
 from pika.exceptions import ConnectionBlockedTimeout
 from support.waiting import until
 
-from labkit.brokers.faults import can_alarm, memory_alarm
+from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import UsageError
-from labkit.waiting import becomes_true
 
 CLASSIC = {"x-queue-type": "classic"}
-SECONDS = 5
-ATTEMPTS = 4
-STORED_TIMEOUT = 20  # seconds
 BLOCKED = 1.5  # seconds until a blocked publisher gives up
 
 # Its alarm would outlast the test's wait, so only the program's death can end it in time.
@@ -62,22 +58,29 @@ def blocked(broker, queue):
 
 
 @pytest.mark.timeout(300)
-def test_a_blocked_publishers_message_is_stored_when_the_alarm_ends(broker, queue, count_messages):
-    # RabbitMQ 3.10 occasionally drops the message of a connection that has given up, so it gets several alarms.
-    for _ in range(ATTEMPTS):
-        with memory_alarm(broker, SECONDS):
+def test_a_blocked_publishers_message_is_stored_when_the_alarm_ends(broker, channel, queue, count_messages):
+    bodies = []
+
+    def is_stored(body):
+        bodies.append(channel.basic_get(queue, auto_ack=True)[2])
+        return body in bodies
+
+    with pika.BlockingConnection(broker.parameters("patient")) as patient:
+        patient_channel = patient.channel()
+        with memory_alarm(broker, LONGEST):
+            patient_channel.basic_publish("", queue, b"patient")
             assert blocked(broker, queue), "the alarm struck"
             assert count_messages() == 0
-        if becomes_true(count_messages, STORED_TIMEOUT):
-            break
-    assert count_messages() == 1
-    publish(broker, queue)
-    assert count_messages() == 2
+        until(lambda: is_stored(b"patient"), "the message of the publisher that has waited")
+    # RabbitMQ 3 occasionally drops the message of a connection that has given up.
+    if not broker.status().rabbitmq_version.startswith("3."):
+        until(lambda: is_stored(b"order"), "the message of the publisher that gave up")
+    assert not blocked(broker, queue)
 
 
 @pytest.mark.timeout(300)
 def test_an_error_in_the_block_does_not_leave_the_alarm_on(broker, queue, count_messages):
-    with pytest.raises(ZeroDivisionError), memory_alarm(broker, SECONDS):
+    with pytest.raises(ZeroDivisionError), memory_alarm(broker, LONGEST):
         assert blocked(broker, queue)
         raise ZeroDivisionError
     publish(broker, queue)
@@ -98,5 +101,5 @@ def test_the_alarm_ends_although_the_program_that_raised_it_was_killed(broker, q
 def test_the_alarm_is_refused_on_a_remote_broker(broker):
     elsewhere = RemoteBroker(broker.amqp_url)
     assert not can_alarm(elsewhere)
-    with pytest.raises(UsageError, match="blocks every publisher"), memory_alarm(elsewhere, SECONDS):
+    with pytest.raises(UsageError, match="blocks every publisher"), memory_alarm(elsewhere, LONGEST):
         pass

@@ -3,7 +3,6 @@
 By default one right worker is tried, and a wrong one for each trial; ``--night`` tries all of them in all trials.
 """
 
-import math
 import os
 import shutil
 import subprocess
@@ -22,9 +21,10 @@ from labkit.judge import (
     task_trials,
     trial_runner,
     trial_schedule,
-    worker_activity,
 )
 from labkit.setup.paths import FILES
+
+pytestmark = pytest.mark.realtime  # the judge compares how long tasks take with when they are acknowledged
 
 WORKERS = Path(__file__).parent / "workers"
 SLOW = [name for name, trial in TRIALS.items() if trial.slow]
@@ -268,16 +268,9 @@ def test_a_deadly_task_that_finishes_before_the_kill_does_not_count_as_given_up(
     assert finding.verdict is Verdict.NOT_SHOWN and "before the judge could kill it" in finding.what, finding
 
 
-def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command, monkeypatch):
-    """A busy machine can hide it: then the judge says that it is not shown, and never that the worker is right."""
-    # A slow machine delays the thread, so accept any delay. The thread must still be active when its task ends.
-    monkeypatch.setattr(worker_activity, "START_DELAY", math.inf)
-    for _ in range(3):
-        (finding,) = findings_of("EarlyAckThread", command("EarlyAckThread"), ["early"], broker).values()
-        assert finding.verdict is not Verdict.PASSED, finding
-        if finding.verdict is Verdict.FAILED or not LINUX:
-            return
-    pytest.fail(f"not found in three trials: {finding}")
+def test_work_in_another_thread_after_an_early_acknowledgement_is_found(broker, command):
+    (finding,) = findings_of("EarlyAckThread", command("EarlyAckThread"), ["early"], broker).values()
+    assert finding.verdict is (Verdict.FAILED if LINUX else Verdict.NOT_SHOWN), finding
 
 
 @pytest.mark.night
@@ -305,7 +298,7 @@ def test_the_table_of_workers_has_what_the_judge_says(worker, command, broker):
 @pytest.mark.parametrize("supervised", [True, False])
 def test_a_worker_that_ends_may_be_started_again(supervised, broker, command):
     found = judge(command("NoReconnect"), ["cut"], supervised=supervised, broker=broker, on_progress=str)
-    assert found.passed is supervised, found
+    assert found.findings[0].verdict is (Verdict.PASSED if supervised else Verdict.FAILED), found
 
 
 @pytest.mark.night

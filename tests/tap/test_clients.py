@@ -110,7 +110,6 @@ def agree(broker, queue, tap, ledger):
     until(
         lambda: counted(broker, queue) == total(ledger),
         lambda: f"the broker's counts {counted(broker, queue)} to be the tap's {total(ledger)}",
-        20,
     )
     assert tap.undecoded == 0
 
@@ -190,8 +189,7 @@ def test_celery_is_counted_as_by_the_broker(broker, queue, tap, ledger, program,
         assert consuming[0].prefetch == (2 if mode else 8)
         agree(broker, queue, tap, ledger)
         worker.process.terminate()
-        with contextlib.suppress(AssertionError):
-            worker.end()
+        worker.end()
     assert ledger.counts().done == COUNT and tap.undecoded == 0
 
 

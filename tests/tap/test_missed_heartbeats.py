@@ -21,6 +21,7 @@ PROGRAMS = Path(__file__).parent / "programs"
 REASON = "missed heartbeats (timeout: 1 s)"
 
 
+@pytest.mark.realtime
 def test_programs_that_send_no_heartbeats_are_named_with_the_cause(tap, ledger, queue, channel, capsys):
     channel.queue_declare(queue, durable=True)
     channel.basic_publish("", queue, b"slow")
