@@ -118,5 +118,7 @@ def test_a_server_is_started_again_once(states, ready, starts, monkeypatch):
 
     monkeypatch.setattr(HubApi, "_request", request)
     monkeypatch.setattr(hub, "POLL_INTERVAL", 0.001)
-    assert HubApi("", "").start_server("ada", 0.3) is ready
+    # Only a hub that never answers is meant to use up the time.
+    timeout = 0.3 if set(states) == {"silent"} else FOREVER
+    assert HubApi("", "").start_server("ada", timeout) is ready
     assert started.count("users/ada/server") == starts

@@ -1,6 +1,5 @@
 """RabbitMQ runs until the last command that needs it has ended, unless the user has started it."""
 
-import subprocess
 import sys
 
 import pytest
@@ -9,12 +8,14 @@ from support.terminal import Program, labkit
 
 from labkit.commands import arguments
 
+# Python handles a signal that arrives just before a sleep only after that sleep, so each one is short.
 COMMAND = """
-import sys
+import time
 from labkit.commands import arguments
 with arguments.broker_meanwhile():
     print("ready", flush=True)
-    sys.stdin.readline()
+    while True:
+        time.sleep(0.1)
 """
 
 
@@ -27,7 +28,7 @@ def node(tmp_path, monkeypatch):
 
 def command():
     """A command that needs the broker until it is interrupted."""
-    program = Program(sys.executable, "-c", COMMAND, stdin=subprocess.PIPE)
+    program = Program(sys.executable, "-c", COMMAND)
     program.wait_for("ready")
     return program
 

@@ -14,7 +14,7 @@ import pika
 import pytest
 import requests
 from support.terminal import ROOT, Program, labkit, listen, variables
-from support.waiting import until
+from support.waiting import FOREVER, until
 
 from labkit.ledger import Kind
 from labkit.results.run import Run
@@ -44,8 +44,8 @@ def tap(broker, tmp_path):
 
 @pytest.fixture
 def tutorial(queue):
-    def start(name, url, *words):
-        return Program(sys.executable, PROGRAMS / name, *words, AMQP_URL=url, QUEUE=queue)
+    def start(name, url, *words, **environment):
+        return Program(sys.executable, PROGRAMS / name, *words, AMQP_URL=url, QUEUE=queue, **environment)
 
     return start
 
@@ -65,13 +65,13 @@ def stop_and_load(program):
 
 def test_the_crash_of_a_tutorial_worker_and_the_redelivery_are_shown_and_saved(tap, tutorial):
     watched = tap()
-    with tutorial("worker.py", watched.url) as one:
+    with tutorial("worker.py", watched.url, SECONDS_PER_DOT=FOREVER) as one:
         one.wait_for("Waiting for messages")
         watched.wait_for(r"\[\+\] worker.py")
         with tutorial("worker.py", watched.url) as two:
             two.wait_for("Waiting for messages")
             watched.wait_for(r"\[\+\] worker.py 2")
-            sent(tutorial, watched.url, "First" + "." * 20)
+            sent(tutorial, watched.url, "First.")
             one.wait_for("Received First")
             one.process.kill()
             watched.wait_for(r"\[-\] worker.py disconnected")
@@ -315,9 +315,14 @@ def test_queue_limits_the_recording_to_the_named_queues(tap, tutorial, new_queue
     assert watched.end() == 0 and "Nothing was published" in watched.output
 
 
-def test_traffic_that_cannot_be_recorded_is_reported_once(tap):
+def test_traffic_that_cannot_be_recorded_is_reported_once(tap, queue):
     watched = tap()
     with socket.create_connection(("127.0.0.1", pika.URLParameters(watched.url).port)) as client:
         client.sendall(b"AMQP\x00\x01\x00\x00")
         watched.wait_for(r"\[!\].*not AMQP 1\.0")
+    # The tap prints its news again when this client appears.
+    with pika.BlockingConnection(pika.URLParameters(watched.url)) as connection:
+        channel = connection.channel()
+        channel.basic_consume(channel.queue_declare(queue).method.queue, print)
+        watched.wait_for("is consuming")
     assert watched.output.count("not AMQP 1.0") == 1, watched.output

@@ -273,6 +273,7 @@ def test_a_queue_that_is_deleted_during_a_send_is_reported(queue, channel):
         assert "was deleted while messages were being published" in program.output
 
 
+@pytest.mark.realtime
 def test_ctrl_c_finishes_the_task_and_requeues_the_rest(send, process, depth):
     send("first..", "second..")
     with process("--seconds-per-dot", "1") as program:

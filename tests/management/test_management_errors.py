@@ -10,7 +10,7 @@ import time
 
 import pytest
 from support.servers import Server, cut_off, saying
-from support.waiting import FOREVER
+from support.waiting import FOREVER, until
 
 from labkit.errors import ManagementError
 from labkit.management import Management, api_client
@@ -124,7 +124,7 @@ def test_waiting_for_an_answer_ends_at_the_time_limit(begun):
                 api.overview()
         finally:
             over.set()
-        assert len(server.requests) == 1
+        assert until(lambda: server.requests, "the request") == ["GET"]
 
 
 def test_the_last_node_of_a_slow_cluster_gets_the_full_timeout(monkeypatch):
@@ -157,8 +157,10 @@ def test_a_slow_change_is_not_sent_to_another_node(monkeypatch, change):
     """The first node may have made the change although no answer arrived."""
     monkeypatch.setattr(api_client, "FAILOVER_TIMEOUT", 0.1)
 
+    gave_up = threading.Event()
+
     def slowly(handler, number):
-        time.sleep(0.5)
+        gave_up.wait(0.5 if number == 1 else FOREVER)
         saying(200, b"{}")(handler, number)
 
     with WritableServer(slowly) as a, WritableServer(slowly) as b:
@@ -167,6 +169,8 @@ def test_a_slow_change_is_not_sent_to_another_node(monkeypatch, change):
             api.timeout = 0.1
             with pytest.raises(ManagementError, match="within 0.1 seconds"):
                 getattr(api, change)("replicas/add", {"node": "b"})
+        gave_up.set()
+        until(lambda: len(a.requests) >= 2, "the second request")
         assert [len(a.requests), len(b.requests)] == [2, 0]
 
 

@@ -40,10 +40,14 @@ def test_detailed_metrics_have_the_name_of_the_queue(metrics, broker, channel, q
     until(ready, "one ready message (gauges are late)")
 
 
-def test_detailed_metrics_are_limited_to_the_virtual_host(metrics, channel, queue):
+def test_detailed_metrics_are_limited_to_the_virtual_host(metrics, broker, channel, queue):
+    def queues_in(vhost):
+        samples = metrics.detailed("queue_coarse_metrics", vhost=vhost)
+        return {sample.labels["queue"] for sample in samples if "queue" in sample.labels}
+
     channel.queue_declare(queue, durable=True)
-    found = metrics.detailed("queue_coarse_metrics", vhost="there is none of this name")
-    assert not [sample for sample in found if sample.labels.get("queue")]
+    until(lambda: queue in queues_in(broker.vhost), "the queue's first metrics")
+    assert queues_in("there is none of this name") == set()
 
 
 def test_metrics_are_requested_as_text_since_json_is_refused(broker, metrics):

@@ -73,6 +73,7 @@ def test_a_stopping_worker_does_not_use_up_a_delivery_of_the_next_task(shop):
     [f"time.sleep({FOREVER})", "re.match(r'(a+)+$', 'a' * 100 + '!')"],
     ids=["waiting", "computing without releasing the GIL"],
 )
+@pytest.mark.realtime
 def test_a_hanging_task_ends_the_process_and_no_good_task_fails(shop, hang):
     work = f"if body == b'stuck': {hang}"
     constants = {"DELIVERY_LIMIT": 1}
@@ -88,6 +89,7 @@ def test_a_hanging_task_ends_the_process_and_no_good_task_fails(shop, hang):
     until(lambda: sorted(shop.tasks("done")) == ["good 1", "good 2"], shop.outputs)
 
 
+@pytest.mark.realtime
 def test_an_idle_worker_outlives_the_time_limit(shop):
     worker = shop.start(TASK_TIME_LIMIT="2")
     shop.publish("first")

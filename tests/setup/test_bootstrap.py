@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -24,6 +25,14 @@ sys.modules["labkit.commands.set_up_command"] = type("set_up", (), dict(
     __doc__="", add_arguments=lambda parser: None, run=lambda args: bootstrap.ensure_environment(["--version"]) or 0))
 cli.COMMANDS["set_up"] = ""
 sys.exit(cli.main(["set_up"]))"""
+# Keeps a start from completing its installation until there is a file named "go".
+HOLD_INSTALLATION = """import os, time
+from labkit.setup import python_packages
+def install_and_wait(*arguments, install=python_packages.install):
+    install(*arguments)
+    while not os.path.exists("go"):
+        time.sleep(0.05)
+python_packages.install = install_and_wait"""
 
 
 def command(before="pass", python=BARE_PYTHON):
@@ -79,6 +88,7 @@ def test_a_second_setup_installs_nothing(ready):
 
 
 def test_bytecode_is_stored_although_pythondontwritebytecode_is_set(ready):
+    shutil.rmtree(ready / "labkit" / "__pycache__", ignore_errors=True)
     assert set_up(ready, PYTHONDONTWRITEBYTECODE=1).returncode == 0
     assert list((ready / "labkit" / "__pycache__").glob("__main__*.pyc"))
 
@@ -201,21 +211,17 @@ def is_complete(checkout):
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no such signals")
 def test_the_next_start_completes_an_installation_that_was_killed_or_interrupted(checkout):
     """Each start finds what the one before has left while it unpacked packages."""
-    packages, in_time = checkout.joinpath(".venv").glob, 0
-    for number, next_version in ((signal.SIGKILL, "0.8.9"), (signal.SIGINT, "0.8.10")):
-        with Program(*command(), cwd=checkout) as program:
+    packages = checkout.joinpath(".venv").glob
+    for number in (signal.SIGKILL, signal.SIGINT):
+        with Program(*command(HOLD_INSTALLATION), cwd=checkout) as program:
             program.wait_for("Installing Python packages")
             until(lambda: [*packages("lib/*/site-packages/*")], "a package", poll=0.002)
-            in_time += program.process.poll() is None
             if number == signal.SIGKILL:
                 program.process.kill()  # but not the programs that it has started: they run on
             else:
                 program.interrupt()
-            program.end()
-        if read_stamp(checkout):
-            assert is_complete(checkout), "it has a stamp"
-            (checkout / "requirements.txt").write_text(f"tabulate=={next_version}\n")
-    assert in_time, "both signals came after the end"
+            assert program.end() != 0
+        assert read_stamp(checkout) == {}
     assert set_up(checkout).returncode == 0
     assert is_complete(checkout)
 
@@ -225,10 +231,15 @@ def processes_in(folder):
 
 
 def test_two_first_starts_at_the_same_time_create_one_environment(checkout):
-    with Program(*command(), cwd=checkout) as first, Program(*command(), cwd=checkout) as second:
-        assert first.end() == 0 and second.end() == 0, first.output + second.output
+    held = command(HOLD_INSTALLATION)
+    with Program(*held, cwd=checkout) as first:
+        first.wait_for("Installing Python packages")
+        with Program(*held, cwd=checkout) as second:
+            second.wait_for("Waiting for it")
+            (checkout / "go").touch()
+            assert first.end() == 0 and second.end() == 0, first.output + second.output
     said = first.output + second.output
-    assert said.count("Installing Python packages into .venv…\n") == 1 and "Waiting for it" in said
+    assert said.count("Installing Python packages into .venv…\n") == 1
     assert is_complete(checkout)
 
 

@@ -186,6 +186,6 @@ def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_va
 
 def test_git_status_of_the_clone_stays_clean(clone_and_variables):
     answer = subprocess.run(
-        ["git", "status", "--short"], cwd=clone_and_variables[0], capture_output=True, text=True
+        ["git", "status", "--short"], cwd=clone_and_variables[0], capture_output=True, text=True, check=True
     )
     assert answer.stdout == ""

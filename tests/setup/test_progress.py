@@ -56,6 +56,7 @@ def screen(written):
     return lines
 
 
+@pytest.mark.realtime
 def test_a_terminal_shows_the_seconds_on_its_last_line_until_the_end():
     written = on_terminal(WAIT)
     assert "RabbitMQ is starting… 0 s" in written
@@ -69,12 +70,14 @@ def test_a_short_wait_shows_nothing():
     )
 
 
+@pytest.mark.realtime
 def test_a_file_gets_plain_lines():
     done = subprocess.run([sys.executable, "-c", WAIT], cwd=ROOT, capture_output=True, text=True)
     assert done.stdout == "It answers.\nover\n"
     assert re.fullmatch(r"(RabbitMQ is starting… \d+ s(, 3 of 4, 1 elsewhere)?\n)+", done.stderr), done.stderr
 
 
+@pytest.mark.realtime
 def test_a_notebook_shows_a_bar_that_is_gone_in_the_end(tmp_path):
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(WAIT)])
     client, shown = client_of(notebook, tmp_path), []
@@ -95,6 +98,7 @@ def test_foreign_text_cannot_send_escape_sequences_to_the_terminal(capsys, monke
         until(lambda: "fetching ·[2J" in capsys.readouterr().err, "the line")
 
 
+@pytest.mark.realtime
 def test_the_steps_of_a_program_are_printed(capfd, monkeypatch):
     monkeypatch.setattr(progress, "SHORT_WAIT", 0.1)
     monkeypatch.setattr(progress, "PLAIN_INTERVAL", 0.2)

@@ -171,7 +171,8 @@ def main() -> None:
     conf = Path(os.environ["RABBITMQ_CONFIG_FILE"]).read_text(encoding="utf-8")
     ports = [int(port) for port in re.findall(r"(?:port = |127\.0\.0\.1:)(\d+)", conf)]
     amqp = int(re.findall(r"listeners\.tcp\.1 = 127\.0\.0\.1:(\d+)", conf)[0])
-    signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+    # A handler in Python would miss a signal that arrives just before the stub blocks.
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
     time.sleep(float(os.environ.get(BOOT_SECONDS, 0)))
     if error := os.environ.get(BOOT_ERROR):
         sys.exit(error)
