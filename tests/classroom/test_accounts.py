@@ -175,8 +175,12 @@ def test_a_whole_class_runs_a_lesson_on_one_broker(broker, members, request, tmp
         accounts.create_accounts(members, broker, api)
 
     def learn(member):
-        """Run the core of the lesson in a kernel of the learner's own, with its claims."""
+        """Run the lesson in a kernel of the learner's own, and raise if a cell or a claim fails."""
         notebook = core(NOTEBOOKS / f"{lesson}.ipynb")
+        # All learners have the same permissions, so one checks them. One experiment shows that the others don't mix.
+        if learners <= FEW and member != members.learners[0]:
+            first = next(index for index, cell in enumerate(notebook.cells) if "live.watch(" in cell.source)
+            del notebook.cells[first + 1 : -1]
         (work := tmp_path / member.name).mkdir()
         client = NotebookClient(notebook, timeout=300, resources={"metadata": {"path": str(work)}})
         with kernel_of(client, env=os.environ | environment(member, members, broker)):
