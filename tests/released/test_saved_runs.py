@@ -1,11 +1,13 @@
 """Runs that the released versions saved open with the counts that they had, and can be drawn and saved again."""
 
+import csv
 from dataclasses import asdict
 from pathlib import Path
 
 import pytest
 
 from labkit import charts
+from labkit.playground import saved_comparison
 from labkit.results.run import Run
 
 pytestmark = pytest.mark.quick
@@ -21,11 +23,26 @@ SAVED = {
     "run-format-3-012149a": ({"Ada": 4, "Ben": 4}, {"published": 8, "done": 8}),
     "run-format-3-crash": ({"Ada": 10, "Ben": 2}, {"published": 12, "done": 12}),
     "run-format-3-tap": ({"Ada": 8, "Ben": 2}, {"published": 10, "done": 10}),
+    "run-format-4-crash": ({"Ada": 9, "Ben": 3}, {"published": 12, "done": 12}),
+    "comparison-format-4/1-round-robin": (
+        {"worker-1": 8, "worker-2": 4, "worker-3": 8, "worker-4": 8},
+        {"published": 28, "done": 28},
+    ),
+    "comparison-format-4/2-prefetch-4": (
+        {"worker-1": 6, "worker-2": 4, "worker-3": 6, "worker-4": 12},
+        {"published": 28, "done": 28},
+    ),
+    "comparison-format-4/3-prefetch-1": (
+        {"worker-1": 8, "worker-2": 1, "worker-3": 9, "worker-4": 10},
+        {"published": 28, "done": 28},
+    ),
 }
+COMPARISON = FOLDER / "comparison-format-4"
 
 
 def test_every_saved_run_in_the_folder_is_tested():
-    assert {path.stem for path in FOLDER.glob("*.jsonl")} == SAVED.keys()
+    names = {path.relative_to(FOLDER).with_suffix("").as_posix() for path in FOLDER.rglob("*.jsonl")}
+    assert names == SAVED.keys()
 
 
 @pytest.mark.parametrize("name", SAVED)
@@ -39,3 +56,25 @@ def test_a_saved_run_opens_with_its_counts(name, tmp_path):
     charts.timeline(run)
     run.save(tmp_path / "again.jsonl")
     assert Run.load(tmp_path / "again.jsonl").counts == run.counts
+
+
+def rows(path):
+    return list(csv.DictReader(path.read_text(encoding="utf-8").splitlines()))
+
+
+def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
+    results = saved_comparison.read(COMPARISON).results
+    before = rows(COMPARISON / "comparison.csv")
+    now = rows(results.to_csv(tmp_path / "again.csv"))
+    assert [row["redelivered"] for row in now] == ["3", "4", "1"]
+    for old, new in zip(before, now, strict=True):
+        for column, value in old.items():
+            if "." in value:  # a saved run has its times rounded to microseconds
+                assert float(new[column]) == pytest.approx(float(value), abs=1e-5), column
+            else:
+                assert new[column] == value, column
+
+
+def test_the_settings_of_a_saved_comparison_still_produce_its_program():
+    saved = saved_comparison.read(COMPARISON)
+    assert saved.settings.code(saved.happened) == (COMPARISON / "program.py").read_text(encoding="utf-8")
