@@ -142,6 +142,16 @@ class Producer(ReconnectingClient):
 
     # --- for any thread ----------------------------------------------------------------
 
+    def start(self) -> None:
+        """Start publishing. The ledger's counts add up while tasks are still waiting to be published."""
+        self.ledger.mark_pending(task.id for task in self.workload)
+        try:
+            super().start()
+        except RuntimeError:
+            if not self.is_alive():
+                self.ledger.add(self.workload)  # nothing will publish them
+            raise
+
     @property
     def leaving(self) -> bool:
         """Whether the producer has published everything or has been asked to stop."""
@@ -210,7 +220,8 @@ class Producer(ReconnectingClient):
             reason = f"{self.name} lost its connection {early}"
         else:
             reason = f"{self.name} failed {early} ({self.error.what.rstrip('.')})"
-        self.ledger.record_unpublished(self.workload[self._next :], reason)
+        # The last task that was taken has no event if the thread failed just before publishing it.
+        self.ledger.record_unpublished(self.workload[max(0, self._next - 1) :], reason)
 
     def _apply_controls(self) -> None:
         if not self._unconfirmed:

@@ -61,6 +61,7 @@ class Ledger(EventLog):
         self.depths: QueueDepths | None = None  # see ``record_depths``
         self.routing = Routing()
         self._states = TaskStates()
+        self._missing: set[str] = set()  # IDs of added tasks that no producer is about to publish
         super().__init__(self.message_ids.lock)
 
     @classmethod
@@ -84,11 +85,28 @@ class Ledger(EventLog):
     def add(self, tasks: Iterable[Task]) -> None:
         """Add tasks to the workload, so that tables and charts can show their costs.
 
-        The counts don't add up until every added task has an event. If two tasks have the same ID, the first is kept.
+        The counts don't add up until every added task has an event or is pending (see ``mark_pending``). If two tasks
+        have the same ID, the first is kept.
         """
         with self._lock:
+            known = self._store.tasks
             for task in tasks:
-                self._store.tasks.add(task)
+                known.add(task)
+                if task.id in known.without_event:
+                    self._missing.add(task.id)
+
+    def mark_pending(self, task_ids: Iterable[str]) -> None:
+        """Note that a running producer has yet to publish these added tasks, so they don't count as missing.
+
+        A task is pending until it has an event or is added again.
+        """
+        with self._lock:
+            self._missing = self._missing - set(task_ids)
+
+    def pending_ids(self) -> set[str]:
+        """Return the IDs of the tasks that a running producer has yet to publish."""
+        with self._reading() as store:
+            return store.tasks.without_event.keys() - self._missing
 
     def record_unpublished(self, tasks: Iterable[Task], reason: str) -> None:
         """Record that a producer will never publish these tasks. Tasks that already have an event are skipped."""
@@ -178,14 +196,18 @@ class Ledger(EventLog):
     # --- tasks -------------------------------------------------------------------------------
 
     def counts(self) -> Counts:
-        """Return the current number of tasks with each outcome, along with any problems with these numbers."""
+        """Return the current number of tasks with each outcome, along with any problems with these numbers.
+
+        Tasks that a running producer has yet to publish aren't counted, and aren't a problem.
+        """
         with self._reading() as store:
             states = self._states
             numbers = dict(zip(_COUNTS_FIELDS, states.counts(), strict=True))
             problems = []
             if numbers["unpublished"]:
                 problems += sorted(states.unpublished_reasons) or ["part of the workload was never published"]
-            if unrecorded := len(store.tasks.without_event):
+            self._missing = {task_id for task_id in self._missing if task_id in store.tasks.without_event}
+            if unrecorded := len(self._missing):
                 problems.append(f"the record is missing {plural(unrecorded, 'task')} from the workload")
             if self.depths is not None and (discrepancy := self.depths.discrepancy(numbers["waiting"])):
                 problems.append(discrepancy)

@@ -33,6 +33,7 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
 
     Other threads may go on recording: later events are left out.
     """
+    pending = ledger.pending_ids()  # first, so that a task that is published meanwhile isn't saved as missing
     count = len(ledger)  # before the tasks are listed, so that every task of these events is among them
     depths = None if ledger.depths is None else asdict(ledger.depths)
     subscriptions = ledger.routing.subscriptions.copy()
@@ -46,7 +47,10 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
     yield json.dumps(header)
     unrecorded = [task.id for task in ledger.unrecorded_tasks()]
     for task_id in dict.fromkeys([*ledger.task_ids(), *unrecorded]):
-        yield json.dumps(_task_fields(ledger, task_id))
+        fields = _task_fields(ledger, task_id)
+        if task_id in pending:
+            fields["pending"] = True
+        yield json.dumps(fields)
     for event in islice(ledger.events(), count):
         row = [round(event.time, 6), event.kind.name, event.task_id, event.worker, event.note, event.delivery]
         yield json.dumps(row)
@@ -80,6 +84,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     """Return the ledger that ``to_lines()`` wrote; SavedRunError if it is something else or damaged."""
     number, started_at, complete, file_format = 0, None, False, FORMAT
     tasks: dict[str, Task | None] = {}
+    pending: list[str] = []
     gaps: list[str] = []
     depths: QueueDepths | None = None
     routing = Routing()
@@ -115,6 +120,8 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
             elif "task" in entry:
                 tasks[entry["task"]] = _task(entry)
                 _read_route(entry, routing)
+                if entry.get("pending"):
+                    pending.append(entry["task"])
 
     try:
         found = Ledger.from_events(events())
@@ -133,6 +140,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     found.depths = depths
     found.routing = routing
     found.add(task for task in tasks.values() if task is not None)
+    found.mark_pending(pending)
     return found
 
 
