@@ -1,0 +1,50 @@
+"""Every third-party package that labkit imports is declared."""
+
+import ast
+import re
+import sys
+
+from support.terminal import ROOT
+
+DISTRIBUTIONS = {"rattler": "py-rattler", "yaml": "pyyaml"}  # where the name isn't that of the module
+# Parts of a declared package's own API, which that package installs in a version that suits it.
+COMES_WITH = {
+    "IPython": "ipykernel",
+    "PIL": "matplotlib",
+    "jupyter_client": "ipykernel",
+    "jupyter_core": "jupyterlab",
+    "jupyter_server": "jupyterlab",
+    "markupsafe": "jinja2",
+    "nbformat": "nbclient",
+    "packaging": "jupyterlab",
+    "tornado": "jupyterlab",
+    "traitlets": "ipywidgets",
+}
+# Only one command, plugin or benchmark needs each of these, so it's in a requirements file of its own.
+OPTIONAL = {"dramatiq", "jupyterhub", "playwright", "py-rattler", "pytest", "pyyaml", "sphinx"}
+
+
+def imported_distributions():
+    modules = set()
+    for path in (ROOT / "labkit").rglob("*.py"):
+        for node in ast.walk(ast.parse(path.read_bytes())):
+            if isinstance(node, ast.Import):
+                modules.update(alias.name.partition(".")[0] for alias in node.names)
+            elif isinstance(node, ast.ImportFrom) and not node.level:
+                modules.add(node.module.partition(".")[0])
+    modules -= {*sys.stdlib_module_names, "labkit", "_typeshed"}
+    return {(DISTRIBUTIONS | COMES_WITH).get(module, module).replace("_", "-") for module in modules}
+
+
+def pinned(*paths):
+    return {name for path in paths for name in re.findall(r"^([\w-]+)==", path.read_text("utf-8"), re.M)}
+
+
+def test_every_imported_package_is_declared_and_pinned():
+    imported = imported_distributions()
+    project = (ROOT / "pyproject.toml").read_text("utf-8")
+    dependencies = re.search(r"^dependencies = \[$(.*?)^\]", project, re.M | re.S)[1]
+    assert imported - set(re.findall(r'^ +"([\w-]+)', dependencies, re.M)) == OPTIONAL
+    assert imported - pinned(ROOT / "requirements.txt") == OPTIONAL
+    other_files = [ROOT / "tests" / "requirements.txt", *(ROOT / "labkit").glob("*/*requirements.txt")]
+    assert OPTIONAL - pinned(*other_files) == set()
