@@ -5,7 +5,7 @@ from __future__ import annotations
 import importlib
 import sys
 from collections.abc import Sequence
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any
 
@@ -13,11 +13,18 @@ from labkit.compat import renamed
 from labkit.compat.aliases import alias_arguments, alias_attributes, alias_names
 
 
-class _OldNamesLoader(SourceFileLoader):
-    """Loads a module as usual, and then adds its old names."""
+class _OldNamesLoader:
+    """Loads a module with the loader that Python chose, such as that of a zip file, and then adds its old names."""
+
+    def __init__(self, loader: Any) -> None:
+        self._loader = loader
+
+    def __getattr__(self, name: str) -> Any:
+        # Tracebacks, runpy and importlib.resources ask a module's loader for its source and its files.
+        return getattr(object.__getattribute__(self, "_loader"), name)
 
     def exec_module(self, module: ModuleType) -> None:
-        super().exec_module(module)
+        self._loader.exec_module(module)
         add_old_names(module)
 
 
@@ -47,8 +54,9 @@ class _Finder:
         if name not in self._modules:
             return None
         spec = PathFinder.find_spec(name, path, target)
-        if spec is not None and spec.origin is not None:
-            spec.loader = _OldNamesLoader(name, spec.origin)
+        if spec is not None and spec.loader is not None:
+            wrapper: Any = _OldNamesLoader(spec.loader)
+            spec.loader = wrapper
         return spec
 
 

@@ -15,6 +15,7 @@ from typing import Any
 from labkit.exercises import recorded_runs
 from labkit.exercises.exercise import Exercise
 from labkit.lesson import Question, Questions
+from labkit.setup import package_files
 
 SECTION = re.compile(r"^## (\w+)(?:: (.*))?\n", re.M)
 QUESTION = re.compile(r"^(?:!\[(\w+)\]\((\S+)\)\n)?(.+)\n((?:- \[[ x]\] .+(?:\n|\Z))+)", re.M)
@@ -27,7 +28,7 @@ class Texts:
     """The questions and exercises of one lesson: ``Texts("lesson_01")``."""
 
     def __init__(self, lesson: str, folder: Path = Path(__file__).parent) -> None:
-        text = (folder / f"{lesson}.md").read_text(encoding="utf-8")
+        text = package_files.read_text(folder / f"{lesson}.md")
         _, *parts = SECTION.split(text)
         self._sections = {name: (title, body) for name, title, body in zip(*[iter(parts)] * 3, strict=True)}
 

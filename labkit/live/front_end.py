@@ -7,6 +7,7 @@ import re
 from pathlib import Path
 
 from labkit.results import task_history
+from labkit.setup import package_files
 
 FOLDER = Path(__file__).with_name("front")
 IMPORT = re.compile(r'^import \{[^}]*\} from "\./([\w.]+)";\n', re.MULTILINE)
@@ -20,7 +21,7 @@ def script(entry: str) -> str:
 
     def add(name: str) -> None:
         if name not in sources:
-            source = (FOLDER / name).read_text(encoding="utf-8")
+            source = package_files.read_text(FOLDER / name)
             for imported in IMPORT.findall(source):
                 add(imported)
             sources[name] = NAMED_EXPORT.sub("", IMPORT.sub("", source))
@@ -32,4 +33,4 @@ def script(entry: str) -> str:
 @functools.cache
 def style() -> str:
     """Return the style sheet."""
-    return task_history.STYLE + (FOLDER / "picture.css").read_text(encoding="utf-8")
+    return task_history.STYLE + package_files.read_text(FOLDER / "picture.css")

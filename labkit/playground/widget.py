@@ -13,6 +13,7 @@ import traitlets
 from labkit.notebook import heard_at_once
 from labkit.playground.chart_gallery import Download
 from labkit.playground.markup import FOLDER
+from labkit.setup import package_files
 
 Message = Mapping[str, Any]
 
@@ -20,8 +21,8 @@ Message = Mapping[str, Any]
 class PageWidget(anywidget.AnyWidget):
     """Shows HTML, and passes what the user does to ``receive``. The ``frame`` holds it together with the race."""
 
-    _esm = (FOLDER / "widget.js").read_text(encoding="utf-8")
-    _css = (FOLDER / "page.css").read_text(encoding="utf-8")
+    _esm = package_files.read_text(FOLDER / "widget.js")
+    _css = package_files.read_text(FOLDER / "page.css")
     state = traitlets.Unicode().tag(sync=True)  # JSON: the markup, and the messages that it accounts for
     chart = traitlets.Unicode().tag(sync=True)  # separate, because it is large and rarely changes
     seen = traitlets.Bool(False).tag(sync=True)  # True once the browser has scrolled to it
