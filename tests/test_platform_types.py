@@ -1,22 +1,50 @@
-"""The package's types are also right on the systems that the tests are not running on.
+"""The modules that use the operating system also have the right types on the systems that the tests aren't running on.
 
-This finds functions and signals that a system lacks, such as ``os.geteuid`` on Windows. test_types.py checks the
-current system. Leaving out third-party packages would halve the time, but mypy then reports errors that don't exist.
+This finds functions and signals that a system lacks, such as ``os.geteuid`` on Windows. mypy checks one platform per
+run, and test_types.py has the only full run. The runs here take seconds because they don't follow imports.
 """
 
+import re
 import subprocess
 import sys
 
 import pytest
 from support.terminal import ROOT
 
-PLATFORMS = ("linux", "win32", "darwin")
+OTHER_PLATFORMS = [platform for platform in ("linux", "win32", "darwin") if platform != sys.platform]
+SYSTEM_MODULES = (
+    "asyncio|ctypes|errno|fcntl|grp|mmap|msvcrt|multiprocessing|os|psutil|pty|pwd|resource|select|selectors|signal"
+    "|socket|socketserver|subprocess|termios|tty|_winapi|winreg"
+)
+USES_THE_SYSTEM = re.compile(
+    rf"sys\.(platform|getwindowsversion)|time\.(clock_|CLOCK_|tzset)|^\s*(import|from) ({SYSTEM_MODULES})\b",
+    re.MULTILINE,
+)
+# mypy reports these wrongly when it doesn't follow imports.
+NEED_IMPORTS = ("has-type", "misc", "no-any-return", "unused-ignore")
+NOT_FOLLOWED = "does not explicitly export"  # what it says about a submodule that it skipped
+MISTAKE = """import os, sys
+if sys.platform == "{platform}":
+    os.getcwd(1)
+"""
 
 
-@pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and shares the processors
-@pytest.mark.parametrize("platform", [platform for platform in PLATFORMS if platform != sys.platform])
-def test_the_types_of_the_package_are_right_on(platform):
-    # mypy discards a cache that was written for another platform.
-    command = [sys.executable, "-m", "mypy", "--platform", platform, "--cache-dir", f".mypy_cache/{platform}"]
+@pytest.mark.parametrize("platform", OTHER_PLATFORMS)
+def test_the_modules_that_use_the_system_have_the_right_types_on(platform, tmp_path):
+    paths = sorted((ROOT / "labkit").rglob("*.py"))
+    modules = [path.relative_to(ROOT) for path in paths if USES_THE_SYSTEM.search(path.read_text("utf-8"))]
+    assert "program_windows.py" in [module.name for module in modules]
+    mistake = tmp_path / "mistake.py"  # proves that this platform's branches are checked
+    mistake.write_text(MISTAKE.format(platform=platform), encoding="utf-8")
+    options = [
+        f"--platform={platform}",
+        f"--cache-dir=.mypy_cache/{platform}",  # mypy discards a cache that was written for another platform
+        "--follow-imports=skip",
+        "--ignore-missing-imports",
+        *(f"--disable-error-code={code}" for code in NEED_IMPORTS),
+    ]
+    command = [sys.executable, "-m", "mypy", *options, *modules, mistake]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, errors="replace")
-    assert done.returncode == 0, done.stdout + done.stderr
+    errors = [line for line in done.stdout.splitlines() if ": error: " in line and NOT_FOLLOWED not in line]
+    assert len(errors) == 1, done.stdout + done.stderr
+    assert 'mistake.py:3: error: Too many arguments for "getcwd"' in errors[0]
