@@ -228,14 +228,15 @@ def test_git_ignores_the_copies_and_the_programs_that_lessons_write():
 
 
 def test_the_links_of_a_lesson_work_in_its_copy(tmp_path):
-    """They lead to other lessons, to pictures, and to files one folder up."""
+    """They lead to other lessons, and may lead to pictures or to files one folder up."""
     Copies(mine=tmp_path / "mine").refresh()
+    links = set()
     for path in (tmp_path / "mine").glob("*.ipynb"):
-        text = [
-            cell["source"]
-            for cell in json.loads(path.read_text())["cells"]
-            if cell["cell_type"] == "markdown"
-        ]
-        for source in text:
-            for link in re.findall(r"\]\(([^)#:]+)\)", "".join(source)):
-                assert link.startswith("../") or (path.parent / link).exists(), link
+        for cell in json.loads(path.read_text(encoding="utf-8"))["cells"]:
+            if cell["cell_type"] == "markdown":
+                links.update(re.findall(r'(?:\]\(|src=")([^)"#:]+)[)"#]', "".join(cell["source"])))
+    upward = {link for link in links if link.startswith("../")}
+    assert "01_round_robin.ipynb" in links
+    assert [link for link in links - upward if not (tmp_path / "mine" / link).exists()] == []
+    # A learner's folder is next to that of the originals.
+    assert [link for link in upward if not (NOTEBOOKS / link).exists()] == []
