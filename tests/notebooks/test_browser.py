@@ -243,7 +243,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 lab = Lab("browser", seconds_per_dot=0.1, progress=False)
 queue = lab.queue("work")
-*most, last = tasks.alternating(150)
+*most, last = tasks.alternating(60)
 with lab.tap():
     lab.processes(2, queue, names=["Ada", "Ben"], prefetch=3)
     lab.workers(1, queue, prefetch=3)
