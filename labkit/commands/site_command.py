@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import gc
 import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -26,6 +27,7 @@ EXAMPLES = EXECUTED / "examples"
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
 SECONDS_PER_SCENARIO = 30  # to record it with every strategy, and to draw its charts
+GC_THRESHOLD = 50_000  # with Python's default, Sphinx spends a fifth of its time collecting garbage
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -72,6 +74,7 @@ def run(args: argparse.Namespace) -> int:
         if lessons != chosen:
             failures += _record_scenarios(EXECUTED / site.PLAYGROUND, homes[0])
     say("Writing the pages…")
+    gc.set_threshold(GC_THRESHOLD)
     if not site.write_website(EXECUTED, args.to, args.repository.removesuffix("/").removesuffix(".git")):
         say("  ✘ Sphinx printed warnings (see above), so some links or pages may be broken.")
         failures += 1
