@@ -71,6 +71,12 @@ def waits_for_exit(monkeypatch):
 
 
 @pytest.fixture
+def returns_immediately(monkeypatch):
+    """Keep ``lab.program`` from waiting to see whether an endless program exits early."""
+    monkeypatch.setattr(program_launcher, "EARLY_EXIT_TIME", 0.01)
+
+
+@pytest.fixture
 def own_port():
     """The port of a server that closes every connection without an answer."""
     with server(b"") as port:
@@ -340,6 +346,7 @@ def test_a_program_gets_the_given_parameters_in_its_environment(lab, script, own
 # --- names, numbers --------------------------------------------------------------------------
 
 
+@pytest.mark.usefixtures("returns_immediately")
 def test_the_programs_can_be_iterated_over_while_another_one_starts(lab):
     lab.program(WAITS)
     looking = iter(lab.programs.values())  # as the live view does, in a thread of its own
@@ -347,6 +354,7 @@ def test_the_programs_can_be_iterated_over_while_another_one_starts(lab):
     assert [one.state for one in looking] == ["running"] and len(lab.programs) == 2
 
 
+@pytest.mark.usefixtures("returns_immediately")
 def test_default_names_continue_the_numbers_of_earlier_programs(lab, script):
     file = script("import time; time.sleep(1000)")
     first, second = lab.program(file)[0], lab.program(file)[0]
