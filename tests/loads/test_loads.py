@@ -137,17 +137,17 @@ def test_a_worker_without_deliveries_is_shown_with_zeros(system):
 
 
 def test_a_crashed_worker_keeps_what_the_broker_counted_and_is_marked_stale(system):
-    first, second = system.workers("crashes", "survives", seconds_per_dot=0.1)
+    first, second = system.workers("crashes", "survives")
     sampler = system.sampler()
     system.shown("crashes", "survives")
-    system.publish(tasks.equal(10))
-    until(lambda: len(system.ledger.acknowledged_by("crashes")) >= 2, "two acknowledgements")
-    first.pause()
-    done = len(system.ledger.acknowledged_by("crashes"))
+    system.publish(tasks.equal(4))
+    system.done(4)
+    first.speed = 1 / FOREVER
+    system.publish(tasks.equal(6))
     # The broker may never count a channel's last second, so the worker crashes only when all is counted.
     until(
         lambda: any(
-            (load.worker, load.delivered, load.acknowledged) == ("crashes", 5, done)
+            (load.worker, load.delivered, load.acknowledged) == ("crashes", 5, 2)
             for sample in sampler.samples
             for load in sample.loads
         ),
@@ -157,12 +157,11 @@ def test_a_crashed_worker_keeps_what_the_broker_counted_and_is_marked_stale(syst
     system.done(10)
     loads = sampler.final()
     # 5 were sent to each; those that the first had not acknowledged were redelivered to the other.
-    back = 5 - done
-    assert loads.final["crashes"] == Load("crashes", 5, done, stale=True)
-    assert loads.final["survives"] == Load("survives", 5 + back, 5 + back, redelivered=back)
+    assert loads.final["crashes"] == Load("crashes", 5, 2, stale=True)
+    assert loads.final["survives"] == Load("survives", 8, 8, redelivered=3)
     comparison = loads.reconcile(system.ledger)
     assert comparison.agrees, comparison.sentence
-    assert f"{back} redeliveries" in comparison.sentence
+    assert "3 redeliveries" in comparison.sentence
 
 
 def test_a_worker_that_reconnects_is_counted_over_all_its_connections(system):
