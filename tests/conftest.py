@@ -10,7 +10,7 @@ from pathlib import Path
 import hypothesis
 import pika.exceptions
 import pytest
-from support.parallel import order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
+from support.parallel import SHARE_BROKER, order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
 
 ROOT = Path(__file__).resolve().parents[1]
 gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time
@@ -19,6 +19,8 @@ if (
 ):  # begun in the background: what we start would inherit that
     signal.signal(signal.SIGINT, signal.default_int_handler)
 process = os.environ.pop("PYTEST_XDIST_WORKER", None)  # ours, and not that of the programs that we start
+if process and os.environ.pop(SHARE_BROKER, None):
+    process = None
 if process:  # of a parallel run: each has a broker of its own, which ``labkit test`` ends if we cannot
     own = f"{os.environ['PYTEST_XDIST_TESTRUNUID']}-{process}"
     os.environ["LABKIT_HOME"] = str(Path(os.environ.get("LABKIT_HOME", ROOT)) / ".labkit" / "tests" / own)
@@ -105,6 +107,15 @@ def pytest_collection_modifyitems(config, items):
 
 def pytest_collection_finish():
     gc.freeze()  # thousands of tests, which the garbage collector would look through again and again
+
+
+def pytest_terminal_summary(terminalreporter):
+    """List the notebooks that ran from top to bottom (support/cell_log.py)."""
+    reports = [*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")]
+    lines = {line for report in reports for name, line in report.user_properties if name == "code cells"}
+    if lines:
+        terminalreporter.section("notebooks")
+        terminalreporter.line("\n".join(sorted(lines)))
 
 
 def uses_the_broker(item):

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psutil
 from support import several_brokers
+from support.parallel import SHARE_BROKER
 
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import arguments
@@ -18,6 +19,7 @@ from labkit.setup import run_command, system_packages
 from labkit.setup.progress import say
 
 ROOT = Path(__file__).resolve().parents[1]
+FINISHED = (0, 1)  # pytest's exit statuses if it ran all tests, with or without failures
 INTERRUPTED = 2  # pytest's exit status after Ctrl-C
 CLEANUP_TIMEOUT = 60.0  # seconds that pytest has to clean up after Ctrl-C
 MOST_PROCESSES = 6  # at the same time: each has a broker, and often kernels and a browser
@@ -54,25 +56,61 @@ def run(args):
         _provide(lambda: system_packages.install_browser(yes=args.yes))
     if chosen and not args.all:
         return pytest(wanted)
-    a_core = 3 if args.all or args.night else 2  # the long tests wait more than they work
-    processes = min(a_core * (os.cpu_count() or 1), MOST_PROCESSES)
-    if processes > 1 and broker is not None and broker.kind != "remote":
-        compile_once()
-        wanted = [f"--numprocesses={processes}", "--dist=loadfile", *wanted]
+    parallel = broker is not None and broker.kind != "remote"
     if not (args.all or args.night):
-        status = pytest([*wanted, *default_files()])
+        status = _run_quick(wanted, parallel)
         say(MORE)
         return status
-    status = pytest(wanted)
+    if parallel:
+        compile_once()
+    if chosen:
+        return pytest([*_in_processes(3, parallel), *wanted])
+    status = _run_all(wanted, parallel)
     if args.night and not args.pytest and status != INTERRUPTED:
         return several_brokers.run_at_night(pytest) or status
     return status
 
 
-def default_files():
-    """Return what ``tests/default.txt`` lists."""
-    lines = (ROOT / "tests" / "default.txt").read_text(encoding="utf-8").splitlines()
-    return [name for line in lines if (name := line.partition("#")[0].strip())]
+def _run_quick(wanted, parallel):
+    """Run the quick tests on the user's broker, and those that restart a broker on a temporary one."""
+    quick = files_marked("quick")
+    if not parallel:
+        return pytest(["-m", "quick", *wanted, *quick])
+    wanted = ["-q", *wanted]
+    say("Checking the lessons on your broker…")
+    with arguments.broker_meanwhile():
+        selection = ["-m", "quick and not restarts_broker", *quick]
+        status = pytest([*_in_processes(2), *wanted, *selection], {SHARE_BROKER: "1"})
+    if status not in FINISHED:
+        return status
+    say("Checking restarts on a temporary broker, so that yours keeps its messages…")
+    selection = ["-m", "quick and restarts_broker", *files_marked("restarts_broker")]
+    return pytest(["--numprocesses=1", *wanted, *selection]) or status
+
+
+def _run_all(wanted, parallel):
+    """Run the tests that keep the processors busy, and then those that depend on real time."""
+    wanted = ["--durations=40", *wanted]
+    say("Phase 1 of 2: the tests that don't depend on real time")
+    status = pytest([*_in_processes(3, parallel), "-m", "not realtime", *wanted])
+    if status not in FINISHED:
+        return status
+    say("Phase 2 of 2: the notebooks and the other tests that depend on real time")
+    selection = ["-m", "realtime", *files_marked("realtime")]
+    return pytest([*_in_processes(3, parallel), *wanted, *selection]) or status
+
+
+def _in_processes(per_core, parallel=True):
+    """Return pytest's arguments for a parallel run. Most tests wait more than they work, so they share cores."""
+    processes = min(per_core * (os.cpu_count() or 1), MOST_PROCESSES)
+    return [f"--numprocesses={processes}", "--dist=loadfile"] if parallel else []
+
+
+def files_marked(marker):
+    """Return the test files that use a marker, so that pytest doesn't have to import all the others."""
+    files = sorted((ROOT / "tests").rglob("test_*.py"))
+    marked = [file for file in files if f"pytest.mark.{marker}" in file.read_text(encoding="utf-8")]
+    return [file.relative_to(ROOT).as_posix() for file in marked]
 
 
 def compile_once():
@@ -85,10 +123,11 @@ def compile_once():
             child.wait()
 
 
-def pytest(wanted):
-    """Run pytest with these arguments, and return its exit status."""
+def pytest(wanted, variables=None):
+    """Run pytest with these arguments and additional environment variables, and return its exit status."""
     run_id = uuid.uuid4().hex[:8]
-    child = subprocess.Popen([sys.executable, "-m", "pytest", f"--testrunuid={run_id}", *wanted], cwd=ROOT)
+    command = [sys.executable, "-m", "pytest", f"--testrunuid={run_id}", *wanted]
+    child = subprocess.Popen(command, cwd=ROOT, env={**os.environ, **(variables or {})})
     try:
         return child.wait()
     except KeyboardInterrupt:  # pytest gets it from the terminal; a signal to this process alone is passed on

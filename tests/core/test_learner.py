@@ -1,15 +1,14 @@
 """The core of a lesson as a learner runs it: every cell once, in a Jupyter kernel, from top to bottom."""
 
-from pathlib import Path
+import pytest
+from support.cell_log import run_from_top_to_bottom
+from support.kernels import core
+from support.lessons import FOLDER
 
-from support.kernels import client_of, core, kernel_of, problems, run
+pytestmark = [pytest.mark.quick, pytest.mark.realtime]
 
-LESSON = Path(__file__).parents[2] / "notebooks" / "02_lost_messages.ipynb"
+LESSON = FOLDER / "02_lost_messages.ipynb"
 
 
-def test_the_core_of_a_lesson_runs(broker, tmp_path):
-    notebook = core(LESSON)
-    with kernel_of(client_of(notebook, tmp_path)) as client:
-        for cell in notebook.cells:
-            run(client, cell)
-    assert problems(notebook) == []
+def test_the_core_of_a_lesson_runs(broker, tmp_path, request):
+    run_from_top_to_bottom(f"core of {LESSON.name}", core(LESSON), tmp_path, request)

@@ -15,7 +15,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.tap import Tap
 
-pytestmark = pytest.mark.quick
+pytestmark = [pytest.mark.quick, pytest.mark.restarts_broker]
 
 SOLUTIONS = {"keep": lesson_04.keep, "serve": lesson_04.serve}
 KINDS = ("transient", "persistent")  # of messages: delivery modes 1 and 2

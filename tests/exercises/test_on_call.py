@@ -1,15 +1,9 @@
 """Each bug has a visible effect; a fix is accepted, and a change that only hides it is not."""
 
-from pathlib import Path
-
-import nbformat
 import pytest
-from nbclient import NotebookClient
 
 from labkit.errors import UsageError
 from labkit.exercises import Mark, on_call
-
-NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "on_call.ipynb"
 
 
 @pytest.fixture
@@ -57,6 +51,7 @@ def with_longer_emails():
 QUICK_CAUSES = ("requeue loop", "wrong queue name")  # one bug in each program; the others run at night
 
 
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     "cause",
     [
@@ -82,15 +77,6 @@ def test_an_incident_is_solved_by_fixing_its_bug_and_not_by_hiding_it(call, caus
     result = incident.check()
     assert result.mark is Mark.RIGHT, result.message
     assert incident.cause.why in result.message
-
-
-def test_the_notebook_runs_and_does_not_show_the_answer(broker, tmp_path):
-    notebook = nbformat.read(NOTEBOOK, as_version=4)
-    client = NotebookClient(notebook, timeout=120, resources={"metadata": {"path": str(tmp_path)}})
-    client.execute()
-    seen = str([cell.get("outputs") for cell in notebook.cells if not cell.metadata.get("jupyter")])
-    assert "haven't changed either program" in seen
-    assert not any(cause.hint in seen or cause.why in seen for cause in on_call.CAUSES.values())
 
 
 def test_an_unknown_cause_is_refused(call):

@@ -3,6 +3,7 @@
 import itertools
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -11,6 +12,8 @@ import pika
 import pytest
 from pika.exceptions import ChannelClosedByBroker
 from support import kernels
+from support.cell_log import run_from_top_to_bottom
+from support.lesson_checks import skip_unless_possible
 from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
@@ -66,6 +69,7 @@ RELEASED = [
 ] or [pytest.param(RELEASES[0], "00_start_here", id="without the history")]
 
 
+@pytest.mark.realtime
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(("commit", "lesson"), RELEASED)
 def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
@@ -80,10 +84,21 @@ def test_a_notebook_runs_as_it_was_released(commit, lesson, broker, folder):
                 kernels.run(client, cell)
         assert kernels.problems(notebook) == []
         return
-    errors = run(cells, lesson)
-    if errors and all("Assertion" in error or "Claim" in error for error in errors.values()):
-        errors = run(cells, lesson)  # some claims are about speed, and the machine may have been busy
-    assert not errors
+    assert not run(cells, lesson)
+
+
+LATEST = RELEASES[-1]
+CORES = ("00_start_here", *(lesson for lesson in lessons(LATEST) if re.match("0[1-5]_", lesson)))
+
+
+@pytest.mark.realtime
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("lesson", CORES)
+def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_path, request):
+    """Learners keep their copies of these when they update."""
+    notebook = nbformat.reads(released(LATEST, f"notebooks/{lesson}.ipynb"), as_version=4)
+    skip_unless_possible(kernels.without_deeper(notebook), broker)
+    run_from_top_to_bottom(f"release {LATEST}, core of {lesson}.ipynb", notebook, tmp_path, request)
 
 
 def test_the_error_of_a_closed_channel_is_raised_once(lab):

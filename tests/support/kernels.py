@@ -11,9 +11,8 @@ from nbclient.util import run_sync
 
 from support.waiting import until
 
-ATTEMPTS = 3
 NOTEBOOK = "lesson.ipynb"
-CELL_TIMEOUT = 120  # seconds; a busy machine is allowed to be slow
+CELL_TIMEOUT = 300  # seconds; a busy machine is allowed to be slow
 # ipykernel never replies if an interrupt reaches it just before or after a cell's code. So the watcher ends with its
 # cell, instead of giving the sign for the next one, and a late interrupt is ignored until the kernel has replied.
 WATCHED_CELL = """
@@ -35,7 +34,11 @@ _watcher.join()
 
 def core(path):
     """The notebook of a lesson without what is deeper, as a class does it; its last cell clears away."""
-    notebook = nbformat.read(path, as_version=4)
+    return without_deeper(nbformat.read(path, as_version=4))
+
+
+def without_deeper(notebook):
+    """Remove a notebook's Deeper sections, and return it."""
     heads = [cell.source.partition("\n")[0] for cell in notebook.cells]
     notebook.cells = notebook.cells[: heads.index("## Deeper")] + notebook.cells[-1:]
     return notebook
@@ -61,22 +64,14 @@ def problems(notebook):
 
 @contextlib.contextmanager
 def kernel_of(client, **settings):
-    """Run the kernel of a NotebookClient within the block; ``settings`` are for its process, such as ``env``.
-
-    Jupyter chooses free ports for a kernel, and on a machine with others at work one of them may be taken before
-    the kernel takes it: it dies then, and is started again.
-    """
+    """Run the kernel of a NotebookClient within the block; ``settings`` are for its process, such as ``env``."""
     if folder := client.resources.get("metadata", {}).get("path"):
         settings["env"] = {"JPY_SESSION_NAME": str(Path(folder, NOTEBOOK)), **settings.get("env", os.environ)}
-    with contextlib.ExitStack() as stack:
-        for attempt in range(1, ATTEMPTS + 1):
-            try:
-                stack.enter_context(client.setup_kernel(**settings))
-                break
-            except RuntimeError:  # "Kernel died before replying to kernel_info"
-                if attempt == ATTEMPTS:
-                    raise
-                client.km = None
+    if os.name != "nt":
+        # With TCP, another test can take a port between Jupyter choosing it and the kernel listening on it.
+        client.create_kernel_manager().transport = "ipc"
+        settings.setdefault("cleanup_kc", True)
+    with client.setup_kernel(**settings):
         yield client
 
 

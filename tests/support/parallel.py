@@ -2,12 +2,16 @@
 
 import pytest
 
+SHARE_BROKER = (
+    "LABKIT_TESTS_SHARE_BROKER"  # if it's set, all processes use the broker that is already running
+)
+
 # At the end of the run, no process should wait for another one that has just begun one of these.
 LONGEST = (
     "test_types.py",
-    "test_platform_types.py",
     "test_running.py",
     "test_notebooks.py",
+    "test_any_order.py",
     "test_brokers_node.py",
     "test_production_worker.py",
     "test_browser.py",
@@ -32,7 +36,8 @@ LONGEST = (
 )
 # Long tests that share nothing with the others of their file: each may go to any process.
 SINGLE = (
-    "runs_in_a_kernel",
+    "tests/notebooks/test_running.py",
+    "tests/notebooks/test_any_order.py",
     "test_programs_kept.py",
     "tests/released/test_notebooks.py",
     "tests/judge/test_workers.py",

@@ -1,0 +1,49 @@
+"""What a lesson needs from a broker, and what it must show after it has run."""
+
+import re
+
+import pytest
+
+from labkit import management
+from labkit.lesson.cell_hooks import NOT_READY
+from support.changed_lessons import text_of
+from support.kernels import core
+from support.lessons import number_of
+
+PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from the management API
+RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
+MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
+# Such a note would also mean that the lesson's self-checks could not fail.
+MISTAKEN_FOR_CHANGED = re.compile(r"^You changed", re.M)
+
+
+def administrator(broker):
+    """Return True if the lab may create users on this broker."""
+    with management.of(broker) as api:
+        return "administrator" in api.get("whoami")["tags"]
+
+
+def skip_unless_possible(notebook, broker):
+    """Skip the test if the notebook needs more rights than the lab has on this broker."""
+    cells = notebook.cells
+    restarts = [cell for cell in cells if RESTARTS.search(cell.source) and "can_restart" not in cell.source]
+    if restarts and not broker.can_restart:
+        pytest.skip("It restarts the broker, and this one is not the lab's own.")
+    if any(MAKES_USERS.search(cell.source) for cell in cells) and not administrator(broker):
+        pytest.skip("It creates users, and the lab is no administrator of this broker.")
+
+
+def check_outputs(path, notebook):
+    """Fail if a lesson that has run lacks a result or its load chart."""
+    cells = notebook.cells
+    for cell in cells:
+        shown = text_of(cell) if cell.cell_type == "code" else ""
+        assert NOT_READY not in shown and not MISTAKEN_FOR_CHANGED.search(shown), f"{cell.id}: {shown}"
+    if number_of(path) in PLOT_LOADS:
+        core_ids = {cell.id for cell in core(path).cells}
+        (chart,) = (cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
+        assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data
+    if number_of(path) == "01":
+        (fetch,) = (cell for cell in cells if cell.id == "api-fetch")
+        printed = "".join(output.text for output in fetch.outputs)
+        assert printed.startswith("ready in the queue: 0\n") and printed.count("holds 10\n") == 2
