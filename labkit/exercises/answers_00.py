@@ -6,7 +6,7 @@ from labkit import lesson
 from labkit.exercises import lesson_00
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
 
 
@@ -94,7 +94,7 @@ def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
         " only need enough workers for the average load, as long as tasks can wait a little.",
     )
     claims: Claims = {
-        "the queue never held two full bursts": peak < 30,
+        "the queue never held two full bursts": Timed(peak < 30),
         "every task was done": (run.counts.done, 45),
     }
     lesson.claims(lab, claims)

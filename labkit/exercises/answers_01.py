@@ -8,6 +8,7 @@ from labkit import lesson
 from labkit.exercises import shares
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 from labkit.results.run import Run
 from labkit.words import plural
 
@@ -62,7 +63,7 @@ def check_more(lab: Lab, runs: dict[str, Run], seconds: dict[str, float]) -> Non
         lab,
         {
             "RabbitMQ gave every worker an equal share": (deliveries, [[30], [15] * 2, [10] * 3, [6] * 5]),
-            "three workers were faster than one": seconds["3 workers"] < seconds["1 worker"],
+            "three workers were faster than one": Timed(seconds["3 workers"] < seconds["1 worker"]),
         },
     )
 
@@ -71,6 +72,7 @@ def reveal_restart(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “A worker that restarts”."""
     counts = shares.delivery_counts(run)
     after_restart = counts["new Ben"]
+    finished_by_ben = len(run.ledger.acknowledged_by("Ben"))
     prediction.reveal(
         plural(after_restart, "task") if after_restart else "nothing",
         "When Ben stopped, his unacknowledged tasks went back to the queue. Ada was the only consumer at that"
@@ -81,7 +83,7 @@ def reveal_restart(lab: Lab, prediction: Prediction, run: Run) -> None:
         lab,
         {
             "Ben initially received ten tasks": (counts["Ben"], 10),
-            "the tasks he hadn't started went to Ada": counts["Ada"] > 15,
+            "the tasks he hadn't started went to Ada": (counts["Ada"], 20 - finished_by_ben),
             "nothing was left for him after the restart": (after_restart, 0),
             "every task was done": (run.counts.done, 20),
             "no task was done twice": (run.counts.done_twice, 0),
@@ -117,7 +119,7 @@ def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> 
         " are waiting, so check the management UI for a backlog before you add any. Lesson 13 shows how to"
         " calculate how many workers you need.",
     )
-    lesson.claims(lab, {"three workers weren't clearly faster": speedup < 1.25})
+    lesson.claims(lab, {"three workers weren't clearly faster": Timed(speedup < 1.25)})
 
 
 def reveal_compute(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]]) -> None:

@@ -13,7 +13,7 @@ from labkit.clients.worker import Worker
 from labkit.exercises import lesson_02
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
 
 
@@ -32,7 +32,7 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> Non
     claims: Claims = {
         "Ben was killed": (ben.state, "killed"),
         "all ten tasks had been delivered to him": (len(run.ledger.delivered_to("Ben")), 10),
-        "every task he hadn't finished was lost": 0 < counts.lost == 10 - counts.done,
+        "every task he hadn't finished was lost": Timed(0 < counts.lost == 10 - counts.done),
         "the queue is empty": (lab.depth("tasks")[0], 0),
     }
     lesson.claims(lab, claims)
@@ -77,7 +77,7 @@ def reveal_deploy(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> N
     claims: Claims = {
         "Ben exited when he was asked to": (ben.state, "ended"),
         "all ten tasks had been delivered to him": (len(run.ledger.delivered_to("Ben")), 10),
-        "every task he hadn't finished was lost": 0 < run.counts.lost == 10 - run.counts.done,
+        "every task he hadn't finished was lost": Timed(0 < run.counts.lost == 10 - run.counts.done),
         "the queue is empty": (lab.depth("tasks")[0], 0),
     }
     lesson.claims(lab, claims)

@@ -9,7 +9,7 @@ from labkit.clients.program import Program
 from labkit.exercises import lesson_03
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
 from labkit.words import plural
 
@@ -28,7 +28,7 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:
     unacknowledged = set(delivered_to_ben) - set(run.ledger.acknowledged_by("Ben"))
     claims: Claims = {
         "five tasks had been delivered to Ben": (len(delivered_to_ben), 5),
-        "he was killed before he had acknowledged them all": bool(unacknowledged),
+        "he was killed before he had acknowledged them all": Timed(bool(unacknowledged)),
         "his unacknowledged tasks were redelivered, and no others": (set(redelivered), unacknowledged),
         "Ada processed them": unacknowledged <= set(run.ledger.acknowledged_by("Ada")),
         "all ten tasks were acknowledged": (run.counts.done, 10),
@@ -149,10 +149,10 @@ def reveal_beats(lab: Lab, prediction: Prediction, workers: list[Program], run: 
         " pika.Connection, which sends heartbeats from a background thread.",
     )
     claims: Claims = {
-        "worker.py sent its email once": (sent["worker.py"], 1),
-        "worker.py acknowledged its task": (len(run.ledger.acknowledged_by("worker.py")), 1),
-        "older.py sent its email more than once": sent["older.py"] > 1,
-        "older.py never acknowledged its task": (run.ledger.acknowledged_by("older.py"), []),
+        "worker.py sent its email once": Timed((sent["worker.py"], 1)),
+        "worker.py acknowledged its task": Timed((len(run.ledger.acknowledged_by("worker.py")), 1)),
+        "older.py sent its email more than once": Timed(sent["older.py"] > 1),
+        "older.py never acknowledged its task": Timed((run.ledger.acknowledged_by("older.py"), [])),
     }
     lesson.claims(lab, claims)
 
@@ -176,7 +176,7 @@ def reveal_silent(lab: Lab, prediction: Prediction, run: Run, heartbeat: int, si
     )
     claims: Claims = {
         "one connection was silenced": (silenced, 1),
-        "the task was redelivered, but not immediately": waited > 0.5,
+        "the task was redelivered, but not immediately": Timed(waited > 0.5),
         "it was eventually processed": (run.counts.done, 1),
     }
     lesson.claims(lab, claims)

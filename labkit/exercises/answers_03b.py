@@ -8,6 +8,7 @@ from labkit import lesson
 from labkit.exercises import lesson_03b
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 from labkit.results.run import Run
 
 
@@ -23,7 +24,7 @@ def reveal_whom(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(
         lab,
         {
-            "Ben got the task repeatedly": len(run.ledger.delivered_to("Ben")) > 1,
+            "Ben got the task repeatedly": Timed(len(run.ledger.delivered_to("Ben")) > 1),
             "Ada finished the task": (len(run.ledger.acknowledged_by("Ada")), 1),
             "nothing was lost": (run.ledger.lost(), []),
         },

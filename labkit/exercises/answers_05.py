@@ -6,6 +6,7 @@ from labkit import lesson
 from labkit.exercises import lesson_05, shares
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
@@ -35,8 +36,8 @@ def reveal_prefetch(
         lab,
         {
             "without a limit, Ada got all the long tasks": (long_without_limit, [8, 0]),
-            "with a prefetch of 1, both workers got long tasks": all(long_with_limit),
-            "the tasks finished sooner": limited.makespan < unlimited.makespan,
+            "with a prefetch of 1, both workers got long tasks": Timed(all(long_with_limit)),
+            "the tasks finished sooner": Timed(limited.makespan < unlimited.makespan),
             "every task was done": (limited.counts.done, 16),
             "no task was done twice": (limited.counts.done_twice, 0),
         },
@@ -89,12 +90,12 @@ def reveal_sweep(
         lab,
         {
             "a prefetch of 1 distributes long tasks more evenly than no limit": (
-                long[0].spread > long[-1].spread
+                Timed(long[0].spread > long[-1].spread)
             ),
             "with a prefetch of 1, two workers process fewer than 1,000 tiny tasks per second": (
                 rates[0] < 1000
             ),
-            "a prefetch of 50 or no limit gives higher throughput": max(rates[-2:]) > rates[0],
+            "a prefetch of 50 or no limit gives higher throughput": Timed(max(rates[-2:]) > rates[0]),
             "every task was done": all(result.done == result.published for result in (*long, *tiny)),
         },
     )
@@ -115,8 +116,8 @@ def reveal_speeds(lab: Lab, prediction: Prediction, comparison: Comparison) -> N
         lab,
         {
             "without a limit, RabbitMQ delivered 8 tasks to each worker": (delivered, [8, 8]),
-            "with a prefetch of 1, Ben processed more than half of the tasks": done_by_ben > 8,
-            "the tasks finished sooner": limited.makespan < unlimited.makespan,
+            "with a prefetch of 1, Ben processed more than half of the tasks": Timed(done_by_ben > 8),
+            "the tasks finished sooner": Timed(limited.makespan < unlimited.makespan),
         },
     )
 
@@ -139,8 +140,8 @@ def reveal_third(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(
         lab,
         {
-            "Cleo processed at least one task": done_by_cleo >= 1,
-            "Cleo processed no more than her share of the remaining tasks": done_by_cleo <= 5,
+            "Cleo processed at least one task": Timed(done_by_cleo >= 1),
+            "Cleo processed no more than her share of the remaining tasks": Timed(done_by_cleo <= 5),
             "RabbitMQ reports the same count for Cleo": (run.loads.final["Cleo"].delivered, done_by_cleo),
         },
     )
@@ -159,7 +160,8 @@ def reveal_crash(lab: Lab, prediction: Prediction, run: Run) -> None:
     lesson.claims(
         lab,
         {
-            "Ada held as many tasks as her prefetch allowed, or one fewer": (redelivered in (9, 10)),
+            "Ada held as many tasks as her prefetch allowed, or one fewer": Timed(redelivered in (9, 10)),
+            "no more tasks were redelivered than her prefetch allowed": redelivered <= 10,
             "every task was done": (run.counts.done, 20),
             "there were more deliveries than tasks": 20 < len(deliveries) <= 20 + redelivered,
         },
@@ -190,7 +192,7 @@ def reveal_compute(lab: Lab, prediction: Prediction, runs: list[Run], workload: 
         lab,
         {
             "without a limit, one process got all the long tasks": (long_without_limit, [0, 4]),
-            "with a prefetch of 1, both processes got long tasks": all(long_with_limit),
+            "with a prefetch of 1, both processes got long tasks": Timed(all(long_with_limit)),
         },
     )
 

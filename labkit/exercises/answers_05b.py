@@ -6,6 +6,7 @@ from labkit import lesson
 from labkit.exercises import lesson_05b
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
@@ -27,9 +28,9 @@ def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     lesson.claims(
         lab,
         {
-            "with a plain queue, the emails waited behind the reports": (overtaking[:2], [0, 0]),
-            "with a priority queue, emails jumped ahead of the reports": overtaking[2] > 0,
-            "with a reserved worker, emails jumped ahead of the reports": overtaking[3] > 0,
+            "with a plain queue, the emails waited behind the reports": Timed((overtaking[:2], [0, 0])),
+            "with a priority queue, emails jumped ahead of the reports": Timed(overtaking[2] > 0),
+            "with a reserved worker, emails jumped ahead of the reports": Timed(overtaking[3] > 0),
             "every task was done": all(result.done == 72 for result in comparison),
         },
     )
@@ -59,9 +60,11 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
     lesson.claims(
         lab,
         {
-            "with one queue, the small customers' tasks waited behind the backlog": (overtaking[0], 0),
-            "with a queue per customer, their tasks jumped ahead of the backlog": overtaking[-1] > 0,
-            "every worker served Megastore": (lesson_05b.workers_per_key(separate.run)["Megastore"], 4),
+            "with one queue, the small customers' tasks waited behind the backlog": Timed((overtaking[0], 0)),
+            "with a queue per customer, their tasks jumped ahead of the backlog": Timed(overtaking[-1] > 0),
+            "every worker served Megastore": Timed(
+                (lesson_05b.workers_per_key(separate.run)["Megastore"], 4)
+            ),
             "every task was done": all(result.done == 220 for result in comparison),
         },
     )
@@ -82,7 +85,7 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
         lab,
         {
             "with a shared queue, an account's updates went to several workers": (
-                max(lesson_05b.workers_per_key(shared.run).values()) > 1
+                Timed(max(lesson_05b.workers_per_key(shared.run).values()) > 1)
             ),
             "the single active consumer processed all 120 updates": (
                 max(len(single.run.ledger.finished_by(name)) for name in single.run.workers),
@@ -158,7 +161,9 @@ def reveal_unlimited(lab: Lab, prediction: Prediction, comparison: Comparison) -
     lesson.claims(
         lab,
         {
-            "with a prefetch of 1, the password reset jumped ahead of some newsletters": positions[0] < count,
+            "with a prefetch of 1, the password reset jumped ahead of some newsletters": Timed(
+                positions[0] < count
+            ),
             "without a limit, the password reset came last": (positions[-1], count),
         },
     )
@@ -234,7 +239,7 @@ def reveal_consumers(lab: Lab, prediction: Prediction, comparison: Comparison, s
     lesson.claims(
         lab,
         {
-            "Ada got the first task only when there were no priorities": (first_to_ada, [True, False]),
+            "Ada got the first task only when there were no priorities": Timed((first_to_ada, [True, False])),
             "every task was done": all(result.done == 12 for result in comparison),
         },
     )
@@ -254,7 +259,7 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
     lesson.claims(
         lab,
         {
-            "some tasks waited for the next poll": comparison[-1].waits_by_class["email"].p95 > 0.2,
+            "some tasks waited for the next poll": Timed(comparison[-1].waits_by_class["email"].p95 > 0.2),
             "every task was done": all(result.done == 10 for result in comparison),
         },
     )
@@ -263,4 +268,4 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
 def check_own(lab: Lab, comparison: Comparison) -> None:
     """Check the results for “Define your own strategy”."""
     overtaking = lesson_05b.overtaking(comparison.runs[-1], "key", "Megastore")
-    lesson.claims(lab, {"the small customers' tasks jumped ahead of the backlog": overtaking > 0})
+    lesson.claims(lab, {"the small customers' tasks jumped ahead of the backlog": Timed(overtaking > 0)})

@@ -12,7 +12,7 @@ from labkit.exercises.retry_runs import retry_order, start_times, tasks_behind_a
 from labkit.exercises.supervisor import count_crashes
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
 
 
@@ -128,8 +128,8 @@ def reveal_delay_order(lab: Lab, prediction: Prediction, runs: list[Run]) -> Non
         lab,
         {
             "with one queue, tasks return in the order they failed": (orders[0], "1, 2, 3"),
-            "with a queue per delay, the shortest delay ends first": (orders[1], "2, 3, 1"),
-            "the 0.2 s delay grew to more than 1.2 s": shared[1] - shared[0] > 1.2,
+            "with a queue per delay, the shortest delay ends first": Timed((orders[1], "2, 3, 1")),
+            "the 0.2 s delay grew to more than 1.2 s": Timed(shared[1] - shared[0] > 1.2),
             "task 2 didn't come back early": separate[1] - separate[0] >= 0.18,
         },
     )

@@ -12,7 +12,7 @@ from labkit.exercises import lesson_07
 from labkit.lab import Lab
 from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.words import plural
 
 
@@ -140,8 +140,8 @@ def reveal_frames(
     print(f"The first few confirms for the {burst} orders, as (tag, multiple): {frames[:6]}")
     claims: Claims = {
         "every message was confirmed": (in_doubt, set()),
-        "a single frame can confirm several messages": len(frames) < burst,
-        "some frames have multiple=True": any(multiple for _, multiple in frames),
+        "a single frame can confirm several messages": Timed(len(frames) < burst),
+        "some frames have multiple=True": Timed(any(multiple for _, multiple in frames)),
     }
     lesson.claims(lab, claims)
     return Markdown(

@@ -12,7 +12,7 @@ from labkit.exercises.failures import Watched
 from labkit.lab import Lab
 from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
 from labkit.words import plural
 
@@ -58,8 +58,8 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
             )
             for watched in seen
         },
-        "no alert was raised too early": all(
-            watched.detection.visible > watched.detection.started - 0.1 for watched in seen
+        "no alert was raised too early": Timed(
+            all(watched.detection.visible > watched.detection.started - 0.1 for watched in seen)
         ),
     }
     # On a broker that the lab did not start, others may be at work, too.
@@ -95,9 +95,9 @@ def check_table(lab: Lab, seen: list[Watched]) -> None:
             (killed.before.consumers, killed.after.consumers),
             (2, 1),
         ),
-        "with too few workers, the backlog grows even though tasks are being acknowledged": few.after.ready
-        > 5
-        and "BacklogGrows" in grew["acknowledged"],
+        "with too few workers, the backlog grows even though tasks are being acknowledged": Timed(
+            few.after.ready > 5 and "BacklogGrows" in grew["acknowledged"]
+        ),
         "low memory raises an alarm": not alarm or alarm.after.alarms > 0,
     }
     # On a broker that the lab did not start, others may be at work, too.
@@ -130,7 +130,7 @@ def check_per_queue(lab: Lab, alert: Alert, stuck: str, total: int) -> None:
     """Check the results for “Prometheus alerts for each queue”."""
     claims: Claims = {
         "the alert names the stuck queue": (alert.queue, stuck),
-        "the broker's total kept growing": total > 0,
+        "the broker's total kept growing": Timed(total > 0),
     }
     lab.begin()
     lesson.claims(lab, claims)
@@ -153,8 +153,10 @@ def reveal_late(
     )
     claims: Claims = {
         "every task was processed": (run.counts.done, 38),
-        "tasks wait longer in the shorter queue": last["reports"] > last["emails"],
-        "dividing the queue length by the rate predicts the same result": law["reports"] > law["emails"],
+        "tasks wait longer in the shorter queue": Timed(last["reports"] > last["emails"]),
+        "dividing the queue length by the rate predicts the same result": Timed(
+            law["reports"] > law["emails"]
+        ),
     }
     lesson.claims(lab, claims)
     return Markdown(
@@ -201,7 +203,7 @@ def reveal_frozen(
                 sorted(watcher.raised),
                 ["ConsumersFell", "NothingAcknowledged"],
             ),
-            "the alert wasn't raised before the failure": alert_delay > 0,
+            "the alert wasn't raised before the failure": Timed(alert_delay > 0),
             "both workers' messages were requeued": (lab.depth(queue), (90 - counts.done, 0)),
         },
     )

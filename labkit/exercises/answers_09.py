@@ -11,7 +11,7 @@ from labkit.errors import LabError
 from labkit.exercises import lesson_09
 from labkit.lab import Lab
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 from labkit.results.failover import Failover
 from labkit.results.run import Run
 from labkit.tasks.task import Task
@@ -41,7 +41,7 @@ def reveal_kill(
         "all 300 orders were processed, and none were lost": ((run.counts.done, run.counts.lost), (300, 0)),
         "another node became the leader": new_leader in lab.broker.up() and new_leader != old_leader,
         "the new leader was elected in a later term": failover.terms[-1].term > failover.terms[0].term,
-        "the gap was shorter than 10 seconds": failover.gap < 10,
+        "the gap was shorter than 10 seconds": Timed(failover.gap < 10),
     }
     lesson.claims(lab, claims)
 
@@ -128,7 +128,7 @@ def check_cost(lab: Lab, rates: dict[tuple[str, int], tuple[int, int]]) -> None:
     """Check the results for “The cost of replication”."""
     single, window = rates["quorum", 3]
     claims: Claims = {
-        "even with three replicas, it's faster to keep many messages in flight": window > single
+        "even with three replicas, it's faster to keep many messages in flight": Timed(window > single)
     }
     lesson.claims(lab, claims)
 

@@ -15,7 +15,7 @@ from labkit.exercises.tls_parties import Stranger
 from labkit.lab import Lab
 from labkit.ledger.connections import Closure
 from labkit.lesson import Prediction
-from labkit.lesson.claims import Claims
+from labkit.lesson.claims import Claims, Timed
 
 
 def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str) -> None:
@@ -161,7 +161,7 @@ def reveal_living(
         "As long as a channel is busy, RabbitMQ uses its cached permissions.",
     )
     claims: Claims = {
-        "the next message is still published": (attempts["immediately"], "published"),
+        "the next message is still published": Timed((attempts["immediately"], "published")),
         "a publish on a new channel is refused": attempts["on a new channel"].startswith("refused"),
         "after a pause, a publish on the old channel is refused too": attempts.get(
             "after a pause", ""

@@ -12,6 +12,7 @@ from labkit import lesson
 from labkit.exercises import lesson_12
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 
 
 class Rates(Protocol):
@@ -33,7 +34,7 @@ def reveal_prefetch(lab: Lab, prediction: Prediction, working: Rates, high: int,
         " sits idle while its acknowledgement travels to the broker and the next message comes back.",
     )
     quicker = working.times("auto-ack", f"prefetch {low}") > 1
-    lesson.claims(lab, {"automatic acknowledgement is faster than prefetch 1": quicker})
+    lesson.claims(lab, {"automatic acknowledgement is faster than prefetch 1": Timed(quicker)})
     return Markdown(
         "There's no gain from prefetching more than a worker can process in one round trip. The"
         " [documentation](https://www.rabbitmq.com/docs/confirms#channel-qos-prefetch-throughput) suggests a"
@@ -90,7 +91,7 @@ def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]
         f" and {channel_gain:.1f} times as fast as opening a channel per message. Opening a channel takes one"
         " round trip, and opening a connection takes several.",
     )
-    lesson.claims(lab, {"reusing the connection is faster": gain > 1.5})
+    lesson.claims(lab, {"reusing the connection is faster": Timed(gain > 1.5)})
     return Markdown(
         "So open a [connection](https://www.rabbitmq.com/docs/connections#high-connection-churn) when the"
         " program starts, and keep both the connection and its channel open."
@@ -112,7 +113,7 @@ def reveal_confirm(lab: Lab, prediction: Prediction, publishing: Rates) -> None:
         f"The producer was {slower:,.1f} times as fast when it didn't wait for confirms. RabbitMQ has to write"
         " persistent messages to disk, but without confirms, the producer doesn't wait for that.",
     )
-    lesson.claims(lab, {"waiting for confirms is slower than not waiting": slower > 1.2})
+    lesson.claims(lab, {"waiting for confirms is slower than not waiting": Timed(slower > 1.2)})
 
 
 def reveal_type(prediction: Prediction, types: Rates) -> Markdown:
@@ -151,7 +152,7 @@ def reveal_large(lab: Lab, prediction: Prediction, rates: Rates, sizes: list[int
         outcome,
         f"The largest message takes {1 / more_messages:.1f} times as long to publish as the smallest.",
     )
-    lesson.claims(lab, {"large messages move more megabytes per second": more_bytes > 1})
+    lesson.claims(lab, {"large messages move more megabytes per second": Timed(more_bytes > 1)})
     return Markdown(
         "Every message has a fixed overhead, and each byte adds only a little to it. That's why large messages"
         " move more data per second than small ones. Even so, don't send a large image through RabbitMQ. Store"
@@ -167,7 +168,7 @@ def reveal_more(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]
         f"Throughput was {faster:.1f} times as high. If that's far from 3, your machine was busy, so run the"
         " experiment again.",
     )
-    lesson.claims(lab, {"three workers are faster than one": faster > 1.3})
+    lesson.claims(lab, {"three workers are faster than one": Timed(faster > 1.3)})
     return Markdown(
         "For I/O-bound tasks, adding workers helps more than tuning any setting. For CPU-bound tasks, run one worker"
         " per core. The settings in this lesson matter when your tasks take a millisecond or less, or when the"

@@ -8,6 +8,7 @@ from labkit import lesson
 from labkit.exercises import lesson_13
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 from labkit.plan.plan import Plan
 
 
@@ -29,7 +30,7 @@ def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Ma
         " idle half the time clear that backlog quickly. Workers with only 10% of their time to spare are still"
         " working on it when the next orders arrive.",
     )
-    lesson.claims(lab, {"orders wait longer when workers are busier": times > 2})
+    lesson.claims(lab, {"orders wait longer when workers are busier": Timed(times > 2)})
     return Markdown(
         "Every queue behaves like this, even the line at a bakery. As utilization approaches 100%, the waiting time"
         " grows without limit. So if you have a handful of workers, **plan for a utilization of 60% to 80%**. With"

@@ -9,6 +9,7 @@ from labkit import lesson
 from labkit.exercises import lesson_14
 from labkit.lab import Lab
 from labkit.lesson import Prediction
+from labkit.lesson.claims import Timed
 
 
 def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, took: float) -> None:
@@ -22,7 +23,7 @@ def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, 
         lab,
         {
             "the response was 202 Accepted": (response.status_code, 202),
-            "the response arrived before work on the report had started": took < 2,
+            "the response arrived within two seconds": Timed(took < 2),
         },
     )
 

@@ -20,6 +20,7 @@ from labkit.errors import LabError
 from labkit.exercises.learner_errors import describe_error, raised_by
 from labkit.exercises.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
+from labkit.lesson.machine_load import TOO_BUSY
 from labkit.notebook import show
 from labkit.words import brief
 
@@ -43,6 +44,10 @@ class Wrong(Exception):
 
 class NotAttempted(Exception):
     """Raised by a checker if the answer is still an empty stub. The message may name a step that is missing."""
+
+
+class TooBusy(Exception):
+    """Raised by a checker if a time was too long, but the computer may be to blame. The message says which time."""
 
 
 class CheckError(LabError):
@@ -146,6 +151,9 @@ class Exercise:
             result = Graded(Mark.NOT_ATTEMPTED, message)
         except Wrong as error:
             result = Graded(Mark.WRONG, str(error))
+        except TooBusy as error:
+            message = f"{error} But {TOO_BUSY} whether your answer is the cause. Close other programs and check again."
+            return self._show(Graded(Mark.NOT_ATTEMPTED, message), "neutral", "○ Not graded")
         except LabError:
             raise
         except Exception as error:
@@ -158,6 +166,9 @@ class Exercise:
             Mark.NOT_ATTEMPTED: ("neutral", "○ Not attempted"),
         }[result.mark]
         votes.send("check", self.title, answer=result.mark.value)
+        return self._show(result, style, word)
+
+    def _show(self, result: Graded, style: str, word: str) -> Graded:
         text = f"{word} – {self.title}"
         show(f"{text}\n{result.message}", card(style, html.escape(text), html_lines(result.message)))
         return result

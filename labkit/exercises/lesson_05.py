@@ -7,10 +7,11 @@ from typing import Any
 
 from labkit import tasks
 from labkit.compare import Strategy
-from labkit.exercises.exercise import Function, Wrong, expect
+from labkit.exercises.exercise import Function, TooBusy, Wrong, expect
 from labkit.exercises.harness import Receiver, Trial
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
+from labkit.lesson.machine_load import LoadWatch
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_05")
@@ -57,7 +58,7 @@ def subscribe(answer: Function) -> str:
 
 # Two workers, and a broker with a latency of 10 ms each way. With prefetch 2 each worker gets at most 2 tasks in more
 # than 20 ms: below 200 a second. With prefetch 10 one worker is left with the heavy tasks at the end: at least 1.48
-# times the best possible. From 4 to 8 both goals are reached even on a busy machine.
+# times the best possible. From 4 to 8 both goals are reached.
 LATENCY = 0.01  # seconds each way
 TINY_TASKS = 150
 TINY_SECONDS = 0.002
@@ -65,6 +66,7 @@ TINY_GOAL = 200  # tasks a second, of both workers together
 LONG_DOT = 0.02  # seconds
 LONG_GOAL = 4 / 3  # times the best possible
 MEASUREMENTS = 3
+PLAUSIBLE = range(3, 10)  # any other prefetch misses a goal, however idle the computer is
 
 
 @texts.exercise
@@ -74,20 +76,26 @@ def prefetch(answer: int) -> str:
             f"A prefetch count must be a whole number up to 65535 (0 means no limit), not {answer!r}."
         )
     throughput, ratio = 0.0, float("inf")
-    for _ in range(MEASUREMENTS):  # another program on this machine can only make a measurement worse
-        measured = _measure(answer)
-        throughput, ratio = max(throughput, measured[0]), min(ratio, measured[1])
-        fast, fair = throughput >= TINY_GOAL, ratio <= LONG_GOAL
-        if fast and fair:
-            break
+    with LoadWatch() as load:
+        for _ in range(MEASUREMENTS):  # another program on this machine can only make a measurement worse
+            measured = _measure(answer)
+            throughput, ratio = max(throughput, measured[0]), min(ratio, measured[1])
+            fast, fair = throughput >= TINY_GOAL, ratio <= LONG_GOAL
+            if fast and fair:
+                break
     said = (
         f"With {f'a prefetch of {answer}' if answer else 'no limit'}, the workers processed {throughput:.0f} thumbnails"
         f" per second (goal: at least {TINY_GOAL}), and the videos took {ratio:.2f} times the best possible time"
         f" (goal: at most {LONG_GOAL:.2f})."
     )
-    again = "If this machine is busy with something else, run the check again."
-    expect(fast or fair, f"{said} {again}")
-    expect(fast, f"{said} The workers spend their time waiting for the next task to arrive. {again}")
+    if load.busy and not (fast and fair):
+        if answer in PLAUSIBLE:
+            raise TooBusy(said)
+        # A busy computer can miss both goals, so name only the one that this prefetch never reaches.
+        fair = 0 < answer < PLAUSIBLE.start
+        fast = not fair
+    expect(fast or fair, said)
+    expect(fast, f"{said} The workers spend their time waiting for the next task to arrive.")
     expect(fair, f"{said} One worker is holding tasks that the other could be processing.")
     return said
 

@@ -13,11 +13,12 @@ from pathlib import Path
 from labkit import checks
 from labkit.clients.program import Program
 from labkit.errors import ProgramError, WaitTimeoutError
-from labkit.exercises.exercise import Exercise, Graded, NotAttempted, Wrong, expect
+from labkit.exercises.exercise import Exercise, Graded, NotAttempted, TooBusy, Wrong, expect
 from labkit.exercises.outages import watching_for_outage
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card
+from labkit.lesson.machine_load import TOO_BUSY, LoadWatch
 from labkit.lesson.management_page import page
 from labkit.notebook import show
 from labkit.words import duration, listed, plural, seconds
@@ -26,7 +27,7 @@ FOLDER = Path("on_call")  # with the programs, beside the notebook
 BUG_TIMEOUT = 60.0  # seconds until the effect of the bug must show
 ENOUGH = 50  # emails by which a fixed system is checked: ten seconds
 ANSWER_TIMEOUT = 6.0  # seconds after the last email in which all must be acknowledged or rejected
-MAX_EMAIL_SECONDS = 2.0  # from publishing to the answer; an email with an attachment takes 0.5
+MAX_EMAIL_SECONDS = 2.0  # from publishing to the answer; an email with an attachment takes 0.6
 
 WORKER = '''"""python worker.py NAME QUEUE: send emails. Two copies of this program run at once."""
 import os
@@ -79,18 +80,19 @@ channel = pika.Connection(parameters).channel()
 answers = SimpleQueue()
 channel.confirm_delivery(lambda frame: answers.put(frame.method.NAME))
 channel.add_on_return_callback(lambda *_: answers.put("no such queue"))
+started = time.monotonic()
 while True:
     email = f"email {number} to {'nobody' if number % 9 == 0 else 'ada'} ."
     if number % 2 == 0:
-        email += "...."
+        email += "....."
     properties = pika.BasicProperties(delivery_mode=2, message_id=str(number))
     channel.basic_publish("", queue, email, properties, mandatory=True)
     answer = answers.get(timeout=30)  # seconds
     if answer != "Basic.Ack":
         sys.exit(answer)
     print("published", email)
+    time.sleep(max(0, started + number / 5 - time.monotonic()))
     number += 1
-    time.sleep(0.2)  # seconds
 '''
 PROGRAMS = {"worker.py": WORKER, "producer.py": PRODUCER}
 
@@ -201,7 +203,16 @@ class OnCallIncident(Exercise):
         self.workers: list[Program] = []
         self._begin()
         self._began = time.monotonic()
-        lab.wait(lambda: cause.shows(self), "the bug to take effect", BUG_TIMEOUT)
+        self._wait_for_the_effect()
+
+    def _wait_for_the_effect(self) -> None:
+        with LoadWatch() as load:
+            try:
+                self.lab.wait(lambda: self.cause.shows(self), "the bug to take effect", BUG_TIMEOUT)
+            except WaitTimeoutError:
+                if not load.busy:
+                    raise
+                print(f"The programs are running, but {TOO_BUSY} whether the bug has taken effect.")
 
     def _begin(self) -> None:
         queue = self.queue
@@ -242,16 +253,16 @@ class OnCallIncident(Exercise):
         self.lab.wait(lambda: self.lab.depth(self.queue)[1] == 0, "the old workers to exit")
         with self.lab.channel() as channel:
             channel.queue_purge(self.queue)
-        with watching_for_outage(self.lab.broker.parameters("check of an exercise")):
+        with watching_for_outage(self.lab.broker.parameters("check of an exercise")), LoadWatch() as load:
             try:
                 self._begin()
                 self.lab.wait(lambda: len(self.published()) >= ENOUGH, f"{ENOUGH} emails", ENOUGH)
             except (ProgramError, WaitTimeoutError) as error:
                 raise Wrong(f"{error.what}\n{error.do}") from error
-            verdict = self._check_system()
+            verdict = self._check_system(load)
         return f"{verdict}\n{self.cause.why}\nThe incident lasted {duration(down)}."
 
-    def _check_system(self) -> str:
+    def _check_system(self, load: LoadWatch) -> str:
         """Return a sentence about a system that works; raise Wrong for one that does not."""
         ledger, emails = self.lab.ledger, set(self.published()[:ENOUGH])
         if unacknowledged := ledger.counts().handed_over:
@@ -265,16 +276,16 @@ class OnCallIncident(Exercise):
             )
         except WaitTimeoutError:
             left = len(emails - self._answered().keys())
-            raise Wrong(
+            raise (TooBusy if load.busy else Wrong)(
                 f"Your workers still haven't acknowledged or rejected {left} of the {len(emails)} emails."
             ) from None
         began = {event.task_id: event.time for event in ledger.events([Kind.PUBLISHED])}
         answered = self._answered()
         slowest = max(answered[email] - began[email] for email in emails)
-        expect(
-            slowest <= MAX_EMAIL_SECONDS,
-            f"Every email was handled, but the slowest one took {seconds(slowest)}. That's too long.",
-        )
+        if slowest > MAX_EMAIL_SECONDS:
+            raise (TooBusy if load.busy else Wrong)(
+                f"Every email was handled, but the slowest one took {seconds(slowest)}. That's too long."
+            )
         return f"All {len(emails)} emails were handled, and none took longer than {seconds(slowest)}."
 
     def published(self) -> list[str]:

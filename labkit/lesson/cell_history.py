@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile
+from labkit.lesson.machine_load import LoadWatch
 
 
 @dataclass(eq=False)
@@ -14,6 +15,7 @@ class Execution:
     """One run of a cell; ``cell`` is None for a cell that was never saved.
 
     ``changes`` says how this run differed from the original lesson. ``inputs`` are the runs whose variables it read.
+    ``load`` tells how busy the computer was meanwhile.
     """
 
     cell: Cell | None
@@ -21,6 +23,7 @@ class Execution:
     changes: list[str] = field(default_factory=list)
     inputs: list[Execution] = field(default_factory=list)
     succeeded: bool = False
+    load: LoadWatch = field(default_factory=LoadWatch)
 
 
 class CellHistory:
@@ -61,6 +64,10 @@ class CellHistory:
         """Return what the learner changed in these runs and in all runs that they depend on."""
         changes = (change for execution in _with_inputs(executions) for change in execution.changes)
         return list(dict.fromkeys(changes))
+
+    def loads_behind(self, executions: list[Execution]) -> list[LoadWatch]:
+        """Return the computer's load during these runs and during all runs that they depend on."""
+        return [execution.load for execution in _with_inputs(executions)]
 
     def _source_of(self, cell: Cell) -> str:
         # The learner may have run an edit that isn't saved yet.

@@ -102,6 +102,7 @@ class CellHooks:
         """If the cell failed in a section that was not run from its beginning, say so. Offer to play its runs."""
         show_players(getattr(result.result, "playable_runs", ()))
         if self._execution is not None and not self._in_hook:
+            self._execution.load.stop()
             self._execution.succeeded = result.success
             self._execution.changes += take_interventions()
             self._execution = None
@@ -114,6 +115,8 @@ class CellHooks:
         self._skipped = False
         self._postponed = False
         self._refusal = ""
+        if self._execution is not None:
+            self._execution.load.stop()
         self._execution = None
         changes.current = changes.Outcome()
 
@@ -148,11 +151,14 @@ class CellHooks:
             self._skipped = any(step.uses_lab and step.id not in self._ran for step in lesson.above(cell))
         self._write_programs(lesson.program_cells(cell), source, saved=cell is not None)
         self._execution = self._record(lesson, cell, source)
+        self._execution.load.start()
         if cell and cell.is_outcome:
             steps = [self._history.latest(step) for step in lesson.experiment_of(cell)]
             inputs = [self._shell.user_ns.get(name) for name in sorted(names_in(source).inputs)]
+            executions = [*filter(None, steps), self._execution]
             changes.current = changes.Outcome(
-                changes=self._history.changes_behind([*filter(None, steps), self._execution]),
+                changes=self._history.changes_behind(executions),
+                loads=self._history.loads_behind(executions),
                 runs=changes.runs_among(inputs),
             )
 
@@ -211,7 +217,8 @@ class CellHooks:
         execution = self._record(lesson, cell, source)
         self._in_hook = True
         try:
-            execution.succeeded = self._shell.run_cell(source, store_history=False).success
+            with execution.load:
+                execution.succeeded = self._shell.run_cell(source, store_history=False).success
         finally:
             self._in_hook = False
         return execution.succeeded

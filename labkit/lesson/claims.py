@@ -4,16 +4,28 @@ from __future__ import annotations
 
 import html
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
+from labkit.lesson.machine_load import TOO_BUSY
 from labkit.notebook import show
 from labkit.words import brief, listed, plural
 
 TRIED = ("3.10", "4.0", "4.2", "4.3")  # versions of RabbitMQ on which all lessons were run
-Claims = dict[str, bool | tuple[Any, Any]]  # by statement: whether it holds, or (measured, expected)
+Truth = bool | tuple[Any, Any]  # whether a statement holds, or (measured, expected)
+
+
+@dataclass(frozen=True)
+class Timed:
+    """The truth of a statement that depends on real time, and that a busy computer can therefore make false."""
+
+    truth: Truth
+
+
+Claims = dict[str, Truth | Timed]  # by statement
 
 
 def tested_versions(version: str) -> str:
@@ -46,7 +58,7 @@ class ClaimError(LabError, AssertionError):
         )
 
 
-def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
+def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
     """Check a lesson's statements against the measurements, and show the result as one expandable line.
 
     Args:
@@ -54,7 +66,8 @@ def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
         statements: Maps each statement either to True or False, or to a ``(measured, expected)`` pair.
 
     Raises:
-        ClaimError: If a statement is false, unless the learner has changed the experiment.
+        ClaimError: If a statement is false, unless the learner has changed the experiment, or the statement
+            depends on real time and the computer was too busy to tell.
         UsageError: If there are no statements.
     """
     version = ".".join(map(str, lab.version))
@@ -65,13 +78,18 @@ def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
     outcome = changes.current
     items = ""
     true_count = 0
-    for sentence, truth in statements.items():
+    undecided_count = 0
+    for sentence, claim in statements.items():
+        truth = claim.truth if isinstance(claim, Timed) else claim
         found, expected = truth if isinstance(truth, tuple) else (truth, True)
         if found == expected:
             true_count += 1
             items += f"<li>✔ {html.escape(sentence)}</li>"
         elif outcome.changes:
             items += f"<li>Not this time: {html.escape(sentence)}</li>"
+        elif isinstance(claim, Timed) and outcome.was_busy():
+            undecided_count += 1
+            items += f"<li>Too busy to tell: {html.escape(sentence)}</li>"
         else:
             raise ClaimError(sentence, found, expected, version)
     if outcome.changes:
@@ -80,6 +98,12 @@ def claims(lab: Lab, statements: Mapping[str, bool | tuple[Any, Any]]) -> None:
             summary = f"You {listed(outcome.changes)}. {summary}"
     else:
         summary = f"✔ {plural(true_count, 'check')} passed on RabbitMQ {version}"
+    if undecided_count:
+        passed = f"{summary}. " if true_count else ""
+        summary = (
+            f"{passed}For {plural(undecided_count, 'timing check')}, {TOO_BUSY}."
+            " Close other programs and run this section again."
+        )
     outcome.reported = True
     heading = f"<summary style='cursor:pointer'>{html.escape(summary)}</summary>"
     show(

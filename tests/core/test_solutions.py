@@ -1,10 +1,10 @@
 """The exercises of lessons 00 to 05b accept their own solutions, on a real broker."""
 
 import pytest
+from support.machine_load import assert_right
 
 from labkit.exercises import (
     Exercise,
-    Mark,
     lesson_00,
     lesson_01,
     lesson_02,
@@ -19,10 +19,13 @@ pytestmark = pytest.mark.quick
 
 LESSONS = (lesson_00, lesson_01, lesson_02, lesson_03, lesson_03b, lesson_04, lesson_05, lesson_05b)
 RESTART = (lesson_04.keep, lesson_04.serve)  # their checks restart the broker: see test_outages.py
-MEASURE_SPEED = ("prefetch",)  # a busy machine may fail them at first
-ATTEMPTS = 3
 ALL = [
-    pytest.param(name, exercise, id=f"{lesson.__name__.rpartition('.')[2]}.{name}")
+    pytest.param(
+        name,
+        exercise,
+        id=f"{lesson.__name__.rpartition('.')[2]}.{name}",
+        marks=pytest.mark.realtime if exercise is lesson_05.prefetch else (),
+    )
     for lesson in LESSONS
     for name, exercise in vars(lesson).items()
     if isinstance(exercise, Exercise) and exercise not in RESTART
@@ -37,8 +40,4 @@ def check(name, exercise):
 
 @pytest.mark.parametrize(("name", "exercise"), ALL)
 def test_the_solution_is_right(name, exercise, broker):
-    for _ in range(ATTEMPTS if name in MEASURE_SPEED else 1):
-        result = check(name, exercise)
-        if result.mark is Mark.RIGHT:
-            break
-    assert result.mark is Mark.RIGHT, result.message
+    assert_right(check(name, exercise))

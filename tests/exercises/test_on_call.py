@@ -1,6 +1,7 @@
 """Each bug has a visible effect; a fix is accepted, and a change that only hides it is not."""
 
 import pytest
+from support.machine_load import assert_right, taken_for_calm
 
 from labkit.errors import UsageError
 from labkit.exercises import Mark, on_call
@@ -39,16 +40,7 @@ def with_the_bug_hidden(incident, changes):
     return text
 
 
-def with_longer_emails():
-    """Return a producer whose emails with attachments are soon too many for one worker, also on a busy machine."""
-    text = on_call.PRODUCER
-    for old, new in (('email += "....', 'email += "........'), ("time.sleep(0.2)", "time.sleep(0.3)")):
-        assert old in text
-        text = text.replace(old, new)
-    return text
-
-
-QUICK_CAUSES = ("requeue loop", "wrong queue name")  # one bug in each program; the others run at night
+QUICK_CAUSES = ("requeue loop", "wrong queue name", "no prefetch limit")  # the others run at night
 
 
 @pytest.mark.realtime
@@ -60,22 +52,23 @@ QUICK_CAUSES = ("requeue loop", "wrong queue name")  # one bug in each program; 
     ],
 )
 def test_an_incident_is_solved_by_fixing_its_bug_and_not_by_hiding_it(call, cause, monkeypatch):
-    monkeypatch.setattr(on_call, "ENOUGH", 24)  # emails, among them two that cannot be sent
-    if cause == "no prefetch limit":
-        monkeypatch.setitem(on_call.PROGRAMS, "producer.py", with_longer_emails())
+    if cause != "no prefetch limit":  # its backlog needs the whole check to grow
+        monkeypatch.setattr(on_call, "ENOUGH", 24)  # emails, among them two that cannot be sent
     incident = call(cause)
+    assert incident.cause.shows(incident)
     assert incident.check().mark is Mark.NOT_ATTEMPTED
     if cause in HIDDEN:
         changes, said = HIDDEN[cause]
         write("worker.py", with_the_bug_hidden(incident, changes))
-        result = incident.check()
+        with taken_for_calm():
+            result = incident.check()
         assert result.mark is Mark.WRONG, f"a change that only hides the bug is accepted: {result.message}"
         assert said in result.message
         write("worker.py", on_call.PROGRAMS["worker.py"])
     file = incident.cause.file
     write(file, on_call.PROGRAMS[file])
     result = incident.check()
-    assert result.mark is Mark.RIGHT, result.message
+    assert_right(result)
     assert incident.cause.why in result.message
 
 

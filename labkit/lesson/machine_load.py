@@ -1,0 +1,105 @@
+"""Tell whether this computer was so busy during an experiment that the measured times say little about RabbitMQ."""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass
+
+import psutil
+
+from labkit.log import ignoring
+
+TOO_BUSY = "this computer was too busy to tell"
+INTERVAL = 0.25  # seconds between two samples
+MIN_IDLE_SHARE = 0.1  # of all processors together
+MAX_WRITING_SHARE = 0.5  # of the time that programs wait for the disk
+MAX_DELAY = 0.05  # seconds by which a sleeping thread may wake up late
+MAX_STRAINED_SECONDS = 0.5
+MAX_STRAINED_SHARE = 0.25
+
+
+@dataclass(frozen=True)
+class Sample:
+    """The clock and the system's counters at one moment, all in seconds. A counter that can't be read is 0."""
+
+    clock: float
+    processors: float = 0.0
+    idle: float = 0.0
+    writing: float = 0.0
+
+    @classmethod
+    def take(cls) -> Sample:
+        """Read the clock and the counters."""
+        processors = 0.0
+        idle = 0.0
+        writing = 0.0
+        # Sandboxes hide some of these counters, and psutil reports that in several ways.
+        with ignoring(OSError, RuntimeError, ValueError, psutil.Error):
+            times = psutil.cpu_times()
+            processors = sum(times)
+            idle = times.idle
+            writing = getattr(psutil.disk_io_counters(), "write_time", 0) / 1000
+        return cls(time.monotonic(), processors, idle, writing)
+
+    def is_strained_since(self, earlier: Sample) -> bool:
+        """Return True if the processors or the disk had no capacity to spare, or if this sample came late."""
+        seconds = self.clock - earlier.clock
+        return (
+            seconds > INTERVAL + MAX_DELAY
+            or self.idle - earlier.idle < MIN_IDLE_SHARE * (self.processors - earlier.processors)
+            or self.writing - earlier.writing > MAX_WRITING_SHARE * seconds
+        )
+
+
+class LoadWatch:
+    """Samples the computer's load in the background, between ``start`` and ``stop`` or within a ``with`` block."""
+
+    def __init__(self) -> None:
+        self._seconds = 0.0
+        self._strained_seconds = 0.0
+        self._stopped = threading.Event()
+        self._thread = threading.Thread(target=self._sample, name="machine load", daemon=True)
+
+    def __enter__(self) -> LoadWatch:
+        self.start()
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        self.stop()
+
+    def start(self) -> None:
+        """Start sampling."""
+        self._thread.start()
+
+    def stop(self) -> None:
+        """Stop sampling. The result stays available."""
+        self._stopped.set()
+        if self._thread.is_alive():
+            self._thread.join()
+
+    def add(self, earlier: Sample, later: Sample) -> None:
+        """Count the time between two consecutive samples."""
+        seconds = later.clock - earlier.clock
+        self._seconds += seconds
+        if later.is_strained_since(earlier):
+            self._strained_seconds += seconds
+
+    @property
+    def busy(self) -> bool:
+        """Whether the computer has been strained for long enough to distort a measurement."""
+        return self._strained_seconds > min(MAX_STRAINED_SECONDS, MAX_STRAINED_SHARE * self._seconds)
+
+    def _sample(self) -> None:
+        earlier = Sample.take()
+        while not self._stopped.wait(INTERVAL):
+            later = Sample.take()
+            self.add(earlier, later)
+            earlier = later
+
+
+def is_busy_now() -> bool:
+    """Watch the computer for a second, and return whether it was busy."""
+    with LoadWatch() as watch:
+        time.sleep(1)
+    return watch.busy

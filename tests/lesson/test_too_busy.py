@@ -1,0 +1,110 @@
+"""A check that compares times says "too busy to tell" on a busy computer, and fails only on a calm one."""
+
+import os
+import subprocess
+import sys
+from types import SimpleNamespace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from support.machine_load import taken_for_busy, taken_for_calm
+from support.waiting import until
+
+from labkit.exercises import Mark, lesson_05
+from labkit.lesson import ClaimError, changes, claims, machine_load
+from labkit.lesson.cell_history import CellHistory
+from labkit.lesson.claims import Timed
+from labkit.lesson.machine_load import INTERVAL, TOO_BUSY, LoadWatch, Sample
+
+LAB = SimpleNamespace(version=(4, 2, 0))
+# What each counter gains in one interval on two processors: clock, processors, idle, writing
+CALM = (INTERVAL, 2 * INTERVAL, INTERVAL, 0.01)
+STRAINS = {
+    "processors": (INTERVAL, 2 * INTERVAL, 0.01, 0),
+    "disk": (INTERVAL, 2 * INTERVAL, INTERVAL, INTERVAL),
+    "late": (INTERVAL + 0.1, 2 * INTERVAL, INTERVAL, 0),
+}
+
+
+def watch_of(intervals):
+    watch = LoadWatch()
+    for interval in intervals:
+        watch.add(Sample(0), Sample(*interval))
+    return watch
+
+
+@pytest.mark.parametrize("strain", STRAINS)
+def test_a_second_of_strain_makes_a_long_experiment_busy_and_a_moment_does_not(strain):
+    assert watch_of([CALM] * 100 + [STRAINS[strain]] * 4).busy
+    assert not watch_of([CALM] * 100 + [STRAINS[strain]]).busy
+    assert watch_of([CALM, STRAINS[strain]]).busy
+
+
+def test_a_computer_without_counters_or_samples_is_calm():
+    assert not watch_of([(INTERVAL, 0, 0, 0)] * 10).busy
+    assert not watch_of([]).busy
+
+
+def test_programs_that_use_every_processor_are_noticed():
+    programs = [subprocess.Popen([sys.executable, "-c", "while True: pass"]) for _ in range(os.cpu_count())]
+    try:
+        with LoadWatch() as watch:
+            until(lambda: watch.busy, "the load to be noticed")
+    finally:
+        for program in programs:
+            program.kill()
+            program.wait()
+
+
+@settings(derandomize=True, max_examples=60)
+@given(st.lists(st.tuples(st.booleans(), st.booleans()), min_size=1, max_size=6), st.booleans())
+def test_only_false_timing_checks_on_a_busy_computer_are_undecided(checks, busy):
+    statements = {f"check {n}": Timed(holds) if timed else holds for n, (holds, timed) in enumerate(checks)}
+    false = [timed for holds, timed in checks if not holds]
+    watch = watch_of([STRAINS["disk"] if busy else CALM])
+    shown = []
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(changes, "current", changes.Outcome(loads=[LoadWatch(), watch]))
+        patch.setattr(sys.modules[claims.__module__], "show", lambda text, markup: shown.append(text))
+        if false and not (busy and all(false)):
+            with pytest.raises(ClaimError):
+                claims(LAB, statements)
+            return
+        claims(LAB, statements)
+    numbers = [int(word) for word in shown[0].split() if word.isdigit()]
+    assert numbers == [count for count in (len(checks) - len(false), len(false)) if count]
+    assert (TOO_BUSY in shown[0]) == bool(false)
+
+
+def test_an_outcome_knows_the_load_of_the_cells_that_it_depends_on():
+    history = CellHistory({})
+    experiment = history.start(None, "run = 1", [])
+    history.start(None, "unrelated = 2", [])
+    outcome = history.start(None, "print(run)", [])
+    assert history.loads_behind([outcome]) == [outcome.load, experiment.load]
+
+
+@pytest.mark.parametrize("busy", [True, False])
+def test_outside_a_lesson_the_present_load_decides(busy, monkeypatch):
+    monkeypatch.setattr(machine_load.time, "sleep", lambda _: None)
+    with taken_for_busy() if busy else taken_for_calm():
+        assert changes.Outcome().was_busy() is busy
+
+
+@pytest.mark.parametrize(
+    ("prefetch", "machine", "mark"),
+    [
+        (5, taken_for_busy, Mark.NOT_ATTEMPTED),
+        (5, taken_for_calm, Mark.WRONG),
+        (2, taken_for_busy, Mark.WRONG),
+        (10, taken_for_busy, Mark.WRONG),
+        (0, taken_for_busy, Mark.WRONG),
+    ],
+)
+def test_a_busy_computer_excuses_only_a_prefetch_that_could_be_right(prefetch, machine, mark, monkeypatch):
+    monkeypatch.setattr(lesson_05, "_measure", lambda _: (150, 1.6))
+    with machine():
+        result = lesson_05.prefetch.check(prefetch)
+    assert result.mark is mark
+    assert (TOO_BUSY in result.message) == (mark is Mark.NOT_ATTEMPTED)
