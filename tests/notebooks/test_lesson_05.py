@@ -38,6 +38,7 @@ def test_a_limit_for_the_whole_channel_is_accepted(broker):
 # ---------------------------------------------------------------- prefetch
 
 
+@pytest.mark.realtime
 @pytest.mark.parametrize(
     ("wrong", "said"),
     [(1, "next task to arrive"), (10, "is holding tasks"), (0, "is holding tasks")],
@@ -45,8 +46,7 @@ def test_a_limit_for_the_whole_channel_is_accepted(broker):
 def test_a_prefetch_that_misses_a_goal_is_refused_with_the_measurement(wrong, said, broker):
     result = lesson_05.prefetch.check(wrong)
     assert result.mark is Mark.WRONG
-    # On a machine that is always busy every prefetch misses both goals, and the message says so.
-    assert said in result.message or "busy with something else" in result.message
+    assert said in result.message
 
 
 @pytest.mark.parametrize("wrong", [-1, 5.0, "5", True, 70000, [5]])

@@ -53,7 +53,7 @@ def test_an_outcome_cell_only_passes_on_the_variables_of_its_experiment(path):
 
 @pytest.mark.parametrize("path", named(LESSONS))
 def test_every_call_fits_its_function_in_the_answers_module(path):
-    """Most of these cells are in Deeper sections, which run only at night."""
+    """This finds a wrong call without running the lesson."""
     module_name = f"answers_{number_of(path)}"
     module = importlib.import_module(f"labkit.exercises.{module_name}")
     for cell in python_cells(path):

@@ -1,11 +1,11 @@
 """Run a notebook from top to bottom, and list at the end of the test run how many of its code cells ran."""
 
 from labkit.lesson.cell_hooks import NOT_READY
+from labkit.lesson.machine_load import TOO_BUSY
 from support.changed_lessons import text_of
 from support.kernels import client_of, kernel_of, problems, run
 
 PROPERTY = "code cells"
-TOO_BUSY = "too busy to tell"
 
 
 def run_from_top_to_bottom(name, notebook, folder, request):

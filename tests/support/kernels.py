@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import tempfile
 import threading
 from pathlib import Path
 
@@ -67,12 +68,14 @@ def kernel_of(client, **settings):
     """Run the kernel of a NotebookClient within the block; ``settings`` are for its process, such as ``env``."""
     if folder := client.resources.get("metadata", {}).get("path"):
         settings["env"] = {"JPY_SESSION_NAME": str(Path(folder, NOTEBOOK)), **settings.get("env", os.environ)}
-    if os.name != "nt":
-        # With TCP, another test can take a port between Jupyter choosing it and the kernel listening on it.
-        client.create_kernel_manager().transport = "ipc"
-        settings.setdefault("cleanup_kc", True)
-    with client.setup_kernel(**settings):
-        yield client
+    with tempfile.TemporaryDirectory() as sockets:
+        if os.name != "nt":
+            # With TCP, another test can take a port between Jupyter choosing it and the kernel listening on it.
+            manager = client.create_kernel_manager()
+            manager.transport = "ipc"
+            manager.ip = str(Path(sockets, "kernel"))
+        with client.setup_kernel(**settings):
+            yield client
 
 
 def interrupt(client, cell, moment, sign):

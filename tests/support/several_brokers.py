@@ -16,7 +16,7 @@ from labkit.setup.docker_cli import engine_answers
 from labkit.setup.paths import state_path
 from labkit.setup.progress import say
 
-LESSONS = ["tests/notebooks/test_running.py", "-k", "runs_in_a_kernel"]
+LESSONS = ["tests/notebooks/test_running.py"]
 NIGHT_BROKERS = ["3.10"]  # private nodes from earlier releases still run it
 NIGHT_IMAGES = ["4.0", "4.3", "4.3+quorum", "4.3+strict", "4.3+user"]  # only with Docker
 LEARNER = "learner"  # the user of "+user", and its virtual host
