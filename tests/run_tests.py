@@ -28,7 +28,7 @@ OF_KERNELS = (
 )
 MORE = """
 Those were the quick tests. To run more:
-  python3 -m labkit test --all          everything (about 18 minutes on two cores)
+  python3 -m labkit test --all          everything (about 20 minutes on two cores)
   python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
 
 

@@ -1,7 +1,8 @@
 """Install what the tests need and run them.
 
-Without arguments, this runs the quick tests, which take about two minutes.
---all runs everything, including the type checks and linters. --night adds the
+Without arguments, this runs the quick tests, which check the five core lessons
+on your broker in under two minutes. --all runs every notebook from top to
+bottom, the other tests, and the type checks and linters. --night adds the
 tests that are too slow for everyday use: 100 storms of random failures, a class
 of 30 learners, and the lessons on RabbitMQ 3.10 and (with Docker) on other
 versions.

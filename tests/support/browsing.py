@@ -5,11 +5,9 @@ import re
 import uuid
 
 import nbformat
-from playwright.sync_api import TimeoutError
 
 from labkit.commands import jupyter_servers
 from labkit.setup import bootstrap
-from support.waiting import until
 
 READY = 120_000  # milliseconds until JupyterLab shows a notebook with its kernel, on a busy machine
 EXPOSED = "--LabApp.expose_app_in_browser=True"  # as window.jupyterapp, for ``OPEN``
@@ -48,19 +46,16 @@ def open_notebook(page, url, name):
 
 
 def run_all(page):
-    """Run → Run All Cells, until a cell runs or has run: on a busy machine a click on the menu may have no effect."""
-
-    def begun():
-        page.locator(".jp-Notebook").first.click(position={"x": 5, "y": 5})
-        page.get_by_role("menuitem", name="Run", exact=True).click()
-        page.get_by_role("menuitem", name="Run All Cells", exact=True).click()
-        with contextlib.suppress(TimeoutError):
-            return (
-                page.locator(".jp-CodeCell .jp-InputPrompt", has_text=BEGUN).first.wait_for(timeout=10_000)
-                is None
-            )
-
-    until(begun, "a cell to run")
+    """Choose Run → Run All Cells, and wait until a cell runs or has run."""
+    page.locator(".jp-Notebook").first.click(position={"x": 5, "y": 5})
+    # The menu item is disabled until JupyterLab has made the notebook its current tab.
+    page.locator(".lm-TabBar-tab.jp-mod-current").wait_for(state="attached", timeout=READY)
+    page.get_by_role("menuitem", name="Run", exact=True).click()
+    item = page.get_by_role("menuitem", name="Run All Cells", exact=True)
+    # A click triggers the active item, and JupyterLab only activates one after it has seen the mouse move.
+    item.hover()
+    item.and_(page.locator(".lm-mod-active")).click(timeout=READY)
+    page.locator(".jp-CodeCell .jp-InputPrompt", has_text=BEGUN).first.wait_for(timeout=READY)
 
 
 def notebook_of(source):
