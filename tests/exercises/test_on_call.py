@@ -55,7 +55,8 @@ def test_an_incident_is_solved_by_fixing_its_bug_and_not_by_hiding_it(call, caus
     if cause != "no prefetch limit":  # its backlog needs the whole check to grow
         monkeypatch.setattr(on_call, "ENOUGH", 24)  # emails, among them two that cannot be sent
     incident = call(cause)
-    assert incident.cause.shows(incident)
+    # A backlog shrinks with each acknowledgement, so the effect doesn't show at every moment.
+    incident.lab.wait(lambda: incident.cause.shows(incident), "the bug to take effect", on_call.BUG_TIMEOUT)
     assert incident.check().mark is Mark.NOT_ATTEMPTED
     if cause in HIDDEN:
         changes, said = HIDDEN[cause]
