@@ -28,7 +28,7 @@ OF_KERNELS = (
 )
 MORE = """
 Those were the quick tests. To run more:
-  python3 -m labkit test --all          everything (about 20 minutes on two cores)
+  python3 -m labkit test --all          everything (about 25 minutes on two cores)
   python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
 
 
@@ -97,12 +97,13 @@ def _run_all(wanted, parallel):
         return status
     say("Phase 2 of 2: the notebooks and the other tests that depend on real time")
     selection = ["-m", "realtime", *files_marked("realtime")]
-    return pytest([*_in_processes(2, parallel), *wanted, *selection]) or status
+    # Fewer processes than in the first phase, so that the processors have some headroom.
+    return pytest([*_in_processes(2.5, parallel), *wanted, *selection]) or status
 
 
 def _in_processes(per_core, parallel=True):
     """Return pytest's arguments for a parallel run. Most tests wait more than they work, so they share cores."""
-    processes = min(per_core * (os.cpu_count() or 1), MOST_PROCESSES)
+    processes = min(int(per_core * (os.cpu_count() or 1)), MOST_PROCESSES)
     return [f"--numprocesses={processes}", "--dist=loadfile"] if parallel else []
 
 
