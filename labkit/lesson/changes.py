@@ -16,7 +16,7 @@ from labkit.clients.program_lookup import lesson_versions
 from labkit.lesson.cards import card, html_lines
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
-from labkit.lesson.machine_load import LoadWatch, is_busy_now
+from labkit.lesson.machine_load import LoadWatch
 from labkit.log import ignoring, logger
 from labkit.notebook import show
 from labkit.results.comparison import Comparison
@@ -34,10 +34,6 @@ class Outcome:
     runs: list[Run] = field(default_factory=list)
     reported: bool = False
     loads: list[LoadWatch] = field(default_factory=list)
-
-    def was_busy(self) -> bool:
-        """Return True if the computer was busy during the experiment. If nothing watched that, look at it now."""
-        return any(load.busy for load in self.loads) if self.loads else is_busy_now()
 
     def note(self) -> str:
         """Return a sentence that says why this isn't the lesson's original result."""

@@ -10,7 +10,7 @@ from typing import Any
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
-from labkit.lesson.machine_load import TOO_BUSY
+from labkit.lesson.machine_load import TOO_BUSY, was_busy
 from labkit.notebook import show
 from labkit.words import brief, listed, plural
 
@@ -87,7 +87,7 @@ def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
             items += f"<li>✔ {html.escape(sentence)}</li>"
         elif outcome.changes:
             items += f"<li>Not this time: {html.escape(sentence)}</li>"
-        elif isinstance(claim, Timed) and outcome.was_busy():
+        elif isinstance(claim, Timed) and was_busy(outcome.loads):
             undecided_count += 1
             items += f"<li>Too busy to tell: {html.escape(sentence)}</li>"
         else:

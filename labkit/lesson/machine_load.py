@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections.abc import Collection
 from dataclasses import dataclass
 
 import psutil
@@ -17,6 +18,7 @@ MAX_WRITING_SHARE = 0.5  # of the time that programs wait for the disk
 MAX_DELAY = 0.05  # seconds by which a sleeping thread may wake up late
 MAX_STRAINED_SECONDS = 0.5
 MAX_STRAINED_SHARE = 0.25
+MIN_WATCHED_SECONDS = 1.0
 
 
 @dataclass(frozen=True)
@@ -56,7 +58,7 @@ class LoadWatch:
     """Samples the computer's load in the background, between ``start`` and ``stop`` or within a ``with`` block."""
 
     def __init__(self) -> None:
-        self._seconds = 0.0
+        self.seconds = 0.0
         self._strained_seconds = 0.0
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._sample, name="machine load", daemon=True)
@@ -81,14 +83,14 @@ class LoadWatch:
     def add(self, earlier: Sample, later: Sample) -> None:
         """Count the time between two consecutive samples."""
         seconds = later.clock - earlier.clock
-        self._seconds += seconds
+        self.seconds += seconds
         if later.is_strained_since(earlier):
             self._strained_seconds += seconds
 
     @property
     def busy(self) -> bool:
         """Whether the computer has been strained for long enough to distort a measurement."""
-        return self._strained_seconds > min(MAX_STRAINED_SECONDS, MAX_STRAINED_SHARE * self._seconds)
+        return self._strained_seconds > min(MAX_STRAINED_SECONDS, MAX_STRAINED_SHARE * self.seconds)
 
     def _sample(self) -> None:
         earlier = Sample.take()
@@ -98,8 +100,12 @@ class LoadWatch:
             earlier = later
 
 
-def is_busy_now() -> bool:
-    """Watch the computer for a second, and return whether it was busy."""
-    with LoadWatch() as watch:
-        time.sleep(1)
-    return watch.busy
+def was_busy(watches: Collection[LoadWatch]) -> bool:
+    """Return True if any of these watches saw a busy computer. If they ran too briefly to tell, look at it now."""
+    if any(watch.busy for watch in watches):
+        return True
+    if sum(watch.seconds for watch in watches) >= MIN_WATCHED_SECONDS:
+        return False
+    with LoadWatch() as present:
+        time.sleep(MIN_WATCHED_SECONDS)
+    return present.busy

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -62,7 +63,7 @@ def test_programs_that_use_every_processor_are_noticed():
 def test_only_false_timing_checks_on_a_busy_computer_are_undecided(checks, busy):
     statements = {f"check {n}": Timed(holds) if timed else holds for n, (holds, timed) in enumerate(checks)}
     false = [timed for holds, timed in checks if not holds]
-    watch = watch_of([STRAINS["disk"] if busy else CALM])
+    watch = watch_of([STRAINS["disk"] if busy else CALM] * 4)
     shown = []
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(changes, "current", changes.Outcome(loads=[LoadWatch(), watch]))
@@ -85,11 +86,16 @@ def test_an_outcome_knows_the_load_of_the_cells_that_it_depends_on():
     assert history.loads_behind([outcome]) == [outcome.load, experiment.load]
 
 
-@pytest.mark.parametrize("busy", [True, False])
-def test_outside_a_lesson_the_present_load_decides(busy, monkeypatch):
-    monkeypatch.setattr(machine_load.time, "sleep", lambda _: None)
-    with taken_for_busy() if busy else taken_for_calm():
-        assert changes.Outcome().was_busy() is busy
+@pytest.mark.parametrize("busy_now", [True, False])
+@pytest.mark.parametrize("calm_intervals", [[], [0], [0, 3], [2, 2], [40]])
+def test_the_present_load_decides_only_if_the_experiment_was_hardly_watched(
+    calm_intervals, busy_now, monkeypatch
+):
+    watches = [watch_of([CALM] * count) for count in calm_intervals]
+    present = watch_of([STRAINS["processors"] if busy_now else CALM] * 4)
+    monkeypatch.setattr(machine_load, "LoadWatch", lambda: nullcontext(present))
+    monkeypatch.setattr(machine_load, "time", SimpleNamespace(sleep=lambda _: None))
+    assert machine_load.was_busy(watches) is (busy_now and sum(calm_intervals) < 4)
 
 
 @pytest.mark.parametrize(
