@@ -297,9 +297,13 @@ class Trial:
             function or self.function, *arguments, then=lambda: self._run_callbacks(program)
         )
         deadline = time.perf_counter() + timeout
+        started = False
         while not (program.ended or call.error or program.errors or self.wire.refusal()):
-            started = call.returned or self.wire.all(amqp_events.Subscribed)
-            if started and ((until() and self.quiet(SETTLING_TIME)) or self._nothing_comes()):
+            if not started:
+                started = bool(call.returned or self.wire.all(amqp_events.Subscribed))
+                # Silence counts only from here: the preparations may have taken long on a busy computer.
+                program.last_callback = time.perf_counter()
+            elif (until() and self.quiet(SETTLING_TIME)) or self._nothing_comes():
                 break
             late = f"{call.label} still hadn't processed all the messages after {timeout:g} seconds."
             expect(time.perf_counter() < deadline, late)

@@ -1,5 +1,6 @@
 """The checks of lesson 12 refuse typical mistakes and accept right answers."""
 
+import threading
 import time
 from types import SimpleNamespace
 
@@ -151,3 +152,15 @@ def test_a_right_answer_in_another_form_is_accepted(exercise, answer):
 )
 def test_the_stub_is_not_attempted(exercise, names):
     assert exercise.check(dict.fromkeys(names, ...)).mark is Mark.NOT_ATTEMPTED
+
+
+def test_the_silence_before_a_function_starts_is_not_held_against_it(broker, monkeypatch):
+    """On a busy computer, the checker is slow to prepare, and a subscription is slow to reach RabbitMQ."""
+    monkeypatch.setattr(harness, "is_for_blocking", lambda answer: False)
+    with harness.Trial(lambda: None) as trial:
+        queue = trial.queue()
+        channel = trial.channel()
+        until(lambda: trial.quiet(harness.QUIET_TIMEOUT + harness.SETTLING_TIME), "a long silence")
+        subscription = threading.Timer(0.4, channel.basic_consume, [queue, print])
+        trial.consume(until=lambda: bool(trial.consumer_count(queue)), function=subscription.start)
+        assert trial.consumer_count(queue) == 1
