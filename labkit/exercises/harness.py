@@ -54,7 +54,8 @@ class FunctionRun:
         self.connections: list[Any] = []
         self.channels: list[Any] = []
         self.call: Call | None = None
-        self.in_callback, self.last_callback = False, 0.0  # if one runs, and when the last one ended
+        self.in_callback = False
+        self.last_activity = 0.0  # when it finished starting, or its last callback ended (perf_counter)
         self.finished_callbacks = 0
 
 
@@ -102,7 +103,7 @@ class Trial:
     def _record(self, connection: int, event: object) -> None:
         if isinstance(event, amqp_events.ConnectionBlocked):
             self._blocked = True
-        self.wire.record(connection, event)
+        self.program.wire.record(connection, event)
 
     def _raise_if_broker_failed(self) -> None:
         if self._blocked:
@@ -126,8 +127,9 @@ class Trial:
 
     @property
     def wire(self) -> WireLog:
-        """Return what the present program and RabbitMQ said to each other."""
-        return self.program.wire
+        """Return what the present program and RabbitMQ said to each other, up to this moment."""
+        # The tap forwards bytes before it records them. It only takes a call once it has done both.
+        return self.tap.call(lambda: self.program.wire)
 
     def end_program(self) -> None:
         """End the learner's program as a kill would: RabbitMQ requeues what it has not acknowledged."""
@@ -223,7 +225,8 @@ class Trial:
                     program.errors.append(error)
                 raise
             finally:
-                program.in_callback, program.last_callback = False, time.perf_counter()
+                program.last_activity = time.perf_counter()
+                program.in_callback = False
                 program.finished_callbacks += 1
 
         return on_message
@@ -261,9 +264,6 @@ class Trial:
 
     def _expect_no_refusal(self) -> None:
         """Raise Wrong, with RabbitMQ's reason, if it has closed a channel or the connection."""
-        if not all(channel.is_open for channel in self.program.channels):
-            # The tap forwards the reason before it records it.
-            becomes_true(self.wire.refusal, ARRIVAL_TIMEOUT, poll=POLL_INTERVAL)
         refusal = self.wire.refusal()
         if not refusal:
             return
@@ -302,7 +302,7 @@ class Trial:
             if not started:
                 started = bool(call.returned or self.wire.all(amqp_events.Subscribed))
                 # Silence counts only from here: the preparations may have taken long on a busy computer.
-                program.last_callback = time.perf_counter()
+                program.last_activity = time.perf_counter()
             elif (until() and self.quiet(SETTLING_TIME)) or self._nothing_comes():
                 break
             late = f"{call.label} still hadn't processed all the messages after {timeout:g} seconds."
@@ -315,7 +315,7 @@ class Trial:
 
     def quiet(self, seconds: float) -> bool:
         """Return True if there was no event on the wire and no running callback for this many seconds."""
-        last = max(self.wire.last_event, self.program.last_callback)
+        last = max(self.wire.last_event, self.program.last_activity)
         return not self.program.in_callback and time.perf_counter() - last > seconds
 
     def _nothing_comes(self) -> bool:
@@ -366,9 +366,7 @@ class Receiver:
         self.queues: set[str] = set()
 
     def __call__(self, channel: Any, method: Any, properties: pika.BasicProperties, body: bytes) -> None:
-        wire = self._trial.wire
-        becomes_true(lambda: wire.subscription(method.consumer_tag), 1, poll=POLL_INTERVAL)
-        subscribed = wire.subscription(method.consumer_tag)
+        subscribed = self._trial.wire.subscription(method.consumer_tag)
         self.bodies.append(body)
         if subscribed is not None:
             self.queues.add(subscribed.queue)

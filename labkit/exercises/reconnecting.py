@@ -16,7 +16,7 @@ from labkit.lab import Lab
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_04")
-DECODED_TIMEOUT = 2.0  # seconds for the tap to decode what it has forwarded
+LAST_ACK_TIMEOUT = 2.0  # seconds for the worker to acknowledge the last message
 EARLY_ACK_TIMEOUT = 1.0  # seconds for an acknowledgement that should not come; the tap needs milliseconds
 WORK_TIMEOUT = 30.0  # seconds for a learner's worker to begin, and after the restart to end
 ORDERS = [f"order {number}".encode() for number in range(1, 21)]
@@ -103,7 +103,7 @@ def serve(answer: Function) -> str:
         )
         endless = "Every order was processed, but serve(…) never got to the last message, “end”."
         expect(worker.ended or END in served, endless)
-        trial.wait_until(lambda: trial.quiet(SETTLING_TIME), DECODED_TIMEOUT)  # the last acknowledgement
+        trial.wait_until(lambda: trial.quiet(SETTLING_TIME), LAST_ACK_TIMEOUT)
         trial.end_program()
         left, _ = lab.depth(queue)
     expect(not left, f"Every order was processed, but {left} went back to the queue. Were they acknowledged?")
@@ -120,8 +120,6 @@ def serve(answer: Function) -> str:
 def _expect_late_acks(trial: Trial) -> None:
     """Raise Wrong if the worker has acknowledged the order that it is working on."""
     wire = trial.wire
-    # The tap forwards a delivery before it decodes it.
-    trial.wait_until(lambda: len(wire.all(amqp_events.Delivered)) >= _INTERRUPTED, DECODED_TIMEOUT)
     expect(
         not any(each.automatic for each in wire.all(amqp_events.Delivered)),
         "Your consumer uses auto_ack=True, so RabbitMQ has already delivered and deleted every order. If the worker"

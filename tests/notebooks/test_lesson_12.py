@@ -13,6 +13,8 @@ from support.waiting import until
 
 from labkit import lesson, tasks
 from labkit.exercises import Mark, answers_12, harness, lesson_12
+from labkit.tap import amqp_events
+from labkit.tap.connection_observer import ConnectionObserver
 
 
 @pytest.mark.parametrize("way", ["reuse both", "new channels", "new connections"])
@@ -164,3 +166,28 @@ def test_the_silence_before_a_function_starts_is_not_held_against_it(broker, mon
         subscription = threading.Timer(0.4, channel.basic_consume, [queue, print])
         trial.consume(until=lambda: bool(trial.consumer_count(queue)), function=subscription.start)
         assert trial.consumer_count(queue) == 1
+
+
+def test_an_answer_is_judged_by_the_whole_record_when_the_tap_is_slow_to_write_it(broker, monkeypatch):
+    """The tap forwards before it records, so on a busy computer all callbacks may run in between."""
+    observe = ConnectionObserver.observe
+    finished_during_stall = []
+
+    def stall_and_observe(observer, data, client):
+        if not client and b"the only task" in data:
+            until(lambda: trial.program.finished_callbacks, "the callback")
+            time.sleep(5 * harness.SETTLING_TIME)
+            finished_during_stall.append(trial.program.finished_callbacks)
+        observe(observer, data, client)
+
+    monkeypatch.setattr(ConnectionObserver, "observe", stall_and_observe)
+    with harness.Trial(lambda: None) as trial:
+        queue = trial.queue()
+        channel = trial.channel()
+        trial.publish(queue, [b"the only task"])
+        trial.consume(
+            until=lambda: trial.program.finished_callbacks == 1,
+            function=lambda: channel.basic_consume(queue, lambda *_: None),
+        )
+        assert len(trial.wire.all(amqp_events.Delivered)) == 1
+    assert finished_during_stall == [1]
