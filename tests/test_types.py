@@ -17,6 +17,7 @@ from labkit.exercises import Mark, lesson_01, lesson_02
 
 pytestmark = pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and shares the processors
 
+PRODUCTION_PROGRAMS = ("notebooks/production/producer.py", "notebooks/production/worker.py")
 SET_UP = "from labkit import charts, tasks\nfrom labkit.lab import Lab\nlab = Lab('x')\nrun = lab.finish()\n"
 WRONG = {  # code, and what mypy has to say about it
     "from labkit.nowhere import it": 'module named "labkit.nowhere"',
@@ -50,7 +51,7 @@ def sources():
 
 @pytest.fixture(scope="module")
 def errors(tmp_path_factory):
-    """What mypy finds in the package, and in the code of notebooks and READMEs."""
+    """What mypy finds in the package, the production programs, and the code of notebooks and READMEs."""
     folder = tmp_path_factory.mktemp("sources") / "notebook_code"  # pyproject.toml has settings for it
     folder.mkdir()
     (folder / "__init__.py").touch()
@@ -58,7 +59,7 @@ def errors(tmp_path_factory):
         code = "\n\n".join(cell for cell in cells if not cell.startswith(("%%", WRITES)))
         code = re.sub(r"^[%!].*", "pass", code, flags=re.MULTILINE)
         (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
-    command = [sys.executable, "-m", "mypy", "labkit", folder]
+    command = [sys.executable, "-m", "mypy", "labkit", *PRODUCTION_PROGRAMS, folder]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, errors="replace")
     assert done.stdout.rstrip().endswith("source files)"), done.stdout[-2000:] + done.stderr
     return done.stdout
@@ -89,6 +90,10 @@ def complaints(errors):
 
 def test_the_types_of_the_package_are_right(errors):
     assert [line for line in errors.splitlines() if line.startswith("labkit")] == []
+
+
+def test_the_production_programs_pass_strict_type_checking(errors):
+    assert re.findall(r"^notebooks[/\\]production.*", errors, re.MULTILINE) == []
 
 
 def test_every_name_that_notebooks_and_readmes_use_exists(complaints):

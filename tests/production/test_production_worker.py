@@ -23,12 +23,6 @@ def shop(home, queue, tmp_path):
         yield deployment
 
 
-def test_both_programs_pass_strict_type_checking(tmp_path):
-    command = [sys.executable, "-m", "mypy", "--strict", f"--cache-dir={tmp_path}", *SOURCE.glob("*.py")]
-    mypy = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
-    assert "no issues found in 2 source files" in mypy.stdout, mypy.stdout + mypy.stderr
-
-
 def test_as_shipped_the_programs_publish_and_process_tasks(shop):
     worker = shop.run("worker.py")
     worker.wait_for("Waiting for tasks", PATIENCE)
