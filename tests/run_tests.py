@@ -97,8 +97,7 @@ def _run_all(wanted, parallel):
         return status
     say("Phase 2 of 2: the notebooks and the other tests that depend on real time")
     selection = ["-m", "realtime", *files_marked("realtime")]
-    # Fewer processes than in the first phase, so that the processors have some headroom.
-    return pytest([*_in_processes(2.5, parallel), *wanted, *selection]) or status
+    return pytest([*_in_processes(3, parallel), *wanted, *selection]) or status
 
 
 def _in_processes(per_core, parallel=True):
