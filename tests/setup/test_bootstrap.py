@@ -283,12 +283,13 @@ def test_an_interrupted_installation_leaves_an_empty_stamp_and_no_process(checko
         no_index["PIP_INDEX_URL"] = f"http://127.0.0.1:{silent.getsockname()[1]}/simple"
         with Program(*command(), cwd=checkout, **no_index) as program:
             program.wait_for("Installing Python packages")
-            silent.accept()
-            if number == signal.SIGINT:
-                program.interrupt()
-            else:
-                program.process.send_signal(number)  # to labkit alone: it has to end pip
-            assert program.end() == 128 + number
+            # If this connection were closed, the installation could fail before the signal arrives.
+            with silent.accept()[0]:
+                if number == signal.SIGINT:
+                    program.interrupt()
+                else:
+                    program.process.send_signal(number)  # to labkit alone: it has to end pip
+                assert program.end() == 128 + number
             assert "Traceback" not in program.output
     assert not read_stamp(checkout)
     assert not processes_in(checkout)
