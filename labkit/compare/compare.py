@@ -42,6 +42,7 @@ def compare(
     timeout: float | None = None,
     loads: bool = True,
     speed_up: float = 1.0,
+    baseline: str | int | None = None,
     observers: Iterable[RaceObserver] = (),
     on_progress: Callable[[str], object] = print,
 ) -> Comparison:
@@ -73,6 +74,7 @@ def compare(
         in_turn=in_turn,
         repeat=repeat,
         speed_up=speed_up,
+        baseline=baseline,
         broker=_features(lab),
         obstacle=_obstacle(lab),
     )

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
 
 from labkit import checks
 from labkit.clients.worker import Worker
+from labkit.errors import UsageError
+from labkit.words import some
 
 MAX_AFTER = 3600.0  # seconds
 JOIN = "join"
@@ -80,3 +83,39 @@ def is_endless_pause(fault: Fault, faults: Sequence[Fault]) -> bool:
         other.what in ("resume", "crash") and other.worker == fault.worker and other.after > fault.after
         for other in faults
     )
+
+
+def checked_schedule(
+    faults: Any, teams: Sequence[tuple[str, Sequence[str]]], speed_up: float
+) -> tuple[Fault, ...]:
+    """Return the faults in the order they happen. "worker-2" also means the second worker if it has another name."""
+    if isinstance(faults, Fault):
+        faults = [faults]
+    given = list(faults) if isinstance(faults, Iterable) else [faults]
+    if not all(isinstance(fault, Fault) for fault in given):
+        raise checks.refused(
+            "faults", faults, 'Pass a list, for example [Fault("crash", "worker-1", after=1)].'
+        )
+    for fault in given:
+        if problem := fault.problem():
+            raise checks.refused("A fault", fault, problem)
+    for fault in given:
+        if is_endless_pause(fault, given):
+            raise UsageError(
+                f"{fault.worker} would pause and never resume, so the tasks it holds would never finish.",
+                do=f'Schedule a later "resume" or "crash" for {fault.worker}.',
+                field="faults",
+            )
+    joined = 0
+    ordered = sorted(given, key=lambda fault: fault.after)
+    for fault in ordered:
+        joined += fault.what == JOIN
+        for label, names in teams if fault.what in WORKER_FAULTS else ():
+            numbered = [f"worker-{number}" for number in range(1, len(names) + joined + 1)]
+            if fault.worker not in (*names, *numbered):
+                raise UsageError(
+                    f"A fault is scheduled for {fault.worker}, but {label!r} has no such worker.",
+                    do=f"Use {some(names)}." if len(names) == 1 else f"Its workers are {some(names)}.",
+                    field="faults",
+                )
+    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)

@@ -18,6 +18,7 @@ from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.errors import BrokerError, LabError
 from labkit.ledger import Ledger
 from labkit.log import ignoring
+from labkit.machine_load import LoadWatch
 from labkit.results.circumstances import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
@@ -59,6 +60,7 @@ class Lane:
         self._notes = [*plan.notes, *entry.layout.notes]
         self._joining = threading.Lock()
         self._joins_tried = 0
+        self._load = LoadWatch()
 
     # --- the run -----------------------------------------------------------------------------
 
@@ -93,7 +95,8 @@ class Lane:
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
         try:
-            run: Run = self.lab.finish(name=self.strategy.label, timeout=self._timeout)
+            with self._load:
+                run: Run = self.lab.finish(name=self.strategy.label, timeout=self._timeout)
         finally:
             self.running = False
         return run
@@ -125,6 +128,11 @@ class Lane:
             "description": plan.description,
             "speed_up": plan.speed_up,
             "latency": plan.latency,
+            "seconds_per_dot": plan.pace,
+            "speeds": dict(zip(self._names, self._speeds, strict=True)),
+            "poll_intervals": self._poll_intervals(),
+            "baseline": plan.baseline == self.number - 1,
+            "busy": self._load.busy_with_other_programs,
             "in_turn": plan.ran_in_turn,
             "notes": self._notes,
             "faults": [
@@ -135,6 +143,14 @@ class Lane:
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = measure(run, self.strategy, plan.tasks, self._speeds, plan.pace)
+
+    def _poll_intervals(self) -> dict[str, float]:
+        """Return the seconds that each polling worker sleeps, by its name."""
+        intervals = {}
+        for worker, name in enumerate(self._names):
+            if interval := self._entry.worker_settings(worker, self._speeds).get("poll_interval"):
+                intervals[name] = interval
+        return intervals
 
     def _faults_that_hit(self, run: Run) -> list[Fault]:
         """Return its faults. A broker takes seconds to go down, so its faults are timed and confirmed by the ledger."""
@@ -202,7 +218,7 @@ class Lane:
     def _start_team(self) -> None:
         """Start the workers in order, those with the same queues and settings in one call."""
         roles = [
-            (queues, self.strategy.settings_for(worker, self._speeds))
+            (queues, self._entry.worker_settings(worker, self._speeds))
             for worker, queues in enumerate(self._entry.layout.subscriptions)
         ]
         for (queues, settings), workers in groupby(range(len(roles)), key=roles.__getitem__):
@@ -219,7 +235,6 @@ class Lane:
             "seconds_per_dot": self._plan.pace,
             "latency": self._plan.latency,
             "loads": self._loads,
-            **self.strategy.team_settings(),
             **own_settings,
         }
         self.lab.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
@@ -271,4 +286,4 @@ class Lane:
         name = f"worker-{worker + 1}"
         self._names.append(f"{name} (new)" if name in self._names else name)
         self._speeds.append(1.0)
-        self._start_workers([worker], queues, self.strategy.settings_for(worker, self._speeds))
+        self._start_workers([worker], queues, self._entry.worker_settings(worker, self._speeds))

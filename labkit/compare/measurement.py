@@ -7,13 +7,13 @@ from collections.abc import Iterable, Sequence
 from statistics import median
 
 from labkit import checks
-from labkit.compare.schedule import Schedule, bursts, jain
 from labkit.compare.strategy import Strategy
 from labkit.compare.time_estimate import too_short
 from labkit.ledger import Event, Kind
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 from labkit.tasks import Task
+from labkit.tasks.schedule import Schedule, bursts, jain
 
 
 def measure(

@@ -10,7 +10,7 @@ from typing import Any
 from labkit import checks
 from labkit import tasks as workloads
 from labkit.compare import task_attributes
-from labkit.compare.faults import JOIN, WORKER_FAULTS, Fault, is_endless_pause
+from labkit.compare.faults import Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import BrokerFeatures, Layout
 from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
@@ -18,6 +18,7 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.time_estimate import layout_time
 from labkit.compare.turns import reason_for_turns
 from labkit.errors import UsageError
+from labkit.log import ignoring
 from labkit.tasks import Task
 from labkit.words import duration, plural, some
 
@@ -38,6 +39,10 @@ class Entry:
     names: tuple[str, ...]
     seconds: float
 
+    def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
+        """Return the settings that this worker runs with. Workers are numbered from 0."""
+        return {**self.strategy.team_settings(), **self.strategy.settings_for(worker, speeds)}
+
 
 @dataclass(frozen=True)
 class ComparisonPlan:
@@ -49,6 +54,7 @@ class ComparisonPlan:
         pace: How long one dot takes, in seconds.
         races: Whether the strategies run at the same time.
         reason_for_turns: Why several strategies don't race, as a clause. Otherwise, it is empty.
+        baseline: The index of the strategy that was chosen as the baseline, or None for the first one.
     """
 
     entries: tuple[Entry, ...]
@@ -64,6 +70,7 @@ class ComparisonPlan:
     notes: tuple[str, ...]
     races: bool
     reason_for_turns: str
+    baseline: int | None = None
 
     @property
     def in_turn(self) -> str:
@@ -121,6 +128,7 @@ def plan_comparison(
     in_turn: bool | None = None,
     repeat: int = 1,
     speed_up: float = 1.0,
+    baseline: str | int | None = None,
     broker: BrokerFeatures | None = None,
     obstacle: str = "",
 ) -> ComparisonPlan:
@@ -159,7 +167,8 @@ def plan_comparison(
         layout = checked_layout(strategy, tasks, own_team, broker or BrokerFeatures())
         seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency / speed_up)
         entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), seconds))
-    scheduled = _faults(base.faults if faults is None else faults, entries, speed_up)
+    teams = [(entry.strategy.label, entry.names) for entry in entries]
+    scheduled = checked_schedule(base.faults if faults is None else faults, teams, speed_up)
     reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace / speed_up)
     is_unchanged = (
         workload is None
@@ -183,6 +192,7 @@ def plan_comparison(
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
         reason_for_turns=reason,
+        baseline=_baseline(baseline, chosen),
     )
 
 
@@ -203,6 +213,22 @@ def _strategies(strategies: Any) -> list[Strategy]:
             "strategies", strategies, 'Pass a list, for example ["round-robin", Strategy(prefetch=1)].'
         )
     return [Strategy.parse(strategy) if isinstance(strategy, str) else strategy for strategy in given]
+
+
+def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:
+    """Return the index of the strategy with this index, label or description, such as "prefetch=1"."""
+    if baseline is None:
+        return None
+    labels = [strategy.label for strategy in strategies]
+    if isinstance(baseline, int) and not isinstance(baseline, bool) and 0 <= baseline < len(labels):
+        return baseline
+    if isinstance(baseline, str) and baseline in labels:
+        return labels.index(baseline)
+    if isinstance(baseline, str):
+        with ignoring(UsageError, ValueError):
+            return labels.index(Strategy.parse(baseline).label)
+    choices = some([repr(label) for label in labels])
+    raise checks.refused("baseline", baseline, f"Name one of the strategies in the comparison: {choices}.")
 
 
 def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
@@ -257,42 +283,6 @@ def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tup
             f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
         )
     return checked
-
-
-def _faults(faults: Any, entries: Sequence[Entry], speed_up: float) -> tuple[Fault, ...]:
-    """Return the faults in the order they happen. "worker-2" also means the second worker if it has another name."""
-    if isinstance(faults, Fault):
-        faults = [faults]
-    given = list(faults) if isinstance(faults, Iterable) else [faults]
-    if not all(isinstance(fault, Fault) for fault in given):
-        raise checks.refused(
-            "faults", faults, 'Pass a list, for example [Fault("crash", "worker-1", after=1)].'
-        )
-    for fault in given:
-        if problem := fault.problem():
-            raise checks.refused("A fault", fault, problem)
-    for fault in given:
-        if is_endless_pause(fault, given):
-            raise UsageError(
-                f"{fault.worker} would pause and never resume, so the tasks it holds would never finish.",
-                do=f'Schedule a later "resume" or "crash" for {fault.worker}.',
-                field="faults",
-            )
-    joined = 0
-    ordered = sorted(given, key=lambda fault: fault.after)
-    for fault in ordered:
-        joined += fault.what == JOIN
-        for entry in entries if fault.what in WORKER_FAULTS else ():
-            numbered = [f"worker-{number}" for number in range(1, len(entry.names) + joined + 1)]
-            if fault.worker not in (*entry.names, *numbered):
-                raise UsageError(
-                    f"A fault is scheduled for {fault.worker}, but {entry.strategy.label!r} has no such worker.",
-                    do=f"Use {some(entry.names)}."
-                    if len(entry.names) == 1
-                    else f"Its workers are {some(entry.names)}.",
-                    field="faults",
-                )
-    return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
 
 
 def _reason_for_turns(

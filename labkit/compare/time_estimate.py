@@ -8,9 +8,9 @@ from dataclasses import replace
 from itertools import accumulate
 
 from labkit.compare.layout import Layout
-from labkit.compare.schedule import Schedule
 from labkit.compare.strategy import Strategy
 from labkit.tasks import Task
+from labkit.tasks.schedule import Schedule
 
 MIN_MEASURABLE = 0.01  # seconds: shorter tasks measure this machine and not the strategy
 

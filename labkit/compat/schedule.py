@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from itertools import accumulate
 
 from labkit import checks
-from labkit.compare.schedule import Schedule as Times
-from labkit.compare.schedule import jain as jain
 from labkit.tasks import Task
+from labkit.tasks.schedule import Schedule as Times
+from labkit.tasks.schedule import jain as jain
 
 
 @dataclass(frozen=True)
@@ -51,14 +51,14 @@ def max_over_mean(values: Sequence[float]) -> float:
 def greedy(
     workload: Iterable[Task | float], workers: int | Sequence[float], *, seconds_per_dot: float = 1.0
 ) -> Schedule:
-    """Assign each task to the worker that is free first. Arguments as ``compare.schedule.Schedule``."""
+    """Assign each task to the worker that is free first. Arguments as ``tasks.schedule.Schedule``."""
     return _assign(workload, workers, seconds_per_dot, lambda index, free: free.index(min(free)))
 
 
 def round_robin(
     workload: Iterable[Task | float], workers: int | Sequence[float], *, seconds_per_dot: float = 1.0
 ) -> Schedule:
-    """Assign the tasks strictly in turn, also to busy workers. Arguments as ``compare.schedule.Schedule``."""
+    """Assign the tasks strictly in turn, also to busy workers. Arguments as ``tasks.schedule.Schedule``."""
     return _assign(workload, workers, seconds_per_dot, lambda index, free: index % len(free))
 
 

@@ -20,7 +20,7 @@ from labkit.errors import LabError
 from labkit.exercises.learner_errors import describe_error, raised_by
 from labkit.exercises.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
-from labkit.lesson.machine_load import TOO_BUSY
+from labkit.machine_load import TOO_BUSY
 from labkit.notebook import show
 from labkit.words import brief
 

@@ -11,7 +11,7 @@ from labkit.exercises.exercise import Function, TooBusy, Wrong, expect
 from labkit.exercises.harness import Receiver, Trial
 from labkit.exercises.texts import Texts
 from labkit.lab import Lab
-from labkit.lesson.machine_load import LoadWatch
+from labkit.machine_load import LoadWatch
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_05")

@@ -18,8 +18,8 @@ from labkit.exercises.outages import watching_for_outage
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card
-from labkit.lesson.machine_load import TOO_BUSY, LoadWatch
 from labkit.lesson.management_page import page
+from labkit.machine_load import TOO_BUSY, LoadWatch
 from labkit.notebook import show
 from labkit.words import duration, listed, plural, seconds
 

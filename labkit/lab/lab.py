@@ -815,6 +815,7 @@ class Lab:
         timeout: float | None = None,
         loads: bool = True,
         speed_up: float = 1.0,
+        baseline: str | int | None = None,
         observers: Iterable[RaceObserver] = (),
         on_progress: Callable[[str], object] = print,
     ) -> Comparison:
@@ -839,6 +840,8 @@ class Lab:
             timeout: The time limit for each run, in seconds. The default depends on the tasks.
             loads: Whether to collect per-worker metrics from the management API, which takes about a second.
             speed_up: A factor by which to speed up the work, the delays, the latency and the faults.
+            baseline: The name or the index of the strategy that the verdict compares the others with. The default is
+                the first strategy.
             observers: ``RaceObserver`` objects to notify as the race progresses.
             on_progress: Called with a time estimate before a comparison that will take more than a minute.
 
@@ -872,6 +875,7 @@ class Lab:
             timeout=timeout,
             loads=loads,
             speed_up=speed_up,
+            baseline=baseline,
             observers=observers,
             on_progress=on_progress,
         )

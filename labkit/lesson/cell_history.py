@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile
-from labkit.lesson.machine_load import LoadWatch
+from labkit.machine_load import LoadWatch
 
 
 @dataclass(eq=False)

@@ -16,8 +16,8 @@ from labkit.clients.program_lookup import lesson_versions
 from labkit.lesson.cards import card, html_lines
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
-from labkit.lesson.machine_load import LoadWatch
 from labkit.log import ignoring, logger
+from labkit.machine_load import LoadWatch
 from labkit.notebook import show
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run

@@ -10,7 +10,7 @@ from typing import Any
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
-from labkit.lesson.machine_load import TOO_BUSY, was_busy
+from labkit.machine_load import TOO_BUSY, was_busy
 from labkit.notebook import show
 from labkit.words import brief, listed, plural
 

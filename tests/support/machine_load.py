@@ -5,7 +5,7 @@ from unittest import mock
 import pytest
 
 from labkit.exercises import Mark
-from labkit.lesson.machine_load import TOO_BUSY, LoadWatch
+from labkit.machine_load import TOO_BUSY, LoadWatch
 
 
 def taken_for_calm():

@@ -8,7 +8,7 @@ from heapq import heapreplace
 from itertools import accumulate, pairwise
 
 from labkit import checks
-from labkit.tasks import Task
+from labkit.tasks.task import Task
 from labkit.tasks.workloads import find_bursts
 
 

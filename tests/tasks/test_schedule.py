@@ -10,10 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import tasks
-from labkit.compare import schedule
-from labkit.compare.schedule import Schedule
 from labkit.errors import UsageError
-from labkit.tasks import Task
+from labkit.tasks import Task, schedule
+from labkit.tasks.schedule import Schedule
 
 untimed = settings(deadline=None)  # the machine may be busy
 costs = st.lists(st.integers(0, 50), max_size=30)

@@ -92,6 +92,11 @@ class LoadWatch:
         """Whether the computer has been strained for long enough to distort a measurement."""
         return self._strained_seconds > min(MAX_STRAINED_SECONDS, MAX_STRAINED_SHARE * self.seconds)
 
+    @property
+    def busy_with_other_programs(self) -> bool:
+        """Whether the computer was busy, and not just because of the experiment itself."""
+        return self.busy
+
     def _sample(self) -> None:
         earlier = Sample.take()
         while not self._stopped.wait(INTERVAL):
