@@ -14,12 +14,12 @@ import pytest
 
 from labkit import charts, tasks
 from labkit.commands import cli
-from labkit.compare import schedule
 from labkit.errors import UsageError
 from labkit.plan import Target, check, plan
 from labkit.plan.worker_counts import bursts
 from labkit.results.run import Run
 from labkit.setup import bootstrap
+from labkit.tasks import schedule
 
 
 @pytest.fixture(scope="module")
