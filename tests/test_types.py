@@ -31,11 +31,18 @@ WRONG = {  # code, and what mypy has to say about it
     "[each.hue for each in run.ledger.spans()]": 'has no attribute "hue"',
     "def of(run2):\n    return charts.pie(run2)": "has no attribute",
 }
+CHOICES_SET_UP = SET_UP + "from labkit import clients, compare\n"
+CHOICES = (  # a call, a valid value, and a value that mypy has to refuse
+    ("compare.Strategy(queue_type={!r})", "quorum", "qourum"),
+    ("compare.Scenario('', '', '', '', list, (), focus={!r})", "order", "x"),
+)
 
 
 def sources():
     """Return the code of all notebooks and READMEs, and the wrong examples, by a name for each."""
     found = {f"wrong_{number}": [SET_UP + code] for number, code in enumerate(WRONG)}
+    found["valid_choices"] = [CHOICES_SET_UP, *(call.format(valid) for call, valid, _ in CHOICES)]
+    found["invalid_choices"] = [CHOICES_SET_UP, *(call.format(invalid) for call, _, invalid in CHOICES)]
     for path in LESSONS:
         cells = nbformat.read(path, as_version=4).cells
         found[f"today_{path.stem}"] = [each.source for each in cells if each.cell_type == "code"]
@@ -107,6 +114,11 @@ def test_a_name_that_does_not_exist_is_reported(complaints):
     for number, said in enumerate(WRONG.values()):
         (line,) = complaints[f"wrong_{number}"]
         assert said in line
+
+
+def test_a_setting_accepts_only_its_choices(errors):
+    assert "code_valid_choices" not in errors
+    assert len(re.findall(r"code_invalid_choices\.py:\d+: error: .*\[arg-type\]", errors)) == len(CHOICES)
 
 
 def test_a_replaced_exercise_names_its_successor(capsys):

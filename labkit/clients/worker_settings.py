@@ -11,7 +11,7 @@ import functools
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import Field, dataclass, field, fields
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
 from labkit import checks
 from labkit.errors import UsageError
@@ -20,9 +20,13 @@ from labkit.tasks.handlers import HANDLERS, Handler
 if TYPE_CHECKING:
     from labkit.clients.retries import Retries
 
-ACKS = ("manual", "automatic", "forgotten")
+Ack = Literal["manual", "automatic", "forgotten"]
+AckWhen = Literal["after", "before"]
 # What a worker can do with the message of a failed task.
-ON_ERROR = ("reject", "requeue", "acknowledge", "dead-letter")
+OnError = Literal["reject", "requeue", "acknowledge", "dead-letter"]
+CrashWhen = Literal["middle", "after"]
+ACKS: tuple[Ack, ...] = get_args(Ack)
+ON_ERROR: tuple[OnError, ...] = get_args(OnError)
 F = TypeVar("F", bound=Callable[..., Any])
 
 
@@ -105,7 +109,7 @@ class TeamSettings(CheckedSettings):
     ack_when: str = setting(
         "after",
         "whether to acknowledge a task after or before processing it",
-        choices=("after", "before"),
+        choices=get_args(AckWhen),
         kw_only=True,
     )
     on_error: str = setting(
@@ -171,7 +175,7 @@ class WorkerSettings(TeamSettings):
     crash_in: int | None = setting(
         None, check=lambda name, value: None if value is None else checks.whole(name, value, 1, 2**31 - 1)
     )
-    crash_when: str = setting("middle", choices=("middle", "after"))
+    crash_when: str = setting("middle", choices=get_args(CrashWhen))
 
     def __post_init__(self) -> None:
         super().__post_init__()

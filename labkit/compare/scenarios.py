@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from random import Random
+from typing import Literal, get_args
 
 from labkit import checks, tasks
 from labkit.compare.faults import JOIN, Fault
@@ -12,7 +13,8 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, URGENT
 from labkit.tasks import Task
 
-FOCUSES = ("time", "class", "key", "order", "safety")
+Focus = Literal["time", "class", "key", "order", "safety"]
+FOCUSES: tuple[Focus, ...] = get_args(Focus)
 SECONDS_PER_DOT = 0.1
 # With four workers, the producer's hash and the consistent-hash exchange send each of these accounts to the same
 # worker, so the scenarios turn out the same with and without that plugin.
@@ -32,7 +34,7 @@ class Scenario:
         make_tasks: A function that returns the tasks.
         strategies: The strategies to compare by default.
         focus: What the verdict is about: the total ``"time"``, the waiting time by ``"class"`` or by ``"key"``, the
-            ``"order"`` of tasks with the same key, or ``"safety"``.
+            ``"order"`` of tasks with the same key, or ``"safety"``. An empty string leaves the choice to the verdict.
         speeds: The speed of each worker.
         seconds_per_dot: How long one dot takes, in seconds.
         latency: The network delay between the workers and the broker, in seconds each way.
@@ -45,7 +47,7 @@ class Scenario:
     description: str
     make_tasks: Callable[[], list[Task]]
     strategies: tuple[Strategy, ...]
-    focus: str = "time"
+    focus: Focus | Literal[""] = "time"
     speeds: tuple[float, ...] = (1.0, 1.0, 1.0, 1.0)
     seconds_per_dot: float = SECONDS_PER_DOT
     latency: float = 0.0

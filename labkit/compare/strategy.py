@@ -6,7 +6,7 @@ import difflib
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Literal, get_args
 
 from labkit import checks
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
@@ -16,8 +16,9 @@ from labkit.errors import UsageError
 from labkit.tasks import Task
 from labkit.words import plural, prefetch_limit
 
+QueueType = Literal["classic", "quorum"]
 #: The queue types that a strategy can use.
-TYPES = ("classic", "quorum")
+TYPES: tuple[QueueType, ...] = get_args(QueueType)
 #: The available strategies, by name. Add your own with ``Strategy.register``.
 STRATEGIES: dict[str, Strategy] = {}
 _CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
@@ -94,7 +95,7 @@ class Strategy(TeamSettings):
     needs: ClassVar[str] = ""  # what it reads from tasks: "key", "class" or "priority"
     controls: ClassVar[tuple[str, ...]] = ("prefetch", "ack", "queue_type")  # see ``options``
 
-    queue_type: str = setting("classic", "the queue type", choices=TYPES)
+    queue_type: QueueType = setting("classic", "the queue type", choices=TYPES)
     publish_first: bool = boolean(False, "publish all tasks before the first worker starts")
     priorities: tuple[int, ...] = setting(
         (),
