@@ -12,6 +12,7 @@ from labkit import checks
 from labkit.clients.worker_settings import setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
+from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
 from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
 from labkit.tasks import Task
@@ -19,9 +20,6 @@ from labkit.words import plural, some
 
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 PREFERRED = 10  # the consumer priority of a preferred worker
-QUORUM_HIGH_PRIORITY = (
-    5  # before RabbitMQ 4.3, a quorum queue treats this and above as "high", the rest as "normal"
-)
 MAX_POLL_INTERVAL = 60.0  # seconds
 
 
@@ -51,13 +49,13 @@ class ConsumerPriorities(Strategy):
         return {"priority": PREFERRED if speeds[worker] == max(speeds) else 0}
 
     def pika_code(self) -> str:
+        worker = pika_lines.limit(self.prefetch)
+        if not self.priorities:
+            worker.append(f"priority = {PREFERRED} if is_preferred else 0")
         return pika_lines.program(
+            self,
             [pika_lines.declare(QUEUE, self.queue_type), *pika_lines.publish(QUEUE)],
-            [
-                *pika_lines.limit(self.prefetch),
-                f"priority = {PREFERRED} if is_preferred else 0",
-                pika_lines.consume(QUEUE, self.ack, "priority"),
-            ],
+            [*worker, pika_lines.consume(QUEUE, self, "priority")],
         )
 
 
@@ -87,31 +85,23 @@ class PriorityQueue(Strategy):
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
         layout = super().layout(tasks, workers, broker)
-        priorities = {task.priority for task in tasks}
-        if self.queue_type == "classic":
-            return replace(layout, queues={DEFAULT_QUEUE: {"x-max-priority": max(priorities)}})
-        if not broker.is_older_than(4, 3) or broker.is_older_than(4, 0):
+        if self.queue_type != "classic":
             return layout
-        if len({priority >= QUORUM_HIGH_PRIORITY for priority in priorities}) == 1:
-            raise self.impossible(
-                f"can't tell these tasks apart, because a quorum queue has only two priority levels on {broker}",
-                do=f"Use a classic queue, or give urgent tasks a priority of at least {QUORUM_HIGH_PRIORITY}"
-                " and the others a lower priority.",
-            )
-        note = (
-            f"On {broker}, a quorum queue has two priority levels and delivers two urgent tasks for every normal"
-            " task."
-        )
-        return replace(layout, notes=(note,))
+        highest = max(priority or 0 for _, priority in layout.destinations.values())
+        queues = {
+            queue: {"x-max-priority": highest, **arguments} for queue, arguments in layout.queues.items()
+        }
+        return replace(layout, queues=queues)
 
     def pika_code(self) -> str:
         arguments = {"x-max-priority": QUORUM_HIGH_PRIORITY} if self.queue_type == "classic" else {}
         return pika_lines.program(
+            self,
             [
                 pika_lines.declare(QUEUE, self.queue_type, arguments),
                 *pika_lines.publish(QUEUE, f"{QUORUM_HIGH_PRIORITY} if is_urgent else 0"),
             ],
-            [*pika_lines.limit(self.prefetch), pika_lines.consume(QUEUE, self.ack)],
+            [*pika_lines.limit(self.prefetch), pika_lines.consume(QUEUE, self)],
         )
 
 
@@ -175,6 +165,7 @@ class ReservedWorkers(Strategy):
     def pika_code(self) -> str:
         reserved, other = map(pika_lines.literal, self._queues())
         return pika_lines.program(
+            self,
             [
                 f"for queue in ({reserved}, {other}):",
                 f"    {pika_lines.declare('queue', self.queue_type)}",
@@ -182,7 +173,7 @@ class ReservedWorkers(Strategy):
             ],
             [
                 *pika_lines.limit(self.prefetch),
-                pika_lines.consume(f"{reserved} if is_reserved else {other}", self.ack),
+                pika_lines.consume(f"{reserved} if is_reserved else {other}", self),
             ],
         )
 
@@ -202,12 +193,13 @@ class QueuePerCustomer(Strategy):
     def pika_code(self) -> str:
         queue = 'f"tasks.{customer}"'
         return pika_lines.program(
+            self,
             [pika_lines.declare(queue, self.queue_type), *pika_lines.publish(queue)],
             [
                 *pika_lines.limit(self.prefetch),
                 "for customer in customers:",
                 f"    {pika_lines.declare(queue, self.queue_type)}",
-                f"    {pika_lines.consume(queue, self.ack)}",
+                f"    {pika_lines.consume(queue, self)}",
             ],
         )
 
@@ -279,7 +271,7 @@ class QueuePerWorker(Strategy):
             ]
         own_queue = 'f"tasks.{worker_number}"'
         return pika_lines.program(
-            producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(own_queue, self.ack)]
+            self, producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(own_queue, self)]
         )
 
 
@@ -312,6 +304,7 @@ class Polling(Strategy):
 
     def pika_code(self) -> str:
         return pika_lines.program(
+            self,
             [pika_lines.declare(QUEUE, self.queue_type), *pika_lines.publish(QUEUE)],
             [
                 "while True:",
@@ -319,7 +312,7 @@ class Polling(Strategy):
                 "    if method is None:",
                 f"        time.sleep({self.interval:g})",
                 "    else:",
-                "        work(channel, method, properties, body)",
+                f"        {pika_lines.callback(self)}(channel, method, properties, body)",
             ],
         )
 

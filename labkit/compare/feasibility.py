@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from labkit import checks
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.layout import MAX_PRIORITY, MAX_QUEUE_NAME, MAX_QUEUES, BrokerFeatures, Layout
+from labkit.compare.layout import MAX_QUEUE_NAME, MAX_QUEUES, BrokerFeatures, Layout
+from labkit.compare.priorities import priority_notes
 from labkit.compare.strategy import Strategy
 from labkit.errors import LabError
 from labkit.tasks import Task
@@ -17,7 +19,7 @@ from labkit.words import brief, some
 def checked_layout(
     strategy: Strategy, tasks: Sequence[Task], speeds: Sequence[float], broker: BrokerFeatures
 ) -> Layout:
-    """Return the strategy's layout. Raises UsageError, naming the strategy, if it is impossible."""
+    """Return the strategy's layout with all its notes. Raises UsageError, naming the strategy, if it is impossible."""
     try:
         layout = strategy.layout(tasks, len(speeds), broker)
         own_settings = [strategy.settings_for(worker, speeds) for worker in range(len(speeds))]
@@ -29,11 +31,11 @@ def checked_layout(
             do=f"Check the methods of {type(strategy).__name__}.",
         ) from error
     _check_queues(strategy, layout)
-    _check_priorities(strategy, layout, broker)
+    notes = priority_notes(strategy, layout, broker)
     for settings in own_settings:
         checks.mapping(f"The result of {type(strategy).__name__}.settings_for()", settings)
         _check_worker(strategy, layout, {**strategy.team_settings(), **settings}, broker)
-    return layout
+    return replace(layout, notes=(*layout.notes, *notes))
 
 
 def _check_queues(strategy: Strategy, layout: Layout) -> None:
@@ -63,32 +65,6 @@ def _check_queues(strategy: Strategy, layout: Layout) -> None:
             raise strategy.impossible(
                 f"publishes to the queue {queue!r}, but no worker consumes from it",
                 do="Use more workers, or return that queue from queues_for().",
-            )
-
-
-def _check_priorities(strategy: Strategy, layout: Layout, broker: BrokerFeatures) -> None:
-    is_quorum = strategy.queue_type == "quorum"
-    if is_quorum and any("x-max-priority" in arguments for arguments in layout.queues.values()):
-        raise strategy.impossible(
-            "sets x-max-priority, which quorum queues don't accept", do="Use a classic queue."
-        )
-    for queue, priority in layout.destinations.values():
-        if priority is None:
-            continue
-        if not checks.is_whole(priority) or not 0 <= priority <= MAX_PRIORITY:
-            raise strategy.impossible(
-                f"gives a task the invalid priority {brief(priority)}",
-                do=f"Use a whole number from 0 to {MAX_PRIORITY}.",
-            )
-        if is_quorum and broker.is_older_than(4, 0):
-            raise strategy.impossible(
-                f"needs message priorities, which quorum queues don't have on {broker}",
-                do="Use a classic queue, or RabbitMQ 4.0 or later.",
-            )
-        if not is_quorum and "x-max-priority" not in layout.queues[queue]:
-            raise strategy.impossible(
-                f"gives tasks priorities, which the queue {queue!r} would ignore",
-                do='Return {"x-max-priority": 5} from queue_arguments(), replacing 5 with your highest priority.',
             )
 
 

@@ -12,6 +12,11 @@ MAX_QUEUE_NAME = 200  # bytes; AMQP allows 255, and the lab adds a prefix
 MAX_PRIORITY = 255
 
 
+def queue_type_of(arguments: Mapping[str, Any], default: str) -> str:
+    """Return the type of a queue. Its own arguments take precedence over the strategy's ``default``."""
+    return str(arguments.get("x-queue-type", default))
+
+
 class BrokerFeatures(NamedTuple):
     """What a RabbitMQ can do. The defaults stand for a broker that hasn't been asked yet."""
 

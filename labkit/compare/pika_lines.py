@@ -4,7 +4,25 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any
+from dataclasses import Field, fields
+from typing import Any, ClassVar, Protocol
+
+# Showing these would take more than a few lines.
+OMITTED_SETTINGS = ("on_error", "own_thread", "reconnect", "publish_first", "confirms")
+ROUTING_METHODS = ("queue_for", "priority_for", "queue_arguments", "queues_for")
+
+
+class ShownStrategy(Protocol):
+    """What the lines depend on. ``Strategy`` imports this module, so it can't be named here."""
+
+    __dataclass_fields__: ClassVar[dict[str, Field[Any]]]
+
+    @property
+    def ack(self) -> str: ...
+    @property
+    def ack_when(self) -> str: ...
+    @property
+    def priorities(self) -> tuple[int, ...]: ...
 
 
 def literal(value: object) -> str:
@@ -16,12 +34,15 @@ def literal(value: object) -> str:
     return repr(value)
 
 
-def declare(queue: str, queue_type: str, arguments: Mapping[str, Any] | None = None) -> str:
-    """Return the line that declares a durable queue."""
-    arguments = dict(arguments or {})
-    if queue_type != "classic":
-        arguments["x-queue-type"] = queue_type
-    more = f", arguments={literal(arguments)}" if arguments else ""
+def declare(queue: str, queue_type: str, arguments: Mapping[str, Any] | str = "") -> str:
+    """Return the line that declares a durable queue. ``arguments`` is a mapping, or an expression that yields one."""
+    of_type = {} if queue_type == "classic" else {"x-queue-type": queue_type}
+    if arguments and isinstance(arguments, str):
+        expression = f"{literal(of_type)} | {arguments}" if of_type else arguments
+    else:
+        combined = {**of_type, **arguments} if isinstance(arguments, Mapping) else of_type
+        expression = literal(combined) if combined else ""
+    more = f", arguments={expression}" if expression else ""
     return f"channel.queue_declare({queue}, durable=True{more})"
 
 
@@ -45,12 +66,57 @@ def auto_ack(ack: str) -> str:
     return ", auto_ack=True" if ack == "automatic" else ""
 
 
-def consume(queue: str, ack: str, priority: str = "") -> str:
-    """Return the line that subscribes ``work``, with the consumer priority that this expression yields."""
+def callback(strategy: ShownStrategy) -> str:
+    """Return the name of the function that gets each message."""
+    return "ack_then_work" if _acks_first(strategy) else "work"
+
+
+def consume(queue: str, strategy: ShownStrategy, priority: str = "") -> str:
+    """Return the line that subscribes to a queue, with the consumer priority that this expression yields."""
+    if strategy.priorities:
+        priority = "worker_priority"
     more = f', arguments={{"x-priority": {priority}}}' if priority else ""
-    return f"channel.basic_consume({queue}, work{auto_ack(ack)}{more})"
+    return f"channel.basic_consume({queue}, {callback(strategy)}{auto_ack(strategy.ack)}{more})"
 
 
-def program(producer: Sequence[str], worker: Sequence[str]) -> str:
-    """Join the producer's and the worker's lines."""
-    return "\n".join(["# Producer", *producer, "", "# Worker", *worker]) + "\n"
+def _acknowledgement(strategy: ShownStrategy) -> list[str]:
+    """Return the lines that acknowledge in an unusual way. Normally, ``work`` acknowledges when it has finished."""
+    if strategy.ack == "forgotten":
+        return ["# The bug: work() never calls basic_ack."]
+    if not _acks_first(strategy):
+        return []
+    return [
+        f"def {callback(strategy)}(channel, method, properties, body):",
+        "    channel.basic_ack(method.delivery_tag)",
+        "    work(channel, method, properties, body)  # must not acknowledge again",
+        "",
+    ]
+
+
+def _acks_first(strategy: ShownStrategy) -> bool:
+    return strategy.ack == "manual" and strategy.ack_when == "before"
+
+
+def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[str]) -> str:
+    """Join the producer's and the worker's lines, and add a comment about anything that they leave out."""
+    lines = ["# Producer", *producer, "", "# Worker", *_acknowledgement(strategy), *worker]
+    if omitted := _omitted(strategy):
+        lines += ["", f"# Not shown: {', '.join(omitted)}"]
+    return "\n".join(lines) + "\n"
+
+
+def _omitted(strategy: ShownStrategy) -> list[str]:
+    """Return the changed settings and the overridden methods that a strategy's code doesn't reflect."""
+    omitted = [
+        f"{field.name}={literal(getattr(strategy, field.name))}"
+        for field in fields(strategy)
+        if field.name in OMITTED_SETTINGS and getattr(strategy, field.name) != field.default
+    ]
+    # The class that writes the code knows only its own methods, except that Strategy shows most of a subclass's.
+    *subclasses, base = [owner for owner in type(strategy).__mro__ if "pika_code" in vars(owner)]
+    author = subclasses[-1] if subclasses else base
+    methods = [*ROUTING_METHODS, "settings_for"] if subclasses else ["settings_for"]
+    for method in methods:
+        if getattr(type(strategy), method) is not getattr(author, method):
+            omitted.append(f"{method}()")
+    return omitted

@@ -9,8 +9,9 @@ from typing import Any
 
 from labkit import checks
 from labkit import tasks as workloads
-from labkit.compare import task_attributes
-from labkit.compare.faults import Fault, checked_schedule
+from labkit.compare import task_attributes, timers
+from labkit.compare.description import describe
+from labkit.compare.faults import JOIN, Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import BrokerFeatures, Layout
 from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
@@ -24,6 +25,7 @@ from labkit.words import duration, plural, some
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 MIN_SPED_UP = 0.02  # seconds that the shortest task keeps with the suggested speed-up
+MIN_SUGGESTED_GAIN = 1.5  # a speed-up is suggested only if it makes the comparison this many times as fast
 MAX_LATENCY = 10.0  # seconds
 DEFAULT_WORKERS = 2
 DEFAULT_STRATEGIES = ("round-robin", "prefetch")
@@ -31,22 +33,29 @@ DEFAULT_STRATEGIES = ("round-robin", "prefetch")
 
 @dataclass(frozen=True)
 class Entry:
-    """One strategy in a comparison, with its queues, its workers, and its estimated time in ``seconds``."""
+    """One strategy in a comparison, with its queues, its workers, and its estimated time in ``seconds``.
+
+    The timers in ``layout`` and ``worker_settings`` are sped up, while ``strategy`` keeps the user's own values.
+    """
 
     strategy: Strategy
     layout: Layout
     speeds: tuple[float, ...]
     names: tuple[str, ...]
     seconds: float
+    speed_up: float = 1.0
 
     def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
         """Return the settings that this worker runs with. Workers are numbered from 0."""
-        return {**self.strategy.team_settings(), **self.strategy.settings_for(worker, speeds)}
+        settings = {**self.strategy.team_settings(), **self.strategy.settings_for(worker, speeds)}
+        return timers.scaled_settings(settings, self.speed_up)
 
 
 @dataclass(frozen=True)
 class ComparisonPlan:
-    """Everything that a comparison is going to do. All times already take ``speed_up`` into account.
+    """Everything that a comparison is going to do.
+
+    All numbers already take ``speed_up`` into account, while ``description`` uses the workload's own units.
 
     Attributes:
         entries: Each strategy with its queues, its workers and its estimated time.
@@ -55,6 +64,7 @@ class ComparisonPlan:
         races: Whether the strategies run at the same time.
         reason_for_turns: Why several strategies don't race, as a clause. Otherwise, it is empty.
         baseline: The index of the strategy that was chosen as the baseline, or None for the first one.
+        max_speed_up: The highest speed-up that the timers of all the strategies can follow.
     """
 
     entries: tuple[Entry, ...]
@@ -71,6 +81,7 @@ class ComparisonPlan:
     races: bool
     reason_for_turns: str
     baseline: int | None = None
+    max_speed_up: float = math.inf
 
     @property
     def in_turn(self) -> str:
@@ -105,10 +116,14 @@ class ComparisonPlan:
         sentence = f"This will take about {duration(seconds)} ({runs})."
         costs = [task.cost for task in self.tasks if task.cost]
         shortest = min(costs, default=0.0) * self.pace / max(max(entry.speeds) for entry in self.entries)
-        factor = float(f"{min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf):.1e}")
-        if factor < 1.5:
+        wanted = self.speed_up * min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf)
+        suggested = min(float(f"{wanted:.1e}"), self.max_speed_up)
+        factor = suggested / self.speed_up
+        if factor < MIN_SUGGESTED_GAIN:
             return sentence
-        return f"{sentence} With a speed-up of {factor:g}, it would take about {duration(seconds / factor)}."
+        return (
+            f"{sentence} With a speed-up of {suggested:g}, it would take about {duration(seconds / factor)}."
+        )
 
 
 @checks.known_settings()
@@ -155,21 +170,34 @@ def plan_comparison(
         if seconds_per_dot is None
         else checks.seconds("seconds_per_dot", seconds_per_dot)
     )
-    tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace, speed_up)
-    tasks, notes = task_attributes.complete(tasks, chosen)
+    own_tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
+    own_tasks, notes = task_attributes.complete(own_tasks, chosen)
+    tasks = own_tasks
+    if speed_up != 1:
+        tasks = [replace(task, delay=task.delay / speed_up) for task in own_tasks]
     team = _team(workers, speeds, base.speeds)
     latency = checks.number(
         "latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds"
     )
+    broker = broker or BrokerFeatures()
     entries = []
     for strategy in chosen:
         own_team = tuple(strategy.team(team))
-        layout = checked_layout(strategy, tasks, own_team, broker or BrokerFeatures())
+        layout = checked_layout(strategy, tasks, own_team, broker)
         seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency / speed_up)
         entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), seconds))
     teams = [(entry.strategy.label, entry.names) for entry in entries]
     scheduled = checked_schedule(base.faults if faults is None else faults, teams, speed_up)
-    reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace / speed_up)
+    joins = sum(fault.what == JOIN for fault in scheduled)
+    all_timers = [_timers(entry, joins) for entry in entries]
+    max_speed_up = timers.checked_limit(all_timers, speed_up, broker)
+    if speed_up != 1:
+        longest_task = max(task.cost for task in tasks) * pace
+        entries = [
+            _sped_up(entry, speed_up, own_timers.notes(longest_task / min(entry.speeds), speed_up, broker))
+            for entry, own_timers in zip(entries, all_timers, strict=True)
+        ]
+    reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace, speed_up)
     is_unchanged = (
         workload is None
         and (tuple(team), pace, speed_up) == (base.speeds, base.seconds_per_dot, 1)
@@ -185,15 +213,31 @@ def plan_comparison(
         faults=scheduled,
         repeat=checks.whole("repeat", repeat, 1),
         title=own_title if title is None else _title(title),
-        description=base.description
-        if is_unchanged
-        else _description(tasks, team, pace / speed_up, latency / speed_up),
+        description=base.description if is_unchanged else describe(own_tasks, team, pace, latency, speed_up),
         focus=base.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
         reason_for_turns=reason,
         baseline=_baseline(baseline, chosen),
+        max_speed_up=max_speed_up,
     )
+
+
+def _timers(entry: Entry, joins: int) -> timers.StrategyTimers:
+    """Return the timers of an entry that isn't sped up yet, including those of the workers that join later."""
+    speeds = list(entry.speeds)
+    settings = [entry.worker_settings(worker, speeds) for worker in range(len(speeds))]
+    for _ in range(joins):
+        speeds.append(1.0)
+        # A user's strategy needs no settings for a new worker that it gives no queue.
+        with ignoring(Exception):
+            settings.append(entry.worker_settings(len(speeds) - 1, speeds))
+    return timers.StrategyTimers(entry.strategy, entry.layout, settings)
+
+
+def _sped_up(entry: Entry, speed_up: float, notes: tuple[str, ...]) -> Entry:
+    layout = timers.scaled_layout(entry.layout, speed_up)
+    return replace(entry, layout=replace(layout, notes=(*layout.notes, *notes)), speed_up=speed_up)
 
 
 def _strategies(strategies: Any) -> list[Strategy]:
@@ -226,12 +270,16 @@ def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:
         return labels.index(baseline)
     if isinstance(baseline, str):
         with ignoring(UsageError, ValueError):
-            return labels.index(Strategy.parse(baseline).label)
+            described = Strategy.parse(baseline)
+            # Two strategies can have the same label, and a strategy that was given a name has a different one.
+            if described in strategies:
+                return strategies.index(described)
+            return [replace(strategy, name="").label for strategy in strategies].index(described.label)
     choices = some([repr(label) for label in labels])
     raise checks.refused("baseline", baseline, f"Name one of the strategies in the comparison: {choices}.")
 
 
-def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
+def _tasks(workload: Any, pace: float) -> list[Task]:
     # A file has seconds and not dots; a program has a pace of its own.
     if callable(recorded_tasks := getattr(workload, "tasks", None)):
         workload = recorded_tasks(pace) if pace else recorded_tasks()
@@ -246,8 +294,6 @@ def _tasks(workload: Any, pace: float, speed_up: float) -> list[Task]:
     checked = workloads.workload(tasks)  # also refuses invalid keys, classes and priorities
     if not all(isinstance(task, Task) for task in tasks):
         tasks = checked  # otherwise the tasks keep their ids
-    if speed_up != 1:
-        tasks = [replace(task, delay=task.delay / speed_up) for task in tasks]
     return tasks
 
 
@@ -286,14 +332,24 @@ def _names(names: Sequence[str] | None, strategy: Strategy, workers: int) -> tup
 
 
 def _reason_for_turns(
-    in_turn: bool | None, obstacle: str, tasks: Sequence[Task], entries: Sequence[Entry], pace: float
+    in_turn: bool | None,
+    obstacle: str,
+    tasks: Sequence[Task],
+    entries: Sequence[Entry],
+    pace: float,
+    speed_up: float,
 ) -> str:
     if in_turn is not None:
         checks.boolean("in_turn", in_turn)
     if len(entries) == 1:
         return ""
     if in_turn is None:
-        return obstacle or reason_for_turns(tasks, [entry.speeds for entry in entries], pace)
+        teams = [entry.speeds for entry in entries]
+        reason = reason_for_turns(tasks, teams, pace / speed_up)
+        # The reason may quote a time or a rate, which isn't in the workload's own units.
+        if reason and speed_up != 1 and reason != reason_for_turns(tasks, teams, pace):
+            reason = f"at {speed_up:g}× speed, {reason}"
+        return obstacle or reason
     if in_turn:
         return "you chose that option"
     if obstacle:
@@ -309,24 +365,3 @@ def _title(title: object) -> str:
     if not isinstance(title, str):
         raise checks.refused("title", title, "Use a string.")
     return checks.encodable(title)
-
-
-def _description(tasks: Sequence[Task], team: Sequence[float], pace: float, latency: float) -> str:
-    """Describe the workers, the workload and the latency."""
-    shortest = duration(min(task.cost for task in tasks) * pace)
-    longest = duration(max(task.cost for task in tasks) * pace)
-    text = plural(len(team), "worker")
-    if len(set(team)) > 1:
-        text += " with different speeds"
-    text += " processes" if len(team) == 1 else " process"
-    text += f" {plural(len(tasks), 'task')}"
-    if pace and any(task.cost for task in tasks):
-        text += f" of {shortest}" if shortest == longest else f" of {shortest} to {longest}"
-        if len(tasks) > 1:
-            text += " each"
-    if len(tasks) > 1:
-        arrivals = sum(task.delay for task in tasks)
-        text += f", published over {duration(arrivals)}" if arrivals else ", published all at once"
-    if latency:
-        text += f". A round trip to the broker takes {duration(2 * latency)}"
-    return f"{text}."

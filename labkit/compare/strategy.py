@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import difflib
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
 from typing import Any, ClassVar, Literal, get_args
@@ -250,18 +249,24 @@ class Strategy(TeamSettings):
         """Return the few lines of plain pika that implement the strategy.
 
         The code assumes that ``channel``, ``body`` and ``work`` are defined.
+        A comment names any setting that it leaves out.
         """
-        if type(self).queue_for is Strategy.queue_for:
-            queue = json.dumps(DEFAULT_QUEUE)
-            producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
-            worker = [pika_lines.consume(queue, self.ack, "worker_priority" if self.priorities else "")]
-        else:
+        is_routed = type(self).queue_for is not Strategy.queue_for
+        if is_routed:
             queue = "queue"
-            producer = ["queue = queue_for(task)", pika_lines.declare(queue, self.queue_type)]
-            worker = ["for queue in queues_for(worker):", f"    {pika_lines.consume(queue, self.ack)}"]
+            has_arguments = type(self).queue_arguments is not Strategy.queue_arguments
+            arguments = "queue_arguments(queue)" if has_arguments else ""
+            producer = ["queue = queue_for(task)", pika_lines.declare(queue, self.queue_type, arguments)]
+        else:
+            queue = pika_lines.literal(DEFAULT_QUEUE)
+            producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
+        if is_routed or type(self).queues_for is not Strategy.queues_for:
+            worker = ["for queue in queues_for(worker):", f"    {pika_lines.consume('queue', self)}"]
+        else:
+            worker = [pika_lines.consume(queue, self)]
         has_priorities = type(self).priority_for is not Strategy.priority_for
         producer += pika_lines.publish(queue, "priority_for(task)" if has_priorities else "")
-        return pika_lines.program(producer, [*pika_lines.limit(self.prefetch), *worker])
+        return pika_lines.program(self, producer, [*pika_lines.limit(self.prefetch), *worker])
 
     def options(self) -> list[Field[Any]]:
         """Return the settings that a form should offer for this strategy."""

@@ -2,13 +2,16 @@
 
 import contextlib
 import zlib
+from dataclasses import fields
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pika
 import pytest
 from support.waiting import until
 
 from labkit.compare import STRATEGIES, Strategy
+from labkit.compare.catalog import Polling
 
 VARIANTS = [
     *STRATEGIES,
@@ -27,6 +30,21 @@ def stop_polling(seconds):
     raise QueueIsEmpty
 
 
+VARIABLES = {
+    "pika": pika,
+    "zlib": zlib,
+    "time": SimpleNamespace(sleep=stop_polling),
+    "body": b"email 1",
+    "customer": "Bakery",
+    "customers": ["Bakery", "Florist"],
+    "key": "account-1",
+    "workers": 1,
+    "worker_number": 1,
+    "worker_priority": 10,
+    **dict.fromkeys(["is_preferred", "is_urgent", "is_short", "is_reserved"], True),
+}
+
+
 @pytest.mark.parametrize("text", VARIANTS)
 def test_the_code_delivers_a_message_to_the_worker(lab, text):
     strategy = Strategy.parse(text)
@@ -37,19 +55,9 @@ def test_the_code_delivers_a_message_to_the_worker(lab, text):
     with lab.channel() as channel:
         channel.confirm_delivery()
         variables = {
-            "pika": pika,
-            "zlib": zlib,
-            "time": SimpleNamespace(sleep=stop_polling),
+            **VARIABLES,
             "channel": channel,
-            "body": b"email 1",
             "work": lambda channel, method, properties, body: received.append((properties.priority, body)),
-            "customer": "Bakery",
-            "customers": ["Bakery", "Florist"],
-            "key": "account-1",
-            "workers": 1,
-            "worker_number": 1,
-            "worker_priority": 10,
-            **dict.fromkeys(["is_preferred", "is_urgent", "is_short", "is_reserved"], True),
         }
         with contextlib.suppress(QueueIsEmpty):
             exec(code, variables)
@@ -58,3 +66,67 @@ def test_the_code_delivers_a_message_to_the_worker(lab, text):
     assert ("basic_qos" in code) == (strategy.prefetch is not None)
     assert ("auto_ack=True" in code) == (strategy.ack == "automatic")
     assert len(code.splitlines()) <= 12
+
+
+def calls_of(strategy):
+    """Run the code on a mock channel, deliver one message, and return the channel's calls, including ``work``."""
+    channel = Mock()
+    delivery = (SimpleNamespace(delivery_tag=7), None, b"email 1")
+    channel.basic_get.side_effect = [delivery, QueueIsEmpty]
+    channel.basic_consume.side_effect = lambda queue, callback, **_: callback(channel, *delivery)
+    own_variables = {
+        "customers": ["Bakery"],
+        "work": channel.work,
+        "task": None,
+        "worker": 0,
+        "queue_for": lambda task: "vip",
+        "queues_for": lambda worker: ["vip"],
+        "queue_arguments": lambda queue: {"x-message-ttl": 5000},
+    }
+    with contextlib.suppress(QueueIsEmpty):
+        exec(strategy.pika_code(), {**VARIABLES, **own_variables, "channel": channel})
+    return channel.mock_calls
+
+
+@pytest.mark.parametrize("name", STRATEGIES)
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ("ack_when=before", ["basic_ack", "work"]),
+        ("ack_when=before,ack=automatic", ["work"]),
+        ("ack_when=before,ack=forgotten", ["work"]),
+    ],
+)
+def test_the_code_acknowledges_before_the_work_if_the_strategy_does(name, settings, expected):
+    calls = [call[0] for call in calls_of(Strategy.parse(f"{name},{settings}"))]
+    assert [call for call in calls if call in ("basic_ack", "work")] == expected
+
+
+@pytest.mark.parametrize("name", [name for name in STRATEGIES if name != "polling"])
+def test_every_setting_changes_the_code_or_is_named_in_a_comment(name):
+    usual = STRATEGIES[name].pika_code()
+    assert "Not shown" not in usual
+    for field in fields(Strategy):
+        if field.name not in ("name", "workers", "speeds", "prefetch"):
+            changed = Strategy.parse(f"{name},{field.name}={field.metadata['example']}")
+            assert changed.pika_code() != usual, field.name
+
+
+def test_the_code_of_a_subclass_shows_or_names_its_methods():
+    class Mine(Strategy):
+        def queue_for(self, task, workers):
+            return "vip"
+
+        def queue_arguments(self, queue):
+            return {"x-message-ttl": 5000}
+
+        def settings_for(self, worker, speeds):
+            return {"prefetch": 3}
+
+    class MyPolling(Polling):
+        queue_arguments = Mine.queue_arguments
+
+    declared = calls_of(Mine(queue_type="quorum"))[0]
+    assert declared.kwargs["arguments"] == {"x-queue-type": "quorum", "x-message-ttl": 5000}
+    assert Mine().pika_code().endswith("# Not shown: settings_for()\n")
+    assert MyPolling().pika_code().endswith("# Not shown: queue_arguments()\n")

@@ -92,6 +92,8 @@ def test_an_impossible_combination_is_refused_by_name(strategy, options, reason)
         ({"faults": [Fault("resume", "worker-1", 1), Fault("pause", "worker-1", 2)]}, "never resume"),
         ({"strategies": [Broken]}, r"Write Broken\(\)"),
         ({"focus": "speed"}, "focus"),
+        ({"baseline": 3}, "'round-robin'"),
+        ({"baseline": "polling"}, "'round-robin'"),
         ({"latency": 60}, "latency"),
         ({"in_turn": "yes"}, "in_turn"),
         ({"in_turn": False, "obstacle": "they are processes"}, "can't race because they are processes"),
@@ -136,12 +138,21 @@ def test_the_estimate_follows_each_strategy_s_queues(scenario, seconds):
 def test_a_changed_scenario_is_described_as_it_really_runs():
     assert plan_comparison(scenario="crash").description == SCENARIOS["crash"].description
     changed = plan_comparison(scenario="crash", workers=2, speed_up=2)
-    assert changed.description == "2 workers process 40 tasks of 200 ms each, published all at once."
+    assert changed.description.startswith("2 workers process 40 tasks of 400 ms each, published all at once.")
     assert changed.faults == (Fault("crash", "worker-1", after=0.7),)
 
 
 def test_a_speed_up_shortens_the_latency_too():
     assert plan_comparison(scenario="latency", speed_up=5).latency == 0.005
+
+
+@pytest.mark.parametrize(
+    ("baseline", "index"),
+    [(None, None), (1, 1), ("prefetch 1", 1), ("prefetch", 1), ("mine", 2), ("polling,interval=2", 2)],
+)
+def test_the_baseline_is_an_index_a_label_or_a_strategy(baseline, index):
+    strategies = ["round-robin", "prefetch=1", "polling,interval=2,name=mine"]
+    assert plan_comparison(strategies, [1], baseline=baseline).baseline == index
 
 
 def test_priorities_serve_as_classes_for_tasks_that_have_none():
