@@ -217,8 +217,8 @@ AT_ONCE = {
     "a speed that is no number": (["worker", "--speed", "fast"], {}, 2, "'fast' is not a number"),
     "a port that is no number": (["worker", "--metrics-port", "http"], {}, 2, "'http' is not a port"),
     "a negative number of lines": (["broker", "logs", "--lines", "-3"], {}, 2, "--lines"),
-    "too many tasks": (["compare", "--workload", "equal:count=99999999999"], {}, 1, "count"),
-    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 1, "can't be created"),
+    "too many tasks": (["compare", "--workload", "equal:count=99999999999"], {}, 2, "count"),
+    "a folder that cannot be created": (["compare", "--save", "/dev/null"], {}, 2, "can't be created"),
     "an unknown broker to test with": (["test", "--brokers", "node,newest"], {}, 2, "newest"),
     "the home of an unknown user": (["broker", "status"], {"LABKIT_HOME": "~nobody-of-this-name/x"}, 1, "can't write"),
     "a file instead of a home": (["broker", "status"], {"LABKIT_HOME": __file__}, 1, "can't write"),
@@ -232,7 +232,7 @@ AT_ONCE = {
 BY_THE_BROKER = {
     "a queue that only RabbitMQ may name": (["send", "--queue", "amq.mine", "hello"], {}, 1, "reserved"),
     "a worker on RabbitMQ's own queue": (["worker", "--queue", "amq.mine"], {}, 1, "reserved"),
-    "too many workers to compare": (["compare", "--workers", "100000000000"], {}, 1, "1000"),
+    "too many workers to compare": (["compare", "--workers", "100000000000"], {}, 2, "1000"),
     **{
         f"an address with {name}": (["send", "hello"], {"LABKIT_AMQP_URL": url}, 1, "pika can't parse")
         for name, url in BAD.items()

@@ -16,6 +16,7 @@ from pathlib import Path
 
 from labkit import __version__
 from labkit.commands import help_text
+from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import LabError, SetupError
 from labkit.log import ignoring
 from labkit.setup.paths import INSTALLED
@@ -72,7 +73,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     except LabError as error:
         message = [f"labkit: {error.what}", *([f"  → {error.do}"] if error.do else [])]
         print(*(plain(as_typed(line)) for line in message), sep="\n", file=sys.stderr)
-        return 1
+        return 2 if isinstance(error, InvalidArgumentsError) else 1
     except KeyboardInterrupt as error:
         print("Interrupted.", file=sys.stderr)
         return 128 + (error.args[0] if isinstance(error, Terminated) else signal.SIGINT)

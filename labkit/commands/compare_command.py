@@ -27,12 +27,14 @@ import re
 import shutil
 import sys
 import textwrap
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
+from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.commands.reading_options import (
     add_reading,
     add_speeds,
@@ -47,7 +49,7 @@ from labkit.setup.streams import ask
 from labkit.words import called, listed
 
 if TYPE_CHECKING:
-    from labkit.compare import Comparison, ComparisonPlan
+    from labkit.compare import Comparison, ComparisonPlan, Strategy
 
 DEFAULT_WORKLOAD = "alternating"
 ASKED_FROM = 600.0  # seconds: a comparison that takes longer does not start without a question
@@ -75,11 +77,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_speeds(what, "each worker's speed, as an alternative to --workers")
     option(
         "--fault F",
-        "a fault to inject, such as crash:worker-1@1.5, join@2, restart-broker@1 or none; can be repeated",
+        "a fault to inject, such as crash:worker-1@1.5, stop:worker-1@1, cut:worker-2@1, join@2, restart-broker@1"
+        " or none; can be repeated",
         action="append",
     )
     option("--latency TIME", "the one-way delay between the workers and the broker, such as 25ms or 0.025")
     option("--focus F", "what the verdict focuses on: time, class, key, order or safety")
+    option(
+        "--baseline S",
+        "the strategy that the verdict compares the others with: its label, its --strategy value, or its position"
+        " counting from 1 (default: the first)",
+    )
     option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.above_zero)
 
     how = parser.add_argument_group("how to run it")
@@ -97,7 +105,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     option(
         "--speed-up X",
-        "speed up the work, the pauses and the fault schedule by a factor of X",
+        "speed up the work, the pauses, the fault schedule and the strategies' timers by a factor of X",
         arguments.above_zero,
     )
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
@@ -123,21 +131,25 @@ def run(args: argparse.Namespace) -> int:
         _print_catalog()
         return 0
     if args.code is not None:
-        _print_code(args)
+        with blaming_arguments():
+            _print_code(args)
         return 0
     from labkit.compare import file_names, plan_comparison, save
     from labkit.lab import Lab
 
-    settings = _settings(args)
-    plan = plan_comparison(**settings)
-    if args.save is not None:  # before a long run, not after it
-        arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
+    with blaming_arguments():
+        settings = _settings(args)
+        plan = plan_comparison(**settings)
+        if args.save is not None:  # before a long run, not after it
+            arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
     _print_plan(plan)
     if plan.seconds >= ASKED_FROM and not args.yes:
         _ask(str(plan))
     with (
         arguments.broker_meanwhile(install=False) as broker,
         Lab("compare", broker=broker, on_progress=say) as lab,
+        # Some arguments can be refused only once RabbitMQ's version and plugins are known.
+        blaming_arguments(),
     ):
         comparison = lab.compare(**settings, on_progress=say)
     _print_results(comparison)
@@ -153,9 +165,11 @@ def _settings(args: argparse.Namespace) -> dict[str, Any]:
     from labkit.commands.fault_option import parse_faults, parse_latency
     from labkit.commands.strategy_option import parse_strategies
 
+    strategies = parse_strategies(args.strategy) if args.strategy else None
     settings = {
         "scenario": args.scenario,
-        "strategies": parse_strategies(args.strategy) if args.strategy else None,
+        "strategies": strategies,
+        "baseline": None if args.baseline is None else _baseline(args, strategies),
         "workers": _workers(args.workers),
         "speeds": parse_speeds(args.speeds),
         "faults": parse_faults(args.fault) if args.fault else None,
@@ -168,6 +182,29 @@ def _settings(args: argparse.Namespace) -> dict[str, Any]:
         **_workload_settings(args),
     }
     return {name: value for name, value in settings.items() if value is not None}
+
+
+def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -> int | str:
+    """Return ``--baseline`` as an argument of ``compare``, which counts from 0 and doesn't read strategy files."""
+    from labkit.compare.planning import DEFAULT_STRATEGIES
+    from labkit.compare.scenarios import scenario_of
+
+    text: str = args.baseline
+    if text in (args.strategy or ()):
+        return args.strategy.index(text)
+    if not text.isdecimal():
+        return text
+    if strategies is None and args.scenario is not None:
+        strategies = scenario_of(args.scenario).strategies
+    if any(strategy.label == text for strategy in strategies or ()):
+        return text
+    positions = [str(number) for number in range(1, len(strategies or DEFAULT_STRATEGIES) + 1)]
+    if text not in positions:
+        raise UsageError(
+            f"There is no strategy at position {called(text)} to use as the baseline.",
+            do=f"Use {listed(positions, 'or')}, or a strategy's label.",
+        )
+    return positions.index(text)
 
 
 def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
@@ -242,7 +279,9 @@ def _print_plan(plan: ComparisonPlan) -> None:
     _say_wrapped(f"{plan.title}: {plan.description}")
     # A scenario's own description already mentions its faults.
     if plan.faults and all(plan.description != scenario.description for scenario in SCENARIOS.values()):
-        _say_wrapped(f"In each run, {listed([str(fault) for fault in plan.faults])}.")
+        own_faults = [replace(fault, after=fault.after * plan.speed_up) for fault in plan.faults]
+        introduction = "In each run" if plan.speed_up == 1 else "In each run, in the workload's own time"
+        _say_wrapped(f"{introduction}, {listed([str(fault) for fault in own_faults])}.")
     if plan.races:
         _say_wrapped(f"The {len(plan.strategies)} strategies run at the same time, on separate queues.")
     elif plan.in_turn:

@@ -1,8 +1,10 @@
 """``labkit compare``: its options, what it prints and saves, and what it refuses."""
 
 import ast
+import contextlib
 import sys
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -15,7 +17,7 @@ from labkit.commands import arguments
 from labkit.commands.fault_option import parse_faults
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
 from labkit.compare.faults import PHRASES, WORKER_FAULTS
-from labkit.errors import UsageError
+from labkit.errors import UsageError, WaitTimeoutError
 from labkit.results.run import Run
 
 LIMIT = 120  # seconds for a command on a busy machine
@@ -129,6 +131,38 @@ def test_the_command_says_whether_strategies_race_and_why_not(planned, options, 
     assert ("run at the same time" if races else plan.in_turn) in printed
 
 
+def test_the_baseline_is_a_position_a_label_or_a_strategy(planned, tmp_path):
+    (tmp_path / "mine.py").write_text(VIP_LANE)
+    from_file = f"{tmp_path / 'mine.py'},prefetch=1"
+    options = [
+        "--scenario",
+        "flood",
+        "--strategy",
+        "prefetch",
+        "--strategy",
+        from_file,
+        "--strategy",
+        "name=10",
+    ]
+    for baseline, index in {"1": 0, "3": 2, "prefetch 1": 0, "prefetch=1": 0, from_file: 1, "10": 2}.items():
+        assert planned(*options, "--baseline", baseline)[0].baseline == index
+    assert planned("--scenario", "uneven", "--baseline", "3")[0].baseline == 2
+
+
+def test_a_sped_up_comparison_is_announced_in_the_workloads_own_units(planned):
+    plan, printed = planned("--workload", "300,300", "--fault", "crash:worker-1@15", "--speed-up", "50")
+    assert plan.faults[0].after == 0.3
+    assert all(text in printed for text in ("of 30 s", "after 15 s", "50×"))
+
+
+@pytest.mark.parametrize(("error", "status"), [(UsageError, 2), (WaitTimeoutError, 1)])
+def test_once_the_broker_runs_only_a_refused_argument_exits_with_2(monkeypatch, error, status):
+    lab = SimpleNamespace(compare=Mock(side_effect=error("It didn't work.")))
+    monkeypatch.setattr(arguments, "broker_meanwhile", lambda **_: contextlib.nullcontext())
+    monkeypatch.setattr("labkit.lab.Lab", lambda *_, **__: contextlib.nullcontext(lab))
+    assert labkit_here("compare") == status
+
+
 def test_a_list_of_costs_may_be_longer_than_a_file_name(planned):
     assert len(planned("--workload", "0.1," * 2000)[0].tasks) == 2000
 
@@ -198,7 +232,7 @@ def test_a_file_may_define_a_class_or_a_ready_strategy_and_runs_once(planned, tm
 )
 def test_a_mistake_in_a_strategy_file_is_reported(tmp_path, capsys, source, suffix, said):
     (tmp_path / "mine.py").write_text(source)
-    assert labkit_here("compare", "--strategy", f"{tmp_path / 'mine.py'}{suffix}") == 1
+    assert labkit_here("compare", "--strategy", f"{tmp_path / 'mine.py'}{suffix}") == 2
     assert said in capsys.readouterr().err
 
 
@@ -258,10 +292,16 @@ def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch
         (["--fault", "join@99999"], "between 0 and 3600 seconds"),
         (["--fault", "crash:worker-7"], "no such worker"),
         (["--latency", "far"], "25ms"),
+        (["--focus", "speed"], "safety"),
+        (["--code", "priority-queu"], "Did you mean 'priority-queue'?"),
+        (["--strategy", "polling", "--speed-up", "1000"], "100 or less"),
+        (["--baseline", "0"], "1 or 2"),
+        (["--baseline", "4", "--scenario", "uneven"], "1, 2 or 3"),
+        (["--baseline", "polling"], "'round-robin'"),
     ],
 )
 def test_the_command_refuses_invalid_arguments_with_advice(options, said, capsys):
-    assert labkit_here("compare", *options) == 1
+    assert labkit_here("compare", *options) == 2
     assert said in capsys.readouterr().err
 
 
@@ -269,14 +309,14 @@ def test_the_command_refuses_invalid_arguments_with_advice(options, said, capsys
 def test_the_command_does_not_overwrite_its_workload(tmp_path, capsys, name):
     workload = tmp_path / name
     workload.write_text("arrived,took\n0,1\n1,1\n")
-    assert labkit_here("compare", "--workload", str(workload), "--save", str(tmp_path)) == 1
+    assert labkit_here("compare", "--workload", str(workload), "--save", str(tmp_path)) == 2
     assert "would be overwritten" in capsys.readouterr().err
 
 
 def test_the_command_advises_and_takes_the_options_that_say_how_to_read_a_file(planned, tmp_path, capsys):
     path = tmp_path / "jobs.csv"
     path.write_text("arrived,size,shop,tier,rank\n0,1,acme,gold,7\n")
-    assert labkit_here("compare", "--workload", str(path)) == 1
+    assert labkit_here("compare", "--workload", str(path)) == 2
     assert "--took COLUMN" in capsys.readouterr().err
     plan, _ = planned(
         "--workload", path, "--took", "size", "--key", "shop", "--class", "tier", "--priority", "rank"
