@@ -23,9 +23,9 @@ from labkit.charts.comparison_frame import (
 )
 from labkit.charts.text_metrics import SMALL, shorten, width_of
 from labkit.errors import UsageError
-from labkit.results.circumstances import fault_sentences, quoted
+from labkit.results.circumstances import fault_sentences
 from labkit.results.comparison import Comparison
-from labkit.results.measures import time_text
+from labkit.results.phrases import quoted, time_text
 from labkit.results.strategy_result import TIMING_ERROR
 from labkit.words import plural
 

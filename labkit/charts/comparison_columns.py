@@ -29,9 +29,9 @@ from labkit.results.measures import (
     TOTAL_TIME,
     WAIT_95,
     Measure,
-    median_wait,
-    time_text,
+    task_measure,
 )
+from labkit.results.phrases import time_text
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 from labkit.words import natural
@@ -133,7 +133,7 @@ def _times(
             )
         else:
             cells.append(_unfinished(result))
-    return Column(_HEADINGS[measure], cells, weight)
+    return Column(_HEADINGS.get(measure, measure.heading), cells, weight)
 
 
 def _waits(verdict: Verdict, group: Group, longest: float) -> Column:
@@ -142,7 +142,7 @@ def _waits(verdict: Verdict, group: Group, longest: float) -> Column:
         waits = group.waits(result)
         if result.complete:
             bars = [(waits.p95, P95), (waits.median, MEDIAN)]
-            best = _is_best(verdict, median_wait(group), result)
+            best = _is_best(verdict, task_measure("median", "wait", group), result)
             cells.append(Cell(time_text(waits.median), bars, f"/ {time_text(waits.p95)}", best))
         else:
             cells.append(_unfinished(result))

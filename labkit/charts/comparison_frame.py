@@ -8,8 +8,9 @@ from typing import Any
 from labkit.charts.chart import Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, chart_inputs, value_range
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
-from labkit.results.circumstances import about_text, one_line
+from labkit.results.circumstances import about_text
 from labkit.results.comparison import Comparison, Result
+from labkit.results.phrases import one_line
 from labkit.results.run import Run
 from labkit.words import plural
 

@@ -29,9 +29,8 @@ from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline
 from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
 from labkit.charts.timeline_styles import CROSS
 from labkit.loads.series import Curve, LoadSeries
-from labkit.results.circumstances import one_line, quoted
 from labkit.results.comparison import Comparison
-from labkit.results.measures import time_text
+from labkit.results.phrases import one_line, quoted, time_text
 from labkit.words import listed, plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)

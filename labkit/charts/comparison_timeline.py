@@ -31,10 +31,10 @@ from labkit.charts.text_metrics import names_in, shorten, width_of
 from labkit.charts.timeline_rows import GROUND, merge_neighbours
 from labkit.charts.timeline_styles import CROSS, STYLES
 from labkit.ledger import Span
-from labkit.results.circumstances import FaultRecord, faults_of, one_line
 from labkit.results.comparison import Comparison, Result
+from labkit.results.fault_records import FaultRecord
 from labkit.results.focus import class_name, class_of, key_of
-from labkit.results.measures import time_text
+from labkit.results.phrases import one_line, time_text
 from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
@@ -148,7 +148,7 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
     entries: list[Style | Artist] = list(dict.fromkeys(styles))
     if entries == [STYLES["finished"]]:
         entries = [Style("a task (one row per worker)", BLUE)]
-    faults = [fault for band in bands for fault in faults_of(band.result.run)]
+    faults = [fault for band in bands for fault in band.result.facts.faults]
     crashes = [
         f"{name} {band.history.crash_word(name)}" for band in bands for name, _ in band.history.crashes
     ]
@@ -231,7 +231,7 @@ def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], p
 
 def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
     ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 0} if style.hatch else None
-    lines = [fault.after for fault in faults_of(band.result.run) if _has_line(fault)]
+    lines = [fault.after for fault in band.result.facts.faults if _has_line(fault)]
     for span in spans:
         label = band.history.ledger.label(span.task_id)
         x = (span.started + span.ended) / 2
@@ -251,7 +251,7 @@ def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
         if worker in history.workers:
             panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
     edges = [band.number - 0.5, band.number + 0.5]
-    for fault in faults_of(band.result.run):
+    for fault in band.result.facts.faults:
         if _has_line(fault) and fault.after <= history.end:
             panel.plot([fault.after] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
             panel.plot([fault.after] * 2, edges, zorder=3.5, **FAULT_LINE)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import time_text
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
@@ -17,4 +16,4 @@ def finding(run: Run) -> str:
     groups = groups_of([result], focus)
     if not groups or not (waits := groups[0].waits(result)).count:
         return ""
-    return f"{groups[0].name.removeprefix('the ')} waited {time_text(waits.median)}"
+    return f"{groups[0].name.removeprefix('the ')} waited {result.facts.time_text(waits.median)}"

@@ -5,13 +5,14 @@ from __future__ import annotations
 import csv
 import html
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
 from labkit.results import comparison_table, verdict_text
-from labkit.results.circumstances import about_text, one_line
+from labkit.results.circumstances import about_text
+from labkit.results.phrases import one_line
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
 from labkit.results.table_text import html_table, text_table
@@ -20,14 +21,8 @@ from labkit.words import plural
 
 WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
 NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal
-FORMULA_STARTS = (
-    "=",
-    "+",
-    "-",
-    "@",
-    "\t",
-    "\r",
-)  # a spreadsheet evaluates a cell that starts with one of these
+# A spreadsheet evaluates a cell that starts with one of these.
+FORMULA_STARTS = ("=", "+", "-", "@", "\t", "\r")
 
 
 @dataclass(frozen=True)
@@ -86,10 +81,20 @@ class Comparison:
     def winners(self) -> list[Result]:
         """The winning results.
 
-        A tie has several winners. The list is empty if there is a trade-off, if the runs weren't hit by the same
-        faults, or if no strategy finished every task.
+        A tie has several winners. The list is empty if there is a trade-off, if no strategy finished every task, or if
+        the lab can't tell: on a busy computer, below the resolution of a speed-up, or if the runs aren't comparable.
         """
         return list(self.verdict.winners)
+
+    @property
+    def baseline(self) -> Result | None:
+        """The result that the verdict compares the others with: the first one, unless you chose another."""
+        return self.verdict.baseline
+
+    @property
+    def speed_up(self) -> float:
+        """How many times as fast as its own clock the workload ran. The text and the table convert times back."""
+        return self.results[0].facts.conditions.speed_up if self.results else 1.0
 
     @property
     def headline(self) -> str:
@@ -98,7 +103,7 @@ class Comparison:
 
     @property
     def text(self) -> str:
-        """The full verdict, including the headline, the other findings, and any faults and caveats."""
+        """The full verdict, including the headline, its cause, the baseline, the goal, and any faults and caveats."""
         return verdict_text.text(self.verdict)
 
     @property
@@ -171,7 +176,9 @@ class Comparison:
         )
 
     def to_csv(self, path: str | Path) -> Path:
-        """Write the results to a CSV file, with one row per strategy and all times in seconds.
+        """Write the results to a CSV file, with one row per strategy.
+
+        All times are in seconds on the clock. Multiply them by the ``speed_up`` column to get the workload's own.
 
         Returns:
             The path of the file.
@@ -181,14 +188,20 @@ class Comparison:
         """
         path = Path(path)
         columns = comparison_table.csv_columns(self.verdict)
+        later_columns = comparison_table.LATER_CSV_COLUMNS
         with path.open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
-            writer.writerow(["strategy", *columns, "workload"])
+            writer.writerow(["strategy", *columns, "workload", *later_columns])
             for result in self.results:
-                values = [column(result) for column in columns.values()]
-                numbers = ["" if value is None else round(value, 6) for value in values]
-                writer.writerow([_csv_text(result.name), *numbers, _csv_text(self.title)])
+                numbers = _csv_numbers(columns.values(), result)
+                later_numbers = _csv_numbers(later_columns.values(), result)
+                writer.writerow([_csv_text(result.name), *numbers, _csv_text(self.title), *later_numbers])
         return path
+
+
+def _csv_numbers(columns: Iterable[comparison_table.Column], result: Result) -> list[float | str]:
+    values = [column(result) for column in columns]
+    return ["" if value is None else round(value, 6) for value in values]
 
 
 def _csv_text(text: str) -> str:

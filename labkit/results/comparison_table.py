@@ -8,9 +8,15 @@ from statistics import median
 from typing import NamedTuple
 
 from labkit.results.focus import Group, class_name, class_of, key_groups
-from labkit.results.measures import BURST_TIME, time_range, time_text
+from labkit.results.measures import (
+    BURST_TIME,
+    FINISH_TIE_BREAKERS,
+    LONGEST_WAIT,
+    Measure,
+    task_measure,
+)
+from labkit.results.phrases import MAX_SECONDS_SHOWN, time_range
 from labkit.results.strategy_result import Result
-from labkit.results.task_measures import Waits
 from labkit.results.verdict import Verdict
 from labkit.words import natural
 
@@ -28,7 +34,8 @@ class Row(NamedTuple):
         heading: The name of the measure, such as "Total time".
         meaning: An explanation of the measure, or "" if it needs none.
         texts: The formatted value for each strategy.
-        values: The numeric value for each strategy, or None where a number would be misleading.
+        values: The numeric value for each strategy, or None where a number would be misleading. Times are in seconds
+            on the clock, while ``texts`` shows them in the workload's own units.
     """
 
     heading: str
@@ -75,10 +82,10 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             lambda result: result.stranded,
             "tasks that were still in a queue, or held unacknowledged by a worker, when the run ended",
         )
-    if any(result.run.counts.handed_over for result in results):
+    if any(result.facts.counts.handed_over for result in results):
         yield _count(
             "Unknown",
-            lambda result: result.run.counts.handed_over,
+            lambda result: result.facts.counts.handed_over,
             "tasks that left their queue without the lab ever seeing a worker process them",
         )
     if verdict.focus == "order":
@@ -89,18 +96,20 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             "tasks that finished after a later task with the same key",
         )
     for group in _groups(verdict):
-        yield from _wait_pair(f"wait, {group.name.removeprefix('the ')}", group.waits)
+        yield from _wait_pair(group)
     if BURST_TIME in verdict.measures:
         yield _Metric(
             "Time per burst",
             lambda result: median(result.bursts) if result.bursts and result.complete else None,
-            lambda result: time_range(result.bursts),
+            lambda result: time_range(
+                [seconds * result.facts.conditions.speed_up for seconds in result.bursts]
+            ),
             "the time from the start of a burst until its last task finished, for the fastest and the slowest burst",
         )
     yield _Metric(
         "Total time",
         lambda result: result.makespan if result.complete else None,
-        lambda result: f"{result.makespan:.2f} s",
+        _total_time,
         "the time from the start of the run until the last task finished",
         missing="incomplete",
     )
@@ -112,7 +121,17 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
             "how much longer the run took than the calculated minimum, which no schedule can beat",
         )
     if not verdict.groups:
-        yield from _wait_pair("wait", _all_waits)
+        yield from _wait_pair(None)
+    yield _times(LONGEST_WAIT, "the longest time from publishing a task until a worker started it")
+    p95, mean, longest = FINISH_TIE_BREAKERS
+    yield _times(mean, "the average time from publishing a task until it finished")
+    yield _times(p95, "95% of the tasks finished within this time of being published")
+    if any(
+        verdict.advantage(result, other) is longest
+        for result in verdict.complete
+        for other in verdict.complete
+    ):
+        yield _times(longest, "the longest time from publishing a task until it finished")
     if len({result.workers for result in results}) > 1:
         yield _count("Workers", lambda result: result.workers)
     yield _Metric(
@@ -134,11 +153,12 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         lambda result: result.done_twice,
         "tasks that were finished or acknowledged more than once",
     )
+    is_sped_up = any(result.facts.conditions.speed_up > 1 for result in results)
     yield _Metric(
         "Throughput",
         lambda result: result.throughput if result.complete else None,
-        lambda result: f"{result.throughput:,.{0 if result.throughput >= 100 else 1}f}/s",
-        "tasks finished per second",
+        _throughput,
+        "tasks finished per second, minute or hour" if is_sped_up else "tasks finished per second",
     )
 
 
@@ -153,31 +173,37 @@ def _groups(verdict: Verdict) -> list[Group]:
     return verdict.groups
 
 
-def _wait_pair(heading: str, waits_of: Callable[[Result], Waits]) -> Iterator[_Metric]:
+def _wait_pair(group: Group | None) -> Iterator[_Metric]:
     meaning = "of the tasks started within this time of being published"
-    yield _Metric(
-        f"Median {heading}",
-        partial(_wait, waits_of, "median"),
-        lambda result: time_text(waits_of(result).median),
-        f"half {meaning}",
-    )
-    yield _Metric(
-        f"p95 {heading}",
-        partial(_wait, waits_of, "p95"),
-        lambda result: time_text(waits_of(result).p95),
-        f"95% {meaning}",
-    )
+    yield _times(task_measure("median", "wait", group), f"half {meaning}")
+    yield _times(task_measure("p95", "wait", group), f"95% {meaning}")
 
 
-def _wait(waits_of: Callable[[Result], Waits], field: str, result: Result) -> float | None:
-    """Return a wait; None for an incomplete run, whose numbers leave out the tasks that waited forever."""
-    waits = waits_of(result)
-    return float(getattr(waits, field)) if waits.count and result.complete else None
+def _times(measure: Measure, meaning: str) -> _Metric:
+    return _Metric(measure.heading, partial(_known_value, measure), measure.text, meaning)
 
 
-def _all_waits(result: Result) -> Waits:
-    measures = result.task_measures
-    return Waits(result.waiting_median, result.waiting_95, measures.waits(measures.tasks).count)
+def _known_value(measure: Measure, result: Result) -> float | None:
+    """Return None for unknown waits, and for an incomplete run, which leaves out the tasks that waited forever."""
+    is_known = measure.quantity != "wait" or result.facts.waits_are_known
+    has_tasks = measure.group.task_ids(result) if measure.group else result.total
+    return measure.value(result) if is_known and has_tasks and result.complete else None
+
+
+def _total_time(result: Result) -> str:
+    seconds = result.makespan * result.facts.conditions.speed_up
+    return f"{seconds:.2f} s" if seconds < MAX_SECONDS_SHOWN else result.facts.time_text(result.makespan)
+
+
+def _throughput(result: Result) -> str:
+    speed_up = result.facts.conditions.speed_up
+    rate = result.throughput / speed_up
+    unit = "s"
+    for longer_unit in ("min", "h") if speed_up > 1 else ():
+        if rate < 1:
+            rate *= 60
+            unit = longer_unit
+    return f"{rate:,.{0 if rate >= 100 else 1}f}/{unit}"
 
 
 def _tasks_per_worker(result: Result) -> str:
@@ -215,6 +241,20 @@ def csv_columns(verdict: Verdict) -> dict[str, Column]:
     }
     groups.update(zip(("other_keys", "busiest_key"), key_groups(verdict.results), strict=False))
     for prefix, group in groups.items():
-        columns[f"{prefix}_waiting_median_seconds"] = partial(_wait, group.waits, "median")
-        columns[f"{prefix}_waiting_95_percent_seconds"] = partial(_wait, group.waits, "p95")
+        columns[f"{prefix}_waiting_median_seconds"] = partial(
+            _known_value, task_measure("median", "wait", group)
+        )
+        columns[f"{prefix}_waiting_95_percent_seconds"] = partial(
+            _known_value, task_measure("p95", "wait", group)
+        )
     return columns
+
+
+# These follow the "workload" column, so that the position of every earlier column stays the same.
+LATER_CSV_COLUMNS: dict[str, Column] = {
+    "waiting_longest_seconds": partial(_known_value, LONGEST_WAIT),
+    "finish_95_percent_seconds": partial(_known_value, FINISH_TIE_BREAKERS[0]),
+    "finish_mean_seconds": partial(_known_value, FINISH_TIE_BREAKERS[1]),
+    "finish_longest_seconds": partial(_known_value, FINISH_TIE_BREAKERS[2]),
+    "speed_up": lambda result: result.facts.conditions.speed_up,
+}

@@ -7,13 +7,17 @@ from dataclasses import dataclass
 from operator import attrgetter
 from statistics import fmean
 
-from labkit.results.circumstances import about_text, faults_of, one_line
+from labkit.results.facts import RunFacts
+from labkit.results.fault_records import OUTAGE
+from labkit.results.phrases import one_line
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import Waits, grouped
 from labkit.tasks import Task
 from labkit.words import called
 
-FLOOD_SHARE = 0.5  # of all tasks: a key with more than this is flooding the queue
+FLOOD_SHARE = 0.5  # of all tasks or of all work: the busiest customers flood the queue if they have more
+BUSY_CUSTOMER_SHARE = 1 / 3  # of the largest backlog: a customer with at least this is one of the busiest
+MAX_CLASS_LENGTH = 20  # characters
 class_of: Callable[[Task], str] = attrgetter("task_class")
 key_of: Callable[[Task], str] = attrgetter("key")
 
@@ -26,33 +30,43 @@ class Group:
     label_of: Callable[[Task], str]
     labels: frozenset[str]
 
+    def task_ids(self, result: Result) -> frozenset[str]:
+        """Return the IDs of these tasks in one strategy's run."""
+        return result.facts.task_ids(self.label_of, self.labels)
+
     def waits(self, result: Result) -> Waits:
         """Return how long these tasks waited with one strategy."""
-        return result.task_measures.waits_of_group(self.label_of, self.labels)
+        return result.facts.waits_of_group(self.label_of, self.labels)
+
+
+def requested_focus(results: Sequence[Result]) -> str:
+    """Return the focus that the user or the scenario asked for, or ""."""
+    return next(filter(None, (result.facts.conditions.focus for result in results)), "")
 
 
 def focus_of(results: Sequence[Result]) -> str:
     """Return "time", "class", "key", "order" or "safety": what the runs ask for, if their tasks can show it."""
-    tasks = _tasks(results)
-    keys = grouped(tasks, key_of)
-    most_per_key = max((len(group) for key, group in keys.items() if key), default=0)
+    if not results:
+        return "time"
+    facts = _fullest(results)
+    keys = grouped(facts.tasks, key_of)
     possible = {
         "time": True,
         "safety": True,
-        "class": len(grouped(tasks, class_of)) > 1,
+        "class": len(grouped(facts.tasks, class_of)) > 1,
         "key": len(keys) > 1,
-        "order": most_per_key > 1,
+        "order": any(key and len(tasks) > 1 for key, tasks in keys.items()),
     }
-    wanted = about_text(results, "focus")
-    if possible.get(wanted):
-        return wanted
-    if any(fault.kind in ("crash", "outage") for result in results for fault in faults_of(result.run)):
+    requested = requested_focus(results)
+    if possible.get(requested):
+        return requested
+    if any(fault.kind in ("crash", OUTAGE) for result in results for fault in result.facts.faults):
         return "safety"
     if possible["class"]:
         return "class"
-    if possible["key"] and possible["order"] and most_per_key > FLOOD_SHARE * len(tasks):
-        return "key"
-    return "order" if possible["order"] else "time"
+    if not possible["order"]:
+        return "time"
+    return "key" if possible["key"] and _is_flooded(facts) else "order"
 
 
 def class_groups(results: Sequence[Result]) -> list[Group]:
@@ -60,7 +74,7 @@ def class_groups(results: Sequence[Result]) -> list[Group]:
 
     That class is the one with the highest priority, or else the one with the shortest tasks.
     """
-    classes = grouped(_tasks(results), class_of)
+    classes = grouped(_fullest(results).tasks, class_of) if results else {}
     if len(classes) < 2:
         return []
 
@@ -77,15 +91,15 @@ def class_groups(results: Sequence[Result]) -> list[Group]:
 
 
 def key_groups(results: Sequence[Result]) -> list[Group]:
-    """Return the other customers, and the one with the most work; nothing if there is only one key."""
-    keys = grouped(_tasks(results), key_of)
+    """Return the other customers, and the busiest ones; nothing if there is only one key."""
+    keys = frozenset(map(key_of, _fullest(results).tasks if results else ()))
     if len(keys) < 2:
         return []
-    busiest = max(keys, key=lambda key: (sum(task.cost for task in keys[key]), len(keys[key])))
-    others = frozenset(keys) - {busiest}
+    busiest = _busiest_keys(_fullest(results))
+    others = keys - busiest
     return [
         Group("the other customer" if len(others) == 1 else "the other customers", key_of, others),
-        Group("the busiest customer", key_of, frozenset([busiest])),
+        Group("the busiest customer" if len(busiest) == 1 else "the busiest customers", key_of, busiest),
     ]
 
 
@@ -98,9 +112,41 @@ def groups_of(results: Sequence[Result], focus: str) -> list[Group]:
 
 def class_name(label: str) -> str:
     """Return the tasks of a class as a noun: "short tasks"."""
-    return f"{called(one_line(label), 20) or 'unlabeled'} tasks"
+    return f"{called(one_line(label), MAX_CLASS_LENGTH) or 'unlabeled'} tasks"
 
 
-def _tasks(results: Sequence[Result]) -> list[Task]:
-    """Return the workload, which is the same for every strategy unless a run was cut short."""
-    return max((result.task_measures.tasks for result in results), key=len, default=[])
+def _busiest_keys(facts: RunFacts) -> frozenset[str]:
+    """Return the keys that build up a backlog, but never all keys.
+
+    Neither the number of tasks nor the amount of work shows that: a steady trickle of many tasks doesn't fill the
+    queue, and neither does one long task.
+    """
+    keys = grouped(facts.tasks, key_of)
+    backlogs = {key: _own_wait(facts, tasks) for key, tasks in keys.items()}
+    worst = max(keys, key=lambda key: (backlogs[key], len(keys[key])))
+    busiest = frozenset(key for key in keys if backlogs[key] >= BUSY_CUSTOMER_SHARE * backlogs[worst])
+    return busiest if len(busiest) < len(keys) else frozenset([worst])
+
+
+def _own_wait(facts: RunFacts, tasks: Sequence[Task]) -> float:
+    """Return how long these tasks would wait on average if they had one worker to themselves."""
+    free = 0.0
+    waits = []
+    for task in tasks:
+        arrival = facts.arrivals[task.id]
+        start = max(free, arrival)
+        waits.append(start - arrival)
+        free = start + facts.work[task.id]
+    return fmean(waits)
+
+
+def _is_flooded(facts: RunFacts) -> bool:
+    """Return True if the busiest customers have most of the tasks, or most of the work."""
+    task_ids = facts.task_ids(key_of, _busiest_keys(facts))
+    work = sum(facts.work[task_id] for task_id in task_ids)
+    return len(task_ids) > FLOOD_SHARE * len(facts.tasks) or work > FLOOD_SHARE * sum(facts.work.values())
+
+
+def _fullest(results: Sequence[Result]) -> RunFacts:
+    """Return the facts with the whole workload, which is the same for every strategy unless a run was cut short."""
+    return max((result.facts for result in results), key=lambda facts: len(facts.tasks))

@@ -4,45 +4,55 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from statistics import median
+from typing import Literal
 
-from labkit.results.focus import Group, groups_of
+from labkit.results.focus import Group
+from labkit.results.phrases import time_text
 from labkit.results.strategy_result import Result
-from labkit.words import plural, seconds
+from labkit.results.task_measures import TaskTimes
+from labkit.words import plural
 
 NOISE_SECONDS = 0.05
 TOTAL_TIME_NOISE = 0.05  # share of the shorter time
 WAIT_NOISE = 0.10  # a percentile depends on a few tasks, so it varies more than a total
-COUNT_NOISE = 2.0  # standard deviations of the difference between two counts of random events
 
-
-def time_text(value: float) -> str:
-    """Format seconds about as precisely as they can be reproduced: "3.3 s", "0.55 s", "20 ms", "0 s"."""
-    if value < 0.0005:
-        return "0 s"
-    return f"{value:.2f} s" if 0.0995 <= value < 0.995 else seconds(value)
-
-
-def time_range(values: Sequence[float]) -> str:
-    """Return the shortest and the longest of some times: "2.1 s to 2.4 s"."""
-    low = time_text(min(values))
-    high = time_text(max(values))
-    return low if low == high else f"{low} to {high}"
+Quantity = Literal["total", "burst", "wait", "finish", "count"]
+Statistic = Literal["median", "p95", "longest", "mean"]
+_ADJECTIVES = {"median": "median", "p95": "95th-percentile", "longest": "longest", "mean": "average"}
+_HEADINGS = {"median": "Median", "p95": "p95", "longest": "Longest", "mean": "Average"}
 
 
 @dataclass(frozen=True)
 class Measure:
-    """A time in seconds by which results are ranked; less is better."""
+    """A time in seconds by which results are ranked; less is better.
 
-    noun: str  # "the median wait for short tasks"
+    Attributes:
+        noun: The measure in a sentence, such as "the median wait for short tasks".
+        value: A function that returns a result's time.
+        template: What a strategy did, with {} for the time.
+        noise: The share of a time by which it may differ from one run to the next.
+        heading: The measure's name in a table or a chart.
+        quantity: What is timed.
+        without_overhead: A function that returns what a result's time would be without overhead.
+        group: The tasks that are timed, or None for all tasks.
+        breaks_ties: True if the measure decides only when the usual ones tie.
+    """
+
+    noun: str
     value: Callable[[Result], float]
-    template: str  # what a strategy did, with {} for the value
+    template: str
     noise: float = WAIT_NOISE
+    heading: str = ""
+    quantity: Quantity = "total"
+    without_overhead: Callable[[Result], float] | None = None
+    group: Group | None = None
+    breaks_ties: bool = False
 
     def text(self, result: Result) -> str:
-        """Return the value with its unit."""
-        return time_text(self.value(result))
+        """Return the value in the workload's own units."""
+        return result.facts.time_text(self.value(result))
 
     def clause(self, result: Result) -> str:
         """Return what the strategy did, in the past tense: "took 3.3 s"."""
@@ -52,22 +62,56 @@ class Measure:
         """Return True if running the comparison again could reverse these two values."""
         return high - low <= max(NOISE_SECONDS, self.noise * low) or time_text(low) == time_text(high)
 
+    def bounds(self, result: Result) -> tuple[float, float]:
+        """Return the lowest and the highest value that the strategy itself may be responsible for.
+
+        Normally, overhead is part of a strategy's cost. A busy computer or a speed-up inflates it, however, and a
+        tie-breaker can depend on a single hiccup.
+        """
+        value = self.value(result)
+        if self.without_overhead is None or not (self.breaks_ties or result.facts.is_distorted):
+            return value, value
+        ideal = self.without_overhead(result)
+        return min(value, ideal), max(value, ideal)
+
     def beats(self, result: Result, other: Result) -> bool:
-        """Return True if the result is better than the other by more than noise."""
+        """Return True if the result is better than the other by more than noise and overhead can explain."""
+        if not self.seems_to_beat(result, other):
+            return False
+        return not self.is_noise(self.bounds(result)[1], self.bounds(other)[0])
+
+    def seems_to_beat(self, result: Result, other: Result) -> bool:
+        """Return True if the measured values favor the result by more than noise."""
         low = self.value(result)
         high = self.value(other)
-        return low < high and not self.is_noise(low, high)
+        return low < high and not self.is_noise(low, high) and self.text(result) != self.text(other)
+
+    def is_unclear(self, result: Result, other: Result) -> bool:
+        """Return True if a busy computer or a speed-up may have hidden or caused a difference between the results."""
+        if self.without_overhead is None or not (result.facts.is_distorted or other.facts.is_distorted):
+            return False
+        if self.beats(result, other) or self.beats(other, result):
+            return False
+        low, high = self.bounds(result)
+        other_low, other_high = self.bounds(other)
+        # A tie has to hold in the workload's own time, in which a millisecond may have become a second.
+        negligible = NOISE_SECONDS / max(1.0, result.facts.conditions.speed_up)
+        return max(high - other_low, other_high - low) > max(negligible, self.noise * min(low, other_low))
+
+    def resolution(self, results: Sequence[Result]) -> float:
+        """Return the seconds by which these results would have to differ for the lab to be sure."""
+        return max(NOISE_SECONDS, *(high - low for low, high in map(self.bounds, results)))
 
     def leaders(self, results: Sequence[Result]) -> list[Result]:
-        """Return the best result and those that tie with it, in their original order."""
-        best = min(results, key=self.value)
-        return [result for result in results if not self.beats(best, result)]
+        """Return the results that no other one beats, in their original order."""
+        return [result for result in results if not any(self.beats(other, result) for other in results)]
 
 
 @dataclass(frozen=True)
 class Count(Measure):
-    """A number of tasks to which something bad happened."""
+    """A number of tasks to which something bad happened. Its ``noise`` is in standard deviations."""
 
+    quantity: Quantity = "count"
     if_none: str = ""
 
     def text(self, result: Result) -> str:
@@ -79,56 +123,104 @@ class Count(Measure):
 
     def is_noise(self, low: float, high: float) -> bool:
         # "Never" differs from "sometimes", however rarely.
-        return low > 0 and high - low <= COUNT_NOISE * math.sqrt(low + high)
+        return low > 0 and high - low <= self.noise * math.sqrt(low + high)
 
 
-TOTAL_TIME = Measure("the total time", lambda result: result.makespan, "took {}", TOTAL_TIME_NOISE)
+def task_measure(
+    statistic: Statistic, quantity: Literal["wait", "finish"], group: Group | None = None
+) -> Measure:
+    """Return a statistic of the waits, or of the times from publishing to finishing, of a group or of all tasks."""
+    summarize = TaskTimes.waits if quantity == "wait" else TaskTimes.times_to_finish
+
+    def read(result: Result, times: TaskTimes) -> float:
+        task_ids = None if group is None else group.task_ids(result)
+        return float(getattr(summarize(times, task_ids), statistic))
+
+    name = f"{_ADJECTIVES[statistic]} {'wait' if quantity == 'wait' else 'time from publishing to finishing'}"
+    whose = f" for {group.name}" if group else ""
+    heading = f"{_HEADINGS[statistic]} {'wait' if quantity == 'wait' else 'time to finish'}"
+    return Measure(
+        noun=f"the {name}{whose}",
+        value=lambda result: read(result, result.facts.times),
+        template=f"had {'an' if statistic == 'mean' else 'a'} {name} of {{}}{whose}",
+        heading=f"{heading}, {group.name.removeprefix('the ')}" if group else heading,
+        quantity=quantity,
+        without_overhead=lambda result: read(result, result.facts.times_without_overhead),
+        group=group,
+    )
+
+
+TOTAL_TIME = Measure(
+    "the total time",
+    lambda result: result.makespan,
+    "took {}",
+    TOTAL_TIME_NOISE,
+    heading="Total time",
+    without_overhead=lambda result: result.facts.times_without_overhead.total,
+)
 BURST_TIME = Measure(
-    "the time per burst", lambda result: median(result.bursts), "took {} per burst", TOTAL_TIME_NOISE
+    "the time per burst",
+    lambda result: median(result.bursts),
+    "took {} per burst",
+    TOTAL_TIME_NOISE,
+    heading="Time per burst",
+    quantity="burst",
+    without_overhead=lambda result: median(result.facts.times_without_overhead.bursts or result.bursts),
 )
-WAIT_95 = Measure(
-    "the 95th-percentile wait", lambda result: result.waiting_95, "had a 95th-percentile wait of {}"
-)
+MEDIAN_WAIT = task_measure("median", "wait")
+WAIT_95 = task_measure("p95", "wait")
+FINISH_95 = task_measure("p95", "finish")
+LONGEST_WAIT = replace(task_measure("longest", "wait"), breaks_ties=True)
+FINISH_TIE_BREAKERS = [
+    replace(task_measure(statistic, "finish"), breaks_ties=True) for statistic in ("p95", "mean", "longest")
+]
 OUT_OF_ORDER = Count(
     "the number of tasks out of order",
     lambda result: result.out_of_order,
     "finished {} out of order",
+    noise=2.0,
+    heading="Out of order",
     if_none="kept every task in order",
 )
+# The same fault hits every run at the same moment, so these counts vary less than those of tasks out of order.
 DUPLICATES = Count(
     "the number of duplicates",
     lambda result: result.done_twice,
     "processed {} twice",
+    noise=1.0,
+    heading="Done twice",
     if_none="had no duplicates",
 )
 
 
-def median_wait(group: Group) -> Measure:
-    """Return the median wait of a group of tasks."""
-    return Measure(
-        f"the median wait for {group.name}",
-        lambda result: group.waits(result).median,
-        f"had a median wait of {{}} for {group.name}",
-    )
+def group_measures(results: Sequence[Result], group: Group) -> list[Measure]:
+    """Return the median and the 95th percentile of a group's waits, or of its times to finish if those are unknown."""
+    quantity: Literal["wait", "finish"] = "wait" if _waits_are_known(results) else "finish"
+    return [task_measure("median", quantity, group), task_measure("p95", quantity, group)]
 
 
-def p95_wait(group: Group) -> Measure:
-    """Return the 95th-percentile wait of a group of tasks."""
-    return Measure(
-        f"the 95th-percentile wait for {group.name}",
-        lambda result: group.waits(result).p95,
-        f"had a 95th-percentile wait of {{}} for {group.name}",
-    )
-
-
-def measures_of(results: Sequence[Result], focus: str) -> list[Measure]:
+def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) -> list[Measure]:
     """Return the measures that decide a comparison, the most important one first."""
-    if groups := groups_of(results, focus):
-        return [median_wait(groups[0]), p95_wait(groups[0]), TOTAL_TIME]
+    measures: list[Measure] = []
+    if focus == "safety" or any(result.done_twice for result in results):
+        measures.append(DUPLICATES)
+    if groups:
+        return [*measures, *group_measures(results, groups[0]), TOTAL_TIME]
     if focus == "order":
-        return [OUT_OF_ORDER, TOTAL_TIME]
-    measures: list[Measure] = [DUPLICATES, TOTAL_TIME] if focus == "safety" else [TOTAL_TIME]
+        return [*measures, OUT_OF_ORDER, TOTAL_TIME]
+    measures.append(TOTAL_TIME)
     # If tasks arrive over time, the total time may be mostly pauses, and the same for every strategy.
-    if any(result.arrives for result in results):
-        measures.append(BURST_TIME if all(result.bursts for result in results) else WAIT_95)
-    return measures
+    if not any(result.arrives for result in results):
+        return measures
+    if all(result.bursts for result in results):
+        return [*measures, BURST_TIME]
+    return [*measures, WAIT_95 if _waits_are_known(results) else FINISH_95]
+
+
+def tie_breakers_of(results: Sequence[Result]) -> list[Measure]:
+    """Return the measures that decide between strategies that tie on all the usual ones."""
+    return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if _waits_are_known(results) else list(FINISH_TIE_BREAKERS)
+
+
+def _waits_are_known(results: Sequence[Result]) -> bool:
+    return all(result.facts.waits_are_known for result in results if result.complete)

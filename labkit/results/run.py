@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import json
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -10,8 +11,8 @@ from typing import Any
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, ledger_file
 from labkit.ledger.events import Counts, Outcome
-from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.loads import Loads
+from labkit.results.facts import RunFacts
 from labkit.words import plain, plural
 
 MAX_PROBLEMS_SHOWN = 3
@@ -51,11 +52,24 @@ class Run:
     loads: Loads = field(default_factory=Loads)
     about: dict[str, Any] = field(default_factory=dict)
 
+    def __post_init__(self) -> None:
+        self._facts: RunFacts | None = None
+        self._facts_source: tuple[object, ...] = ()
+
+    @property
+    def facts(self) -> RunFacts:
+        """The waits, totals, shares and faults of the run, which tables, verdicts and charts are made from."""
+        source = (self.ledger, len(self.ledger), self.ledger.gaps, self.ledger.depths, self.about)
+        if self._facts is None or source != self._facts_source:
+            about = copy.deepcopy(self.about)
+            self._facts = RunFacts(self.ledger, about)
+            self._facts_source = (*source[:-1], about)
+        return self._facts
+
     @property
     def workers(self) -> list[str]:
         """The names of the workers that took part, in order of first appearance."""
-        earlier = self.ledger.left_before_first_task()
-        return [name for name in self.ledger.workers if name not in earlier]
+        return list(self.facts.workers)
 
     @property
     def makespan(self) -> float:
@@ -122,14 +136,16 @@ class Run:
 
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
-        counts, done = self.counts, done_or_acknowledged(self.ledger.worker_records().values())
-        known = f"{'known to be ' * bool(counts.handed_over)}{done}"
+        counts = self.counts
+        done = self.facts.done_word
+        known = f"known to be {done}" if counts.handed_over else done
         parts = [f"{counts.done} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
-        parts += [f"{counts.done_twice} {done} twice"] if counts.done_twice else []
-        workers = plural(len(self.workers), "worker")
-        time = f", {makespan:.1f} s" if (makespan := self.makespan) or not counts.handed_over else ""
-        caveat = f". {warning(counts)}" if counts.problems else ""
-        return f"{', '.join(parts)}; {workers}{time}{caveat}"
+        if counts.done_twice:
+            parts.append(f"{counts.done_twice} {done} twice")
+        summary = f"{', '.join(parts)}; {plural(len(self.workers), 'worker')}"
+        if self.makespan or not counts.handed_over:
+            summary += f", {self.makespan:.1f} s"
+        return f"{summary}. {warning(counts)}" if counts.problems else summary
 
 
 def warning(counts: Counts) -> str:

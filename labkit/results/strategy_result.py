@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
-from labkit.ledger import Kind
+from labkit.results.facts import RunFacts
 from labkit.results.run import Run
-from labkit.results.task_measures import TaskMeasures, Waits
+from labkit.results.task_measures import Waits
+from labkit.tasks import Task
+from labkit.tasks.schedule import Schedule
 
 TIMING_ERROR = 0.01  # share of a time by which clocks and sleeps may be wrong
+MIN_MEASURABLE = 0.01  # seconds: shorter tasks measure this machine and not the strategy
 
 
 @dataclass(frozen=True)
 class Result:
     """The measurements for one strategy in a comparison.
 
-    Times are in seconds. The clock starts once there is both a task and a connected worker.
+    Times are in seconds on the clock, so multiply them by any speed-up to get the workload's own. The clock
+    starts once there is both a task and a connected worker.
 
     Attributes:
         name: The strategy's name.
@@ -68,35 +72,37 @@ class Result:
 
     @classmethod
     def from_run(cls, run: Run) -> Result:
-        """Measure any run, even one that wasn't part of a comparison.
+        """Measure any run, such as a saved one. A run from a comparison gets the same result as it had there.
 
-        The result has no ``settings`` or ``bursts``, and its ``greedy`` and ``bound`` are 0.
+        If the run wasn't part of a comparison, the result has no ``settings``, and its ``greedy`` and ``bound`` are 0.
         """
-        measures = TaskMeasures(run)
-        waits = measures.waits(measures.tasks)
-        counts = run.counts
-        makespan = run.makespan
-        busy = list(run.ledger.busy_seconds().values())
-        return cls(
+        facts = run.facts
+        waits = facts.times.waits()
+        result = cls(
             name=run.name,
-            settings={},
+            settings=dict(facts.conditions.strategy),
             run=run,
-            makespan=makespan,
+            makespan=facts.times.total,
             greedy=0.0,
             bound=0.0,
             waiting_median=waits.median,
             waiting_95=waits.p95,
-            spread=sum(busy) ** 2 / (len(busy) * sum(time**2 for time in busy)) if any(busy) else 1.0,
-            throughput=counts.done / makespan if makespan else 0.0,
-            published=counts.published,
-            unpublished=counts.unpublished,
-            done=counts.done,
-            redelivered=sum(1 for _ in run.ledger.events({Kind.REDELIVERED})),
-            done_twice=counts.done_twice,
-            lost=counts.lost,
-            workers=len(run.workers),
-            arrives=any(task.delay for task in measures.tasks),
+            spread=facts.spread,
+            throughput=facts.throughput,
+            published=facts.counts.published,
+            unpublished=facts.counts.unpublished,
+            done=facts.counts.done,
+            redelivered=facts.redelivered,
+            done_twice=facts.counts.done_twice,
+            lost=facts.counts.lost,
+            workers=len(facts.workers),
+            arrives=any(task.delay for task in facts.tasks),
+            bursts=facts.times.bursts,
         )
+        if not facts.conditions.speeds:
+            return result
+        speeds = list(facts.conditions.speeds.values())
+        return with_ideal(result, facts.tasks, speeds, facts.conditions.seconds_per_dot)
 
     def is_among(self, results: Iterable[Result]) -> bool:
         """Return True if this exact object is in ``results``, even if others have the same name and numbers."""
@@ -108,6 +114,11 @@ class Result:
         return self.published + self.unpublished
 
     @property
+    def missing(self) -> int:
+        """The number of tasks that weren't finished, for whatever reason."""
+        return self.total - self.done
+
+    @property
     def complete(self) -> bool:
         """True if every task was done."""
         return self.done == self.total
@@ -115,33 +126,48 @@ class Result:
     @property
     def stranded(self) -> int:
         """The number of tasks that were still in a queue, or unacknowledged at a worker, when the run ended."""
-        counts = self.run.counts
+        counts = self.facts.counts
         return counts.waiting + counts.in_flight
 
     @cached_property
-    def task_measures(self) -> TaskMeasures:
-        """The per-task measurements from which the waits and the order are computed."""
-        return TaskMeasures(self.run)
+    def facts(self) -> RunFacts:
+        """The facts of the run, which all of these measurements come from."""
+        return self.run.facts
+
+    @property
+    def task_measures(self) -> RunFacts:
+        """The same as ``facts``."""
+        return self.facts
+
+    @property
+    def longest_wait(self) -> float:
+        """The longest time from when a task was published until a worker started it."""
+        return self.facts.times.waits().longest
+
+    @property
+    def times_to_finish(self) -> Waits:
+        """The median, mean, 95th-percentile and longest time from when a task was published until it finished."""
+        return self.facts.times.times_to_finish()
 
     @cached_property
     def waits_by_class(self) -> dict[str, Waits]:
         """How long the tasks of each class waited. It is empty if the tasks have no classes."""
-        return self.task_measures.waits_by(attrgetter("task_class"))
+        return self.facts.waits_by(attrgetter("task_class"))
 
     @cached_property
     def waits_by_key(self) -> dict[str, Waits]:
         """How long the tasks of each key, such as a customer, waited. It is empty if the tasks have no keys."""
-        return self.task_measures.waits_by(attrgetter("key"))
+        return self.facts.waits_by(attrgetter("key"))
 
     @property
     def out_of_order(self) -> int:
         """The number of tasks that finished after a later task with the same key."""
-        return len(self.task_measures.out_of_order)
+        return len(self.facts.out_of_order)
 
     @property
     def tasks_per_worker(self) -> dict[str, int]:
         """How many tasks each worker finished, including the workers that finished none."""
-        return dict(self.task_measures.tasks_per_worker)
+        return dict(self.facts.tasks_per_worker)
 
     @property
     def ratio(self) -> float | None:
@@ -160,3 +186,17 @@ class Result:
         if not self.bound or not self.complete or self.makespan < self.bound * (1 - TIMING_ERROR):
             return None
         return max(1.0, self.makespan / self.bound)
+
+
+def with_ideal(
+    result: Result, tasks: Sequence[Task], speeds: Sequence[float], seconds_per_dot: float
+) -> Result:
+    """Return the result with what can be calculated for this workload and team, if the tasks' durations are known."""
+    result = replace(result, workers=len(speeds), arrives=any(task.delay for task in tasks))
+    if not seconds_per_dot:
+        return replace(result, greedy=0.0, bound=0.0, too_short=0)
+    ideal = Schedule(tasks, speeds, seconds_per_dot)
+    # Tasks without any work aren't meant to be timed, and neither is work that the network's latency dwarfs.
+    limit = 0.0 if result.facts.conditions.latency else MIN_MEASURABLE * max(speeds)
+    too_short = sum(0 < task.cost * seconds_per_dot < limit for task in tasks)
+    return replace(result, greedy=ideal.greedy(), bound=ideal.lower_bound(), too_short=too_short)

@@ -1,14 +1,13 @@
-"""Measure what happened to each task of a run: how long it waited, who finished it, and whether it was overtaken."""
+"""Turn the times at which tasks were ready, started and finished into waits, totals and percentiles."""
 
 from __future__ import annotations
 
 import math
 import statistics
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
 
-from labkit.ledger import Event, Kind
-from labkit.results.run import Run
 from labkit.tasks import Task
 
 
@@ -20,11 +19,16 @@ class Waits:
         median: The median wait, in seconds.
         p95: The 95th percentile, in seconds.
         count: The number of tasks that were started.
+        longest: The longest wait, in seconds.
+        mean: The average wait, in seconds.
     """
 
     median: float
     p95: float
     count: int
+    # Programs compare a result with Waits(median, p95, count).
+    longest: float = field(default=0.0, compare=False)
+    mean: float = field(default=0.0, compare=False)
 
     @classmethod
     def from_seconds(cls, waits: Iterable[float]) -> Waits:
@@ -32,53 +36,60 @@ class Waits:
         ordered = sorted(waits)
         if not ordered:
             return cls(0.0, 0.0, 0)
-        return cls(statistics.median(ordered), ordered[math.ceil(0.95 * len(ordered)) - 1], len(ordered))
+        p95 = ordered[math.ceil(0.95 * len(ordered)) - 1]
+        return cls(statistics.median(ordered), p95, len(ordered), ordered[-1], statistics.fmean(ordered))
 
 
-class TaskMeasures:
-    """The tasks of one run in the order of publishing, with what was measured for each."""
+@dataclass(frozen=True)
+class TaskTimes:
+    """When each task was ready, first started and first finished: by task ID, in seconds since the run started.
 
-    def __init__(self, run: Run) -> None:
-        ledger = run.ledger
-        published = _first_times(ledger.events({Kind.PUBLISHED}))
-        task_ids = dict.fromkeys([*published, *ledger.task_ids()])
-        self.tasks = [ledger.task(task_id) or Task(task_id, b"") for task_id in task_ids]
-        # A backlog that was published before any worker connected only starts waiting then.
-        first_connection = next((event.time for event in ledger.events({Kind.CONNECTED})), 0.0)
-        begin = max(min(published.values(), default=0.0), first_connection)
-        self._waited: dict[str, float] = {}
-        self._group_waits: dict[object, Waits] = {}  # ranking asks for them again and again
-        for span in ledger.spans():
-            ready = max(published.get(span.task_id, begin), begin)
-            self._waited.setdefault(span.task_id, max(0.0, span.started - ready))
-        # Behind a tap, only the acknowledgement shows when a task was finished.
-        foreign = {name for name, record in ledger.worker_records().items() if record.foreign}
-        finishes = [
-            event
-            for event in ledger.events({Kind.FINISHED, Kind.ACKNOWLEDGED})
-            if event.kind == Kind.FINISHED or event.worker in foreign
-        ]
-        self.out_of_order = _overtaken(self.tasks, _first_times(finishes))
-        self.tasks_per_worker = dict.fromkeys(run.workers, 0)
-        for event in finishes:
-            if event.worker in self.tasks_per_worker:
-                self.tasks_per_worker[event.worker] += 1
+    ``total`` is when the last attempt finished, and ``burst_tasks`` has the task IDs of each burst.
+    """
 
-    def waits(self, tasks: Iterable[Task]) -> Waits:
-        """Return the waits of those of these tasks that were started."""
-        return Waits.from_seconds(self._waited[task.id] for task in tasks if task.id in self._waited)
+    ready: Mapping[str, float]
+    started: Mapping[str, float]
+    finished: Mapping[str, float]
+    total: float
+    burst_tasks: Sequence[Sequence[str]]
+    # Ranking asks for the same groups again and again.
+    _summaries: dict[object, Waits] = field(default_factory=dict, compare=False, repr=False)
 
-    def waits_of_group(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> Waits:
-        """Return the waits of the tasks with one of these labels."""
-        group = (label_of, labels)
-        if group not in self._group_waits:
-            self._group_waits[group] = self.waits(task for task in self.tasks if label_of(task) in labels)
-        return self._group_waits[group]
+    @cached_property
+    def waited(self) -> dict[str, float]:
+        """The time from publishing until the first start, for each task that was started."""
+        return self._since_ready(self.started)
 
-    def waits_by(self, label_of: Callable[[Task], str]) -> dict[str, Waits]:
-        """Return the waits by label, in order of first appearance, without the tasks whose label is empty."""
-        groups = grouped(self.tasks, label_of)
-        return {label: self.waits(tasks) for label, tasks in groups.items() if label}
+    @cached_property
+    def took(self) -> dict[str, float]:
+        """The time from publishing to finishing, for each task that was finished."""
+        return self._since_ready(self.finished)
+
+    def waits(self, task_ids: frozenset[str] | None = None) -> Waits:
+        """Summarize the waits of these tasks, or of all tasks."""
+        return self._summary("waited", self.waited, task_ids)
+
+    def times_to_finish(self, task_ids: frozenset[str] | None = None) -> Waits:
+        """Summarize the times from publishing to finishing of these tasks, or of all tasks."""
+        return self._summary("took", self.took, task_ids)
+
+    @cached_property
+    def bursts(self) -> tuple[float, ...]:
+        """For each burst of which a task finished, the time from its first task until its last one finished."""
+        times = []
+        for task_ids in self.burst_tasks:
+            if ends := [self.finished[task_id] for task_id in task_ids if task_id in self.finished]:
+                times.append(max(ends) - self.ready[task_ids[0]])
+        return tuple(times)
+
+    def _since_ready(self, times: Mapping[str, float]) -> dict[str, float]:
+        return {task_id: max(0.0, time - self.ready[task_id]) for task_id, time in times.items()}
+
+    def _summary(self, name: str, times: Mapping[str, float], task_ids: frozenset[str] | None) -> Waits:
+        if (name, task_ids) not in self._summaries:
+            chosen = times.keys() if task_ids is None else times.keys() & task_ids
+            self._summaries[name, task_ids] = Waits.from_seconds(times[task_id] for task_id in chosen)
+        return self._summaries[name, task_ids]
 
 
 def grouped(tasks: Iterable[Task], label_of: Callable[[Task], str]) -> dict[str, list[Task]]:
@@ -89,23 +100,16 @@ def grouped(tasks: Iterable[Task], label_of: Callable[[Task], str]) -> dict[str,
     return groups
 
 
-def _first_times(events: Iterable[Event]) -> dict[str, float]:
-    times: dict[str, float] = {}
-    for event in events:
-        if event.task_id is not None:
-            times.setdefault(event.task_id, event.time)
-    return times
-
-
-def _overtaken(tasks: list[Task], finished: dict[str, float]) -> frozenset[str]:
-    """Return the ids of the tasks that finished after a later task with the same key had finished."""
-    overtaken = set()
-    earliest_later_finish: dict[str, float] = {}
+def overtakers(tasks: Sequence[Task], finished: Mapping[str, float]) -> dict[str, str]:
+    """Return, for each task that finished out of order, the later task with the same key that finished first."""
+    overtaken = {}
+    first_to_finish: dict[str, str] = {}  # of the later tasks, by key
     for task in reversed(tasks):
         if not task.key or task.id not in finished:
             continue
-        if finished[task.id] > earliest_later_finish.get(task.key, math.inf):
-            overtaken.add(task.id)
+        rival = first_to_finish.get(task.key)
+        if rival is not None and finished[task.id] > finished[rival]:
+            overtaken[task.id] = rival
         else:
-            earliest_later_finish[task.key] = finished[task.id]
-    return frozenset(overtaken)
+            first_to_finish[task.key] = task.id
+    return overtaken

@@ -1,13 +1,14 @@
-"""Rank the strategies of a comparison: find the winners, or the trade-off that keeps there from being one."""
+"""Rank the strategies of a comparison: find the winners, or the trade-off or doubt that keeps there from being any."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import product
 from typing import NamedTuple
 
-from labkit.results.circumstances import faults_were_unequal
+from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty
 from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import Measure, measures_of
+from labkit.results.measures import Measure, measures_of, tie_breakers_of
 from labkit.results.strategy_result import Result
 
 
@@ -25,63 +26,100 @@ class Verdict:
 
     Attributes:
         results: All results, in their original order.
+        baseline: The result that the others are compared with, or None if there are no results.
         focus: What the strategies are judged on. See ``Comparison.focus``.
         groups: For the focus "class" or "key", the two groups of tasks whose waits are compared.
         measures: The measures that decide the ranking, most important first.
+        tie_breakers: The measures that decide between strategies that tie on all of ``measures``.
         complete: The results that finished every task.
         incomplete: The results that didn't.
-        unfair: True if the runs weren't hit by the same faults, in which case nobody wins.
+        doubt: Why the lab can't tell which strategy is better, in which case nobody wins. Otherwise, it is None.
+        unfair: True if the doubt is that the runs aren't comparable, for example because of different faults.
         winners: The winning results. A tie has several.
         trade_off: The two results and two measures that form a trade-off, or None if there is no trade-off.
     """
 
     def __init__(self, results: Sequence[Result]) -> None:
         self.results = list(results)
+        chosen = [result for result in results if result.facts.conditions.is_baseline]
+        self.baseline = next(iter([*chosen, *results]), None)
         self.focus = focus_of(results)
         self.groups = groups_of(results, self.focus)
-        self.measures = measures_of(results, self.focus)
+        self.measures = measures_of(results, self.focus, self.groups)
+        self.tie_breakers = tie_breakers_of(results)
         self.complete = [result for result in results if result.complete and result.total]
         self.incomplete = [result for result in results if not result.complete]
-        self.unfair = faults_were_unequal(results)
+        self.doubt: Doubt | None = incomparability(results)
+        self.unfair = self.doubt is not None
         self.winners: list[Result] = []
         self.trade_off: TradeOff | None = None
-        if self.complete and not self.unfair:
+        if not self.unfair:
             self._rank()
+
+    @property
+    def all_measures(self) -> list[Measure]:
+        """The usual measures, followed by the tie-breakers."""
+        return [*self.measures, *self.tie_breakers]
 
     @property
     def deciding(self) -> Measure | None:
         """The most important measure on which the ranked results differ, or None if they tie on every measure."""
-        for measure in self.measures if self.complete else ():
+        for measure in self.all_measures:
             if len(measure.leaders(self.complete)) < len(self.complete):
                 return measure
         return None
 
+    def baseline_first(self, results: Sequence[Result]) -> list[Result]:
+        """Return the results in their order, except that the baseline comes first."""
+        return sorted(results, key=lambda result: result is not self.baseline)
+
+    def advantage(self, result: Result, other: Result) -> Measure | None:
+        """Return the most important measure on which the result beats the other, or None if there is none."""
+        return next((measure for measure in self.all_measures if measure.beats(result, other)), None)
+
     def _rank(self) -> None:
-        self.winners = [result for result in self.complete if not self._is_beaten(result)]
-        if self.winners:
-            return
-        leaders = self.complete
-        for measure in self.measures:
+        winners, trade_off = self._rank_on(self.measures, self.complete)
+        if len(winners) > 1:
+            winners, trade_off = self._rank_on(self.tie_breakers, winners)
+        leaders = [trade_off.leader] if trade_off else winners
+        self.doubt = uncertainty(winners, self.complete, self.all_measures) or inconsistency(
+            leaders, self.complete, self.all_measures
+        )
+        if self.doubt is None:
+            self.winners = winners
+            self.trade_off = trade_off
+
+    def _rank_on(
+        self, measures: Sequence[Measure], results: Sequence[Result]
+    ) -> tuple[list[Result], TradeOff | None]:
+        """Return the results that are beaten on none of the measures, or else a trade-off."""
+        unbeaten = [
+            result
+            for result in results
+            if not any(measure.beats(other, result) for measure, other in product(measures, results))
+        ]
+        if unbeaten or not results:
+            return unbeaten, None
+        leaders = list(results)
+        for measure in measures:
             leaders = measure.leaders(leaders)
         # Ties aren't transitive, so the leaders may not differ from their rivals by enough to state a trade-off.
-        for leader in [*leaders, *self.complete]:
-            self.trade_off = self._trade_off_of(leader)
-            if self.trade_off:
-                return
-        self.winners = leaders
+        for leader in [*leaders, *results]:
+            if trade_off := self._trade_off_of(leader, measures, results):
+                return [], trade_off
+        return leaders, None
 
-    def _is_beaten(self, result: Result) -> bool:
-        return any(measure.beats(other, result) for measure in self.measures for other in self.complete)
-
-    def _trade_off_of(self, leader: Result) -> TradeOff | None:
-        """Return what the leader gains and pays, against the best of the strategies that pay least."""
-        for position, gain in enumerate(self.measures):
-            for cost in reversed(self.measures[position + 1 :]):
+    def _trade_off_of(
+        self, leader: Result, measures: Sequence[Measure], results: Sequence[Result]
+    ) -> TradeOff | None:
+        """Return what the leader gains and pays: against the baseline if possible, or else against the best rival."""
+        for position, gain in enumerate(measures):
+            for cost in reversed(measures[position + 1 :]):
                 rivals = [
-                    rival
-                    for rival in cost.leaders(self.complete)
-                    if gain.beats(leader, rival) and cost.beats(rival, leader)
+                    rival for rival in results if gain.beats(leader, rival) and cost.beats(rival, leader)
                 ]
+                if self.baseline is not None and self.baseline.is_among(rivals):
+                    return TradeOff(leader, self.baseline, gain, cost)
                 if rivals:
-                    return TradeOff(leader, gain.leaders(rivals)[0], gain, cost)
+                    return TradeOff(leader, gain.leaders(cost.leaders(rivals))[0], gain, cost)
         return None

@@ -6,17 +6,19 @@ Everything is in the past tense, which agrees with singular and plural names ali
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import product
 
-from labkit.results import circumstances
-from labkit.results.circumstances import names, quoted
-from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, median_wait
+from labkit.results import circumstances, failure_causes, timing_causes
+from labkit.results.circumstances import names
+from labkit.results.doubts import Doubt
+from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measures
+from labkit.results.phrases import capitalized, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
 from labkit.words import listed, plural
 
 MAX_IN_HEADLINE = 2  # strategies that are named in one clause
-MAX_LISTED = 3  # strategies behind the winner; with more, the table says it better
-MIN_RATIO = 1.2  # a smaller factor isn't worth stating
+NO_CAUSE = "The record doesn't show a single cause for the difference"
 
 
 def headline(verdict: Verdict) -> str:
@@ -26,30 +28,33 @@ def headline(verdict: Verdict) -> str:
 
 def text(verdict: Verdict) -> str:
     """Return the headline, the rest of the findings, and the circumstances."""
-    sentences = [f"{finding}." for finding in _findings(verdict)]
-    if verdict.results:
-        sentences += circumstances.sentences(verdict.results)
+    sentences = [f"{finding}." for finding in _findings(verdict) if finding]
+    if any(result.total for result in verdict.results):
+        sentences += circumstances.sentences(verdict)
     return " ".join(sentences)
 
 
 def _findings(verdict: Verdict) -> Iterator[str]:
-    """Yield the findings, the most important one first: missing tasks always come before speed."""
+    """Yield the findings, the most important one first: missing tasks, then duplicates, then speed."""
     if not any(result.total for result in verdict.results):
         yield "There were no tasks to compare"
         return
     if verdict.incomplete:
         yield from _losses(verdict)
-    if verdict.unfair:
-        yield "This wasn't a fair comparison, because the runs didn't all experience the same faults"
-    elif len(verdict.complete) == 1:
-        yield from _single(verdict)
-    elif verdict.trade_off:
+        yield failure_causes.of_missing_tasks(verdict.incomplete)
+    if duplicating := [result for result in verdict.results if result.done_twice]:
+        yield _clauses(sorted(verdict.results, key=lambda result: -result.done_twice), DUPLICATES.clause)
+        yield failure_causes.of_duplicates(max(duplicating, key=DUPLICATES.value))
+    if verdict.doubt is not None:
+        yield from _doubt(verdict, verdict.doubt)
+    elif verdict.trade_off is not None:
         yield from _trade_off(verdict, verdict.trade_off)
+    elif len(verdict.complete) == 1:
+        yield _single(verdict)
+    elif len(verdict.winners) < len(verdict.complete):
+        yield from _win(verdict)
     elif verdict.complete:
-        yield from _ranking(verdict)
-    duplicating = [result for result in verdict.results if result.done_twice]
-    if duplicating and verdict.deciding is not DUPLICATES:
-        yield _clauses(duplicating, DUPLICATES.clause)
+        yield from _tie(verdict)
 
 
 def _clauses(results: Sequence[Result], clause_of: Callable[[Result], str]) -> str:
@@ -62,116 +67,221 @@ def _clauses(results: Sequence[Result], clause_of: Callable[[Result], str]) -> s
     )
 
 
+# --- missing tasks ---------------------------------------------------------------------------
+
+
 def _losses(verdict: Verdict) -> Iterator[str]:
-    shortfalls = [f"{quoted(result.name)} {_shortfall(result)}" for result in verdict.incomplete]
+    shortfalls = _clauses(verdict.incomplete, _shortfall)
     if len(verdict.results) == 1:
-        yield shortfalls[0]
+        yield shortfalls
         return
     if not verdict.complete:
-        unseen = any(result.run.counts.handed_over for result in verdict.results)
+        unseen = any(result.facts.counts.handed_over for result in verdict.results)
         yield f"No strategy {'is known to have ' if unseen else ''}finished every task"
-    elif len(shortfalls) == 1:
+    elif len(verdict.incomplete) == 1:
         others = names(verdict.complete) if len(verdict.complete) == 1 else "the others"
-        yield f"{shortfalls[0]}; {others} finished them all"
+        yield f"{shortfalls}; {others} finished them all"
         return
     elif len(verdict.complete) <= MAX_IN_HEADLINE:
         yield f"Only {names(verdict.complete)} finished every task"
     else:
         yield f"Only {len(verdict.complete)} of the {len(verdict.results)} strategies finished every task"
-    yield _clauses(verdict.incomplete, _shortfall)
+    yield shortfalls
 
 
 def _shortfall(result: Result) -> str:
     """Return what became of the tasks that a strategy didn't finish."""
     tasks = plural(result.total, "task")
-    missing = result.total - result.done
-    if result.lost == missing:
+    if result.lost == result.missing:
         return f"lost {result.lost:,} of {tasks}"
-    if result.stranded == missing:
+    if result.stranded == result.missing:
         return f"left {result.stranded:,} of {tasks} stranded"
-    if result.lost + result.stranded == missing:
+    if result.lost + result.stranded == result.missing:
         return f"lost {result.lost:,} of {tasks} and left {result.stranded:,} stranded"
-    if result.run.counts.handed_over == missing:
-        return f"left the outcome of {missing:,} of {tasks} unknown"
+    if result.facts.counts.handed_over == result.missing:
+        return f"left the outcome of {result.missing:,} of {tasks} unknown"
     losses = f" and lost {result.lost:,}" if result.lost else ""
     return f"finished only {result.done:,} of {tasks}{losses}"
 
 
-def _single(verdict: Verdict) -> Iterator[str]:
-    """Yield the numbers of the only strategy that finished every task."""
+# --- the ranking -----------------------------------------------------------------------------
+
+
+def _single(verdict: Verdict) -> str:
+    """Return the numbers of the only strategy that finished every task."""
     result = verdict.complete[0]
     details = [measure for measure in verdict.measures if measure not in (TOTAL_TIME, DUPLICATES)]
     if details:
-        yield f"{quoted(result.name)} {details[0].clause(result)}, and {TOTAL_TIME.clause(result)} overall"
-    else:
-        yield f"{quoted(result.name)} finished {plural(result.total, 'task')} in {TOTAL_TIME.text(result)}"
+        return f"{quoted(result.name)} {details[0].clause(result)}, and {TOTAL_TIME.clause(result)} overall"
+    return f"{quoted(result.name)} finished {plural(result.total, 'task')} in {TOTAL_TIME.text(result)}"
 
 
-def _ranking(verdict: Verdict) -> Iterator[str]:
-    """Yield who won, or that everyone tied."""
-    measure = verdict.deciding
-    if measure is None:
-        yield from _tie(verdict)
-        return
-    best = min(verdict.winners, key=measure.value)
-    worst = max(verdict.complete, key=measure.value)
-    yield _win(verdict, measure, best, worst)
-    if measure is TOTAL_TIME and measure.value(worst) >= MIN_RATIO * measure.value(best) > 0:
-        yield f"That's {measure.value(worst) / measure.value(best):.1f} times as long"
-    yield from _behind(verdict, measure, best, worst)
-    if len(verdict.winners) > MAX_IN_HEADLINE:
-        yield f"The tie is between {names(verdict.winners)}"
-    if measure is not TOTAL_TIME and len(TOTAL_TIME.leaders(verdict.complete)) == len(verdict.complete):
-        yield f"{_capitalized(_all_alike(TOTAL_TIME, verdict.complete, _everyone(verdict)))} overall"
-    yield from _runners_up(verdict, measure, best)
-    yield from _side_effect(verdict, best, worst)
+def _win(verdict: Verdict) -> Iterator[str]:
+    """Yield who won, compared with the baseline. If the baseline won or didn't finish, the next strategy stands in."""
+    winners = verdict.baseline_first(verdict.winners)
+    losers = [result for result in verdict.baseline_first(verdict.complete) if not result.is_among(winners)]
+    for loser, best in product(losers, winners):
+        if measure := verdict.advantage(best, loser):
+            yield from _win_against(verdict, measure, best, loser)
+            return
+    # Ties aren't transitive, so the losers may have beaten each other without losing to a winner.
+    yield f"Only {names(winners)} avoided losing to another strategy on any measure"
 
 
-def _behind(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> Iterator[str]:
-    """Yield the values of the losing strategies that the headline doesn't name."""
-    behind = [result for result in verdict.complete if measure.beats(best, result)]
-    if measure is TOTAL_TIME or isinstance(measure, Count):
-        others = [result for result in behind if result is not worst]
-        if 0 < len(others) <= MAX_LISTED:
-            yield listed([f"{quoted(result.name)} {measure.clause(result)}" for result in others])
-    elif 1 < len(behind) <= MAX_LISTED:
-        values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in behind])
-        yield f"By comparison, the result was {values}"
-    else:
-        yield f"By comparison, the result was {measure.text(worst)} with {quoted(worst.name)}"
-
-
-def _win(verdict: Verdict, measure: Measure, best: Result, worst: Result) -> str:
-    winners = _subject(verdict.winners)
-    last = f"{quoted(worst.name)} {measure.clause(worst)}"
-    if measure is TOTAL_TIME and len(verdict.winners) > 1:
-        finding = f"{winners} tied for first at about {measure.text(best)}; {last}"
+def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result) -> Iterator[str]:
+    winners = verdict.winners
+    subject = names(winners) if len(winners) <= MAX_IN_HEADLINE else f"{len(winners)} strategies"
+    about = "about " if len(winners) > 1 else ""
+    if measure is DUPLICATES:
+        finding = f"{subject} did best, with {'fewer' if best.done_twice else 'no'} duplicates"
     elif measure is TOTAL_TIME:
-        finding = f"{winners} finished first, in {measure.text(best)}; {last}"
-    elif isinstance(measure, Count):
-        finding = f"{winners} {measure.clause(best)}; {last}"
-    elif best is verdict.results[0]:
-        # The first strategy is the baseline, and a baseline doesn't "cut" anything.
-        finding = f"{winners} kept {measure.noun} to {measure.text(best)} instead of {measure.text(worst)}"
+        place = "tied for first at about" if len(winners) > 1 else "finished first, in"
+        finding = f"{subject} {place} {measure.text(best)}; {quoted(loser.name)} {measure.clause(loser)}"
     else:
-        finding = f"{winners} {_gain(measure, best, worst)}"
+        finding = f"{subject} {_gain(verdict, measure, best, loser, about)}"
     if verdict.incomplete:
-        return f"Among those that finished, {finding}"
-    return f"Nothing was lost. {finding}" if _is_reassuring(verdict) else finding
+        yield f"Among those that finished, {finding}"
+    else:
+        yield f"Nothing was lost. {finding}" if _is_reassuring(verdict) else finding
+    yield _cause(verdict, measure, best, loser)
+    if len(winners) > MAX_IN_HEADLINE:
+        yield f"The tie is between {names(winners)}"
+    if measure is not TOTAL_TIME and _all_tie(TOTAL_TIME, verdict.complete):
+        yield f"{capitalized(_all_alike(TOTAL_TIME, verdict.complete, _everyone(verdict)))} overall"
+    yield _others(verdict, measure, best, [*winners, loser])
+    yield from _side_effect(verdict, best, loser)
+
+
+def _gain(verdict: Verdict, measure: Measure, better: Result, worse: Result, about: str = "") -> str:
+    """Return how one strategy did better than another. Only the baseline's value is ever the one that was "cut"."""
+    if isinstance(measure, Count):
+        return f"{measure.clause(better)}, while {quoted(worse.name)} {measure.clause(worse)}"
+    before = f"{measure.text(worse)} with {quoted(worse.name)}"
+    if worse is verdict.baseline:
+        return f"cut {measure.noun} from {before} to {about}{measure.text(better)}"
+    return f"kept {measure.noun} to {about}{measure.text(better)}, versus {before}"
+
+
+def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
+    leader, rival, gain, cost = trade_off
+    drawback = (
+        f"{cost.clause(leader)}{' overall' if cost is TOTAL_TIME else ''} instead of {cost.text(rival)}"
+    )
+    baseline = verdict.baseline_first(verdict.complete)[0]
+    reference = baseline if gain.beats(leader, baseline) and not isinstance(gain, Count) else rival
+    conclusion = "That's a trade-off, so there's no overall winner"
+    if gain is DUPLICATES:
+        advantage = "had fewer duplicates" if leader.done_twice else gain.clause(leader)
+    else:
+        advantage = (
+            gain.clause(leader) if isinstance(gain, Count) else _gain(verdict, gain, leader, reference)
+        )
+    if isinstance(gain, Count) or rival is not reference:
+        drawback += f" with {quoted(rival.name)}"
+        if gain is not DUPLICATES:
+            conclusion = f"That's a trade-off with no overall winner, because {quoted(rival.name)} {gain.clause(rival)}"
+    yield f"{quoted(leader.name)} {advantage}, but {drawback}"
+    yield conclusion
+    yield _cause(verdict, gain, leader, reference)
+    yield _others(verdict, gain, leader, [leader, rival, reference])
+    yield from _side_effect(verdict, leader, reference)
 
 
 def _tie(verdict: Verdict) -> Iterator[str]:
+    timings = [measure for measure in verdict.measures if measure is not DUPLICATES]
     # If tasks arrive over time, their waits say more than a total time that is mostly pauses.
-    measure = verdict.measures[-1] if verdict.focus in ("time", "safety") else verdict.measures[0]
+    measure = timings[-1] if timings[0] is TOTAL_TIME else timings[0]
     alike = _all_alike(measure, verdict.complete, _everyone(verdict))
     if verdict.incomplete:
-        yield _capitalized(alike)
-    elif _is_reassuring(verdict):
-        yield f"It's a tie: nothing was lost, and {alike}"
+        yield capitalized(alike)
     else:
-        yield f"It's a tie: {alike}"
+        yield f"It's a tie: {'nothing was lost, and ' if _is_reassuring(verdict) else ''}{alike}"
     if measure is not TOTAL_TIME:
         yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
+    if not _has_failures(verdict):
+        yield timing_causes.of_tie(verdict.baseline_first(verdict.complete))
+
+
+def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
+    reason, results, measure = doubt
+    cannot_tell = "the lab can't tell which strategy is better"
+    if measure is None:
+        because = {
+            "faults": "the runs didn't all experience the same faults",
+            "workloads": "the runs didn't have the same workload",
+            "arrivals": "their total times and waits aren't comparable",
+        }[reason]
+        yield capitalized(f"{cannot_tell}, because {because}")
+        if reason == "arrivals":
+            early, late = results
+            yield (
+                f"With {quoted(early.name)}, the clock started only after tasks had been arriving for"
+                f" {early.facts.time_text(early.facts.head_start)}, while {quoted(late.name)} had to wait for them"
+            )
+            yield "Use publish_first for all of the strategies or for none"
+        return
+    finding = {
+        "speed-up": "it's too close to tell at this speed-up",
+        "busy": f"{cannot_tell}, because this computer was busy",
+        "chance": f"{cannot_tell}, because the same settings gave different results",
+    }[reason]
+    yield (
+        capitalized(finding)
+        if len(results) == len(verdict.results)
+        else f"Between {names(results)}, {finding}"
+    )
+    values = listed([f"{measure.text(result)} with {quoted(result.name)}" for result in results])
+    if reason == "chance":
+        yield f"{capitalized(measure.noun)} was {values}"
+        yield "Try more tasks, or several rounds with repeat"
+    else:
+        resolution = results[0].facts.time_text(measure.resolution(results))
+        yield f"{capitalized(measure.noun)} was {values}, but these times may be off by up to {resolution}"
+        yield "Try a lower speed-up" if reason == "speed-up" else "Try again when the load is lower"
+    yield _others(verdict, measure, results[0], results)
+
+
+def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) -> str:
+    """Return why one strategy did worse, unless the verdict has already explained missing tasks or duplicates."""
+    if _has_failures(verdict):
+        return ""
+    if isinstance(measure, Count):
+        return failure_causes.of_disorder(worse)
+    return timing_causes.of_difference(measure, better, worse) or NO_CAUSE
+
+
+def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Result]) -> str:
+    """Return how each strategy that the verdict hasn't named yet differs from the one that did best on a measure."""
+
+    def difference(result: Result) -> str:
+        weakness = verdict.advantage(best, result)
+        strength = verdict.advantage(result, best)
+        if weakness is None and strength is None:
+            return f"didn't clearly differ from {quoted(best.name)}"
+        # The verdict begins with the number of duplicates.
+        clauses = [
+            other.clause(result) for other in (weakness, strength) if other and other is not DUPLICATES
+        ]
+        if weakness is None or not clauses or not _all_tie(measure, [best, result]):
+            return listed(clauses) or TOTAL_TIME.clause(result)
+        if isinstance(measure, Count) and not measure.value(result):
+            return f"also {measure.if_none}, but {clauses[0]}"
+        return f"came close on {measure.noun}, but {clauses[0]} instead of {weakness.text(best)}"
+
+    return _clauses([result for result in verdict.complete if not result.is_among(named)], difference)
+
+
+def _side_effect(verdict: Verdict, best: Result, reference: Result) -> Iterator[str]:
+    """Yield how much longer the remaining tasks waited, because serving one group sooner delays another."""
+    for group in verdict.groups[1:]:
+        measure = group_measures(verdict.results, group)[0]
+        if measure.beats(reference, best):
+            times = f"{measure.text(best)} instead of {measure.text(reference)}"
+            yield f"With {quoted(best.name)}, {measure.noun} was longer: {times}"
+
+
+def _all_tie(measure: Measure, results: Sequence[Result]) -> bool:
+    return not any(measure.seems_to_beat(result, other) for result in results for other in results)
 
 
 def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> str:
@@ -185,88 +295,16 @@ def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> st
     return f"{measure.noun} was about {measure.text(typical)} with {everyone}"
 
 
-def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
-    leader, rival, gain, cost = trade_off
-    yield f"{quoted(leader.name)} {_gain(gain, leader, rival)}, but {_cost(cost, leader, rival)}"
-    if isinstance(gain, Count):
-        yield f"That's a trade-off: {quoted(rival.name)} {cost.clause(rival)}, but {gain.clause(rival)}"
-    else:
-        yield f"That's a trade-off against {quoted(rival.name)}, so there's no overall winner"
-    yield from _side_effect(verdict, leader, rival)
-    yield from _runners_up(verdict, gain, leader)
-    equals = [
-        result
-        for result in verdict.complete
-        if result is not leader and not any(_differ(measure, result, leader) for measure in verdict.measures)
-    ]
-    if equals:
-        yield f"{names(equals)} did about the same as {quoted(leader.name)}"
-    compromises = [
-        result for result in verdict.complete if gain.beats(result, rival) and cost.beats(result, leader)
-    ]
-    if compromises:
-        middle = min(compromises, key=gain.value)
-        yield f"In between, {quoted(middle.name)} {gain.clause(middle)} and {cost.clause(middle)}"
-    behind = [result for result in verdict.complete if gain.beats(rival, result)]
-    if behind:
-        yield _clauses(behind[:MAX_LISTED], gain.clause)
-
-
-def _differ(measure: Measure, result: Result, other: Result) -> bool:
-    return measure.beats(result, other) or measure.beats(other, result)
-
-
-def _gain(measure: Measure, better: Result, worse: Result) -> str:
-    if isinstance(measure, Count) and not measure.value(better):
-        return measure.if_none
-    return f"cut {measure.noun} from {measure.text(worse)} to {measure.text(better)}"
-
-
-def _cost(measure: Measure, worse: Result, better: Result) -> str:
-    if measure is TOTAL_TIME:
-        return f"took {measure.text(worse)} overall instead of {measure.text(better)}"
-    return f"raised {measure.noun} from {measure.text(better)} to {measure.text(worse)}"
-
-
-def _runners_up(verdict: Verdict, measure: Measure, best: Result) -> Iterator[str]:
-    """Yield the strategies that matched the best one on this measure, but lost to it on another."""
-    matched = f"matched {quoted(best.name)} on {measure.noun}"
-    if isinstance(measure, Count) and not measure.value(best):
-        matched = f"also {measure.if_none}"
-    by_weakness: dict[Measure, list[Result]] = {}
-    for result in verdict.complete:
-        weaknesses = [other for other in verdict.measures if other.beats(best, result)]
-        if weaknesses and not _differ(measure, result, best):
-            by_weakness.setdefault(weaknesses[-1], []).append(result)
-    for weakness, results in by_weakness.items():
-        drawback = weakness.clause(results[0]) if len(results) == 1 else f"did worse on {weakness.noun}"
-        yield f"{names(results)} {matched}, but {drawback}"
-
-
-def _side_effect(verdict: Verdict, best: Result, baseline: Result) -> Iterator[str]:
-    """Yield how much longer the remaining tasks waited, because serving one group sooner delays another."""
-    if not verdict.groups:
-        return
-    measure = median_wait(verdict.groups[1])
-    if measure.beats(baseline, best):
-        times = f"{measure.text(best)} instead of {measure.text(baseline)}"
-        yield f"With {quoted(best.name)}, {measure.noun} was longer: {times}"
+def _has_failures(verdict: Verdict) -> bool:
+    return bool(verdict.incomplete) or any(result.done_twice for result in verdict.results)
 
 
 def _is_reassuring(verdict: Verdict) -> bool:
     """Return True if the question was whether tasks get lost, and the records are whole enough to answer no."""
-    return verdict.focus == "safety" and not any(result.run.counts.problems for result in verdict.results)
-
-
-def _subject(results: Sequence[Result]) -> str:
-    return names(results) if len(results) <= MAX_IN_HEADLINE else f"{len(results)} strategies"
+    return verdict.focus == "safety" and not any(result.facts.counts.problems for result in verdict.results)
 
 
 def _everyone(verdict: Verdict) -> str:
     if verdict.incomplete:
         return names(verdict.complete)
     return "both strategies" if len(verdict.complete) == 2 else f"all {len(verdict.complete)} strategies"
-
-
-def _capitalized(clause: str) -> str:
-    return clause[:1].upper() + clause[1:]

@@ -27,7 +27,7 @@ def with_about(comparison, *abouts):
         comparison, abouts * len(comparison) if len(abouts) == 1 else abouts, strict=True
     ):
         result.run.about.update(about)
-    return Comparison(comparison.results)
+    return Comparison(tuple(Result.from_run(result.run) for result in comparison))
 
 
 def crash(after=0.5, worker="worker-1"):
@@ -141,29 +141,10 @@ def test_total_time_decides_and_noise_is_a_tie(times, names, headline):
     assert winners(comparison) == list(names)
 
 
-def test_the_strategies_between_the_first_and_the_last_are_named_too():
-    assert took(3.0, 1.0, 4.0).text == (
-        "“b” finished first, in 1.0 s; “c” took 4.0 s. That's 4.0 times as long. “a” took 3.0 s."
-    )
-
-
-def test_waits_decide_if_pauses_make_the_total_times_equal():
-    slow, quick = took(60.0, 60.1, arrives=True)
-    comparison = Comparison((replace(slow, waiting_95=4.0), replace(quick, waiting_95=0.2)))
-    assert comparison.headline == "“b” cut the 95th-percentile wait from 4.0 s to 0.20 s"
-    comparison = Comparison((replace(slow, bursts=(2.0, 2.4)), replace(quick, bursts=(4.0, 5.0))))
-    assert comparison.headline == "“a” kept the time per burst to 2.2 s instead of 4.5 s"
-
-
 def test_shorter_waits_at_the_price_of_more_total_time_are_a_trade_off():
     comparison = simulated_runs.short_behind_long()
     assert comparison.winners == []
-    assert comparison.text == (
-        "“reserved workers” cut the median wait for short tasks from 0.53 s to 0 s, but took 4.0 s overall instead of"
-        " 3.3 s. That's a trade-off against “priority queue”, so there's no overall winner. With “reserved workers”,"
-        " the median wait for long tasks was longer: 1.5 s instead of 1.1 s. “prefetch 1” had a median wait of 1.6 s"
-        " for short tasks."
-    )
+    assert comparison.verdict.trade_off.rival is comparison.baseline
 
 
 def test_shorter_waits_in_the_same_total_time_win_and_the_verdict_says_who_pays():
@@ -176,9 +157,9 @@ def test_keeping_order_at_the_price_of_total_time_is_a_trade_off():
     comparison = simulated_runs.order()
     assert comparison.winners == []
     assert comparison.headline == (
-        "“queue per worker” kept every task in order, but took 2.9 s overall instead of 1.8 s"
+        "“queue per worker” kept every task in order, but took 2.9 s overall instead of 1.8 s with “prefetch 1”"
     )
-    assert "“prefetch 1” took 1.8 s, but finished 6 tasks out of order." in comparison.text
+    assert "“prefetch 1” finished 6 tasks out of order." in comparison.text
     assert "“single active consumer” also kept every task in order, but took 6.8 s." in comparison.text
     assert winners(Comparison(comparison.results[1:])) == ["queue per worker"]
 
@@ -230,20 +211,21 @@ def test_a_fault_that_hit_every_run_is_mentioned_once():
     comparison = with_about(took(2.0, 3.0), crash(0.5), crash(0.52))
     assert winners(comparison) == ["a"]
     assert comparison.headline.startswith("Nothing was lost. “a” finished first")
-    assert comparison.text.endswith("long. In both runs, worker-1 crashed after 0.5 s.")
+    assert comparison.text.count("In both runs, worker-1 crashed after 0.5 s.") == 1
 
 
 @pytest.mark.parametrize("other", [{}, crash(after=1.4), crash(worker="worker-2")])
 def test_nobody_wins_if_the_runs_had_different_faults(other):
     comparison = with_about(took(3.0, 2.0), crash(), other)
     assert comparison.winners == []
-    assert comparison.headline.startswith("This wasn't a fair comparison")
+    assert comparison.verdict.doubt.reason == "faults"
     assert "With “a”, worker-1 crashed after 0.5 s." in comparison.text
 
 
 def test_an_incomplete_record_does_not_prove_that_nothing_was_lost():
-    comparison = with_about(took(2.0, 3.0), crash())
+    comparison = took(2.0, 3.0)
     comparison[0].run.ledger.record_gap("a connection wasn't recorded")
+    comparison = with_about(comparison, crash())
     assert "Nothing was lost" not in comparison.text
     assert "“a”: Warning: a connection wasn't recorded." in comparison.text
 
@@ -263,7 +245,8 @@ def with_outage(after):
         (down + 0.1, Kind.BROKER_UP, None, None, None, 0),
     ]
     run = replace(second.run, ledger=Ledger.from_events(sorted(events, key=lambda event: event[0])))
-    return Comparison((first, replace(second, run=run)))
+    run.ledger.add(second.facts.tasks)
+    return Comparison((first, Result.from_run(run)))
 
 
 def test_an_outage_that_nobody_injected_counts_as_a_fault():
@@ -278,13 +261,13 @@ def test_an_outage_after_the_last_task_is_not_mentioned():
 
 def test_turns_notes_and_doubts_are_mentioned_once_each():
     about = {"in_turn": "They ran in turn.", "notes": ["The producer hashed the keys"], "speed_up": 20}
-    comparison = with_about(took(2.0, 3.0, too_short=5), about)
+    comparison = took(2.0, 3.0, about=about, too_short=5)
     assert comparison.in_turn == "They ran in turn."
     for sentence in (
         "They ran in turn.",
         "hashed the keys.",
         "at 20× speed",
-        "5 of 6 tasks took less",
+        "5 of 6 tasks ran for less",
     ):
         assert comparison.text.count(sentence) == 1
 

@@ -4,12 +4,11 @@ import pytest
 from support.simulated_runs import simulated, workload
 from support.waits import LATE_WORKER, REDELIVERY, recorded
 
-from labkit.results.task_measures import TaskMeasures, Waits
+from labkit.results.task_measures import Waits
 
 
 def waits_of(run):
-    measures = TaskMeasures(run)
-    return measures.waits(measures.tasks)
+    return run.facts.times.waits()
 
 
 @pytest.mark.parametrize(

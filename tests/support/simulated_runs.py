@@ -21,20 +21,36 @@ def workload(*specs):
     return [Task(f"t-{number}", b"", **spec) for number, spec in enumerate(fields, start=1)]
 
 
-def simulated(name, tasks, workers=4, *, assign=None, prefer=None, lost=0, stranded=0, about=None):
+def simulated(
+    name,
+    tasks,
+    workers=4,
+    *,
+    assign=None,
+    prefer=None,
+    lost=0,
+    stranded=0,
+    about=None,
+    speeds=None,
+    fetch=0.0,
+    overrun=0.0,
+    head_start=0.0,
+):
     """Return the result of workers that each take the next task when they are free.
 
     ``assign(index, task)`` pins a task to a worker's index in advance, and ``prefer(task)`` is its priority. The last
-    tasks are ``lost``, and the ones before them ``stranded``.
+    tasks are ``lost``, and the ones before them ``stranded``. A free worker needs ``fetch`` seconds to get a task, each
+    task takes ``overrun`` seconds too long, and the workers connect ``head_start`` seconds after the first task.
     """
     names = [f"worker-{number + 1}" for number in range(workers)] if isinstance(workers, int) else workers
     arrivals = dict(zip(tasks, accumulate(task.delay for task in tasks), strict=True))
     pinned = {task: assign(index, task) for index, task in enumerate(tasks)} if assign else {}
-    events = [(0.0, Kind.CONNECTED, None, worker, "manual") for worker in names]
+    connected = head_start and head_start + tasks[0].delay
+    events = [(connected, Kind.CONNECTED, None, worker, "manual") for worker in names]
     events += [(time, Kind.PUBLISHED, task.id, None, None) for task, time in arrivals.items()]
     events += [(arrivals[task], Kind.LOST, task.id, None, None) for task in tasks[len(tasks) - lost :]]
     pending = tasks[: len(tasks) - lost - stranded]
-    free = [0.0] * len(names)
+    free = [connected] * len(names)
     holdings = []
     while pending:
         start, _, _, worker, task = min(
@@ -43,14 +59,19 @@ def simulated(name, tasks, workers=4, *, assign=None, prefer=None, lost=0, stran
             for worker in ([pinned[task]] if assign else range(len(names)))
         )
         pending.remove(task)
-        end = free[worker] = start + task.cost
-        delivered = arrivals[task] if assign else start
+        start += fetch
+        end = start + task.cost / (speeds[worker] if speeds else 1) + overrun
+        free[worker] = end
+        delivered = max(connected, arrivals[task]) if assign else start
         holdings.append((names[worker], arrivals[task], delivered, end))
         steps = {Kind.DELIVERED: delivered, Kind.STARTED: start, Kind.FINISHED: end, Kind.ACKNOWLEDGED: end}
         events += [(time, kind, task.id, names[worker], None) for kind, time in steps.items()]
     ledger = Ledger.from_events(sorted(events, key=lambda event: event[0]))
     ledger.add(tasks)
-    return Result.from_run(Run(name, ledger, _sampled(names, holdings, max(free)), dict(about or {})))
+    planned = {"seconds_per_dot": 1.0, "speeds": dict(zip(names, speeds, strict=True))} if speeds else {}
+    return Result.from_run(
+        Run(name, ledger, _sampled(names, holdings, max(free)), {**planned, **(about or {})})
+    )
 
 
 def _sampled(names, holdings, end):
@@ -69,12 +90,15 @@ def _sampled(names, holdings, end):
     return Loads(final, samples, statistics_age=FRESH_AGE)
 
 
-def took(*times, **changes):
+def took(*times, about=None, **changes):
     """Return a comparison of the strategies "a", "b" and so on, which took these seconds for six tasks."""
-    results = [simulated(name, workload(*[1.0] * 6), 3) for name in "abcdefghi"[: len(times)]]
-    return Comparison(
-        tuple(replace(result, makespan=time, **changes) for result, time in zip(results, times, strict=True))
-    )
+    about = {"speeds": None, **(about or {})}
+    tasks = workload(*[1.0] * 6)
+    results = [
+        simulated(name, tasks, 3, speeds=[2 / time] * 3, about=about)
+        for name, time in zip("abcdefghi", times, strict=False)
+    ]
+    return Comparison(tuple(replace(result, **changes) for result in results))
 
 
 def uneven():

@@ -1,0 +1,98 @@
+"""Read the conditions of a run from its ``about``, which may be missing, edited or from an earlier release."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, TypeGuard
+
+from labkit.results.phrases import one_line
+
+
+@dataclass(frozen=True)
+class Conditions:
+    """What the runner recorded about a run. Times are in seconds on the clock, so they include any speed-up.
+
+    Attributes:
+        title: The name of the workload, or "".
+        description: A description of the workload, or "".
+        focus: The focus that was asked for, or "".
+        in_turn: A sentence that explains why the strategies didn't race, or "".
+        notes: Further sentences for the verdict.
+        strategy: The strategy's settings.
+        queue_arguments: The arguments of all queues, merged.
+        is_baseline: True if this run was chosen as the baseline.
+        busy: True if other programs kept the computer busy.
+        speed_up: How many times as fast as the workload's own clock the run was.
+        latency: The one-way delay between the workers and the broker.
+        seconds_per_dot: How long one dot was planned to take, or 0 if that is unknown.
+        speeds: The speed of each worker, by name.
+        poll_intervals: How long each polling worker slept when it found no task, by name.
+    """
+
+    title: str
+    description: str
+    focus: str
+    in_turn: str
+    notes: tuple[str, ...]
+    strategy: Mapping[str, Any]
+    queue_arguments: Mapping[str, Any]
+    is_baseline: bool
+    busy: bool
+    speed_up: float
+    latency: float
+    seconds_per_dot: float
+    speeds: Mapping[str, float]
+    poll_intervals: Mapping[str, float]
+
+    @classmethod
+    def from_about(cls, about: Mapping[str, Any]) -> Conditions:
+        """Return the conditions. A field that is missing or has the wrong type gets a neutral value."""
+        speeds = _numbers(about.get("speeds"))
+        queue_arguments: dict[str, Any] = {}
+        for arguments in _mapping(about.get("queue_arguments")).values():
+            queue_arguments.update(_mapping(arguments))
+        return cls(
+            title=_text(about.get("title")),
+            description=_text(about.get("description")),
+            focus=_text(about.get("focus")),
+            in_turn=_text(about.get("in_turn")),
+            notes=tuple(filter(None, map(_text, as_list(about.get("notes"))))),
+            strategy=_mapping(about.get("strategy")),
+            queue_arguments=queue_arguments,
+            is_baseline=about.get("baseline") is True,
+            busy=about.get("busy") is True,
+            speed_up=_positive(about.get("speed_up")) or 1.0,
+            latency=_positive(about.get("latency")),
+            # Without the speeds, this is only the lab's default, which the workers may not have used.
+            seconds_per_dot=_positive(about.get("seconds_per_dot")) if speeds else 0.0,
+            speeds=speeds,
+            poll_intervals=_numbers(about.get("poll_intervals")),
+        )
+
+
+def is_number(value: object) -> TypeGuard[float]:
+    """Return True for a finite number."""
+    return isinstance(value, int | float) and math.isfinite(value)
+
+
+def as_list(value: object) -> list[Any]:
+    """Return the value if it is a list, or else an empty list."""
+    return value if isinstance(value, list) else []
+
+
+def _mapping(value: object) -> Mapping[str, Any]:
+    return value if isinstance(value, Mapping) else {}
+
+
+def _text(value: object) -> str:
+    return one_line(value) if isinstance(value, str) else ""
+
+
+def _positive(value: object) -> float:
+    return max(0.0, value) if is_number(value) else 0.0
+
+
+def _numbers(value: object) -> dict[str, float]:
+    return {name: number for name, number in _mapping(value).items() if _positive(number)}

@@ -1,0 +1,103 @@
+"""Find the reasons why a comparison can't have a winner."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import combinations, product
+from typing import Literal, NamedTuple
+
+from labkit.results.fault_records import FaultRecord
+from labkit.results.measures import TOTAL_TIME, Measure
+from labkit.results.strategy_result import Result
+
+STILL_GOING = 0.1  # seconds that a run must outlast a fault; a fault's time is rounded to that
+
+
+class Doubt(NamedTuple):
+    """Why the lab can't tell which strategy is better.
+
+    Attributes:
+        reason: The runs had different ``"faults"``, ``"workloads"`` or ``"arrivals"``, so they aren't comparable; or
+            their difference may be due to a ``"speed-up"``, a ``"busy"`` computer or ``"chance"``.
+        results: The results that the doubt is about.
+        measure: The measure on which they can't be told apart, or None if the runs aren't comparable.
+    """
+
+    reason: Literal["faults", "workloads", "arrivals", "speed-up", "busy", "chance"]
+    results: Sequence[Result]
+    measure: Measure | None = None
+
+
+def faults_with_victims(results: Sequence[Result]) -> list[tuple[FaultRecord, list[Result]]]:
+    """Return each fault once, in order, with the runs that it hit."""
+    faults: list[tuple[FaultRecord, list[Result]]] = []
+    for result in results:
+        for fault in result.facts.faults:
+            for earlier, victims in faults:
+                if fault.matches(earlier) and not result.is_among(victims):
+                    victims.append(result)
+                    break
+            else:
+                faults.append((fault, [result]))
+    return sorted(faults, key=lambda pair: pair[0].after)
+
+
+def incomparability(results: Sequence[Result]) -> Doubt | None:
+    """Return why a difference between these runs would say nothing about their strategies, or None."""
+    for fault, victims in faults_with_victims(results):
+        spared = [result for result in results if not result.is_among(victims)]
+        if any(result.makespan > fault.after + STILL_GOING for result in spared):
+            return Doubt("faults", results)
+    complete = [result for result in results if result.complete and result.total]
+    if len(set(map(_workload, complete))) > 1:
+        return Doubt("workloads", complete)
+    for result, other in product(complete, repeat=2):
+        lead = result.facts.head_start - other.facts.head_start
+        if not TOTAL_TIME.is_noise(result.makespan, result.makespan + lead) and lead > 0:
+            return Doubt("arrivals", [result, other])
+    return None
+
+
+def uncertainty(
+    winners: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
+) -> Doubt | None:
+    """Return why the ranking might have been different without a speed-up or on a calm computer, or None."""
+    for measure, winner, other in product(measures, winners, results):
+        if other is winner or not measure.is_unclear(winner, other):
+            continue
+        # A strategy that clearly lost can't win after all, unless it may have an advantage of its own.
+        if other.is_among(winners) or (measure.seems_to_beat(other, winner) and not measure.breaks_ties):
+            contenders = [result for result in results if result is other or result.is_among(winners)]
+            return Doubt("speed-up" if winner.facts.conditions.speed_up > 1 else "busy", contenders, measure)
+    return None
+
+
+def inconsistency(
+    leaders: Sequence[Result], results: Sequence[Result], measures: Sequence[Measure]
+) -> Doubt | None:
+    """Return a doubt if a leading strategy ran twice under different names, and beat itself."""
+    for pair, measure in product(combinations(results, 2), measures):
+        is_leading = any(result.is_among(leaders) for result in pair)
+        if is_leading and _are_twins(*pair) and len(measure.leaders(pair)) == 1:
+            return Doubt("chance", pair, measure)
+    return None
+
+
+def _workload(result: Result) -> tuple[float, ...]:
+    return result.facts.conditions.speed_up, *sorted(task.cost for task in result.facts.tasks)
+
+
+def _are_twins(result: Result, other: Result) -> bool:
+    return bool(result.settings) and _setup(result) == _setup(other)
+
+
+def _setup(result: Result) -> tuple[object, ...]:
+    conditions = result.facts.conditions
+    settings = {name: value for name, value in result.settings.items() if name not in ("name", "label")}
+    return (
+        settings,
+        conditions.speeds,
+        conditions.latency,
+        conditions.seconds_per_dot,
+        conditions.queue_arguments,
+    )

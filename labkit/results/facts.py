@@ -1,0 +1,297 @@
+"""Compute the facts of a run from its record. Tables, verdicts, charts and panels only format them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
+from functools import cached_property
+from itertools import accumulate
+from typing import Any
+
+from labkit.ledger import Event, Kind, Ledger, Span
+from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
+from labkit.ledger.worker_record import done_or_acknowledged
+from labkit.results.conditions import Conditions
+from labkit.results.fault_records import FaultRecord, faults_of
+from labkit.results.overhead import COMPLETED, Plan, without_overhead
+from labkit.results.phrases import time_text
+from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
+from labkit.tasks import Task
+from labkit.tasks.schedule import bursts, jain
+
+# A computer counts as busy if tasks overran their planned time by this share, and by this many seconds on average.
+BUSY_OVERRUN_SHARE = 0.2
+BUSY_OVERRUN_SECONDS = 0.003
+SPEED_FAULTS = ("slow down", "speed up")
+
+
+class RunFacts:
+    """What happened in one run, as numbers. Each fact is computed from the record when it is first needed.
+
+    ``Run.facts`` returns one. Times are in seconds on the clock, and count from ``start``. To show a time in the
+    workload's own units, which differ after a speed-up, use ``time_text``.
+
+    Attributes:
+        ledger: The record that the facts come from.
+        conditions: The settings and circumstances of the run.
+        counts: The number of tasks with each outcome.
+        records: What each worker has done, by name.
+    """
+
+    def __init__(self, ledger: Ledger, about: Mapping[str, Any]) -> None:
+        self.ledger = ledger
+        self.conditions = Conditions.from_about(about)
+        self.counts = ledger.counts()
+        self.records = ledger.worker_records()
+        self._about = about
+        self._task_ids: dict[object, frozenset[str]] = {}  # ranking asks for the same groups again and again
+
+    def time_text(self, seconds: float) -> str:
+        """Format a time of this run in the workload's own units."""
+        return time_text(seconds * self.conditions.speed_up)
+
+    # --- tasks -------------------------------------------------------------------------------
+
+    @cached_property
+    def _published(self) -> dict[str, float]:
+        return _first_times(self.ledger.events({Kind.PUBLISHED}))
+
+    @cached_property
+    def tasks(self) -> list[Task]:
+        """The tasks, in the order in which they were published."""
+        task_ids = dict.fromkeys([*self._published, *self.ledger.task_ids()])
+        return [self.ledger.task(task_id) or Task(task_id, b"") for task_id in task_ids]
+
+    @cached_property
+    def start(self) -> float:
+        """The ledger's time at which there was first both a task and a connected worker."""
+        first_connection = next((event.time for event in self.ledger.events({Kind.CONNECTED})), 0.0)
+        return max(self.ledger.first_task_time() or 0.0, first_connection)
+
+    @cached_property
+    def attempts(self) -> list[Span]:
+        """Every attempt at a task, in the order in which the attempts started."""
+        return [
+            replace(
+                span,
+                delivered=span.delivered - self.start,
+                started=span.started - self.start,
+                ended=span.ended - self.start,
+            )
+            for span in self.ledger.spans()
+        ]
+
+    @cached_property
+    def first_attempts(self) -> dict[str, Span]:
+        """The first attempt at each task that was started, by task ID."""
+        attempts: dict[str, Span] = {}
+        for attempt in self.attempts:
+            attempts.setdefault(attempt.task_id, attempt)
+        return attempts
+
+    @cached_property
+    def finishes(self) -> list[Event]:
+        """The events that finished a task. Behind a tap, only the acknowledgement shows that."""
+        foreign = {name for name, record in self.records.items() if record.foreign}
+        return [
+            event
+            for event in self.ledger.events({Kind.FINISHED, Kind.ACKNOWLEDGED})
+            if event.kind == Kind.FINISHED or event.worker in foreign
+        ]
+
+    @cached_property
+    def times(self) -> TaskTimes:
+        """When each task was ready, started and finished."""
+        ready = {task.id: max(0.0, self._published.get(task.id, 0.0) - self.start) for task in self.tasks}
+        finished = {task_id: time - self.start for task_id, time in _first_times(self.finishes).items()}
+        started = {task_id: attempt.started for task_id, attempt in self.first_attempts.items()}
+        total = max([0.0, *(event.time - self.start for event in self.finishes)])
+        burst_tasks = [
+            [self.tasks[position].id for position in positions]
+            for positions in bursts(self.tasks, self.conditions.seconds_per_dot)
+        ]
+        return TaskTimes(ready, started, finished, total, burst_tasks)
+
+    @cached_property
+    def waits_are_known(self) -> bool:
+        """False if a worker held several tasks at a time, and the lab can't tell when it started each one."""
+        return not any(attempt.how == "held" for attempt in self.attempts)
+
+    def waits(self, tasks: Iterable[Task]) -> Waits:
+        """Return the waits of those of these tasks that were started."""
+        return self.times.waits(frozenset(task.id for task in tasks))
+
+    def task_ids(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
+        """Return the IDs of the tasks with one of these labels."""
+        if (label_of, labels) not in self._task_ids:
+            self._task_ids[label_of, labels] = frozenset(
+                task.id for task in self.tasks if label_of(task) in labels
+            )
+        return self._task_ids[label_of, labels]
+
+    def waits_of_group(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> Waits:
+        """Return the waits of the tasks with one of these labels."""
+        return self.times.waits(self.task_ids(label_of, labels))
+
+    def waits_by(self, label_of: Callable[[Task], str]) -> dict[str, Waits]:
+        """Return the waits by label, in order of first appearance, without the tasks whose label is empty."""
+        return {label: self.waits(tasks) for label, tasks in grouped(self.tasks, label_of).items() if label}
+
+    @cached_property
+    def overtakers(self) -> dict[str, str]:
+        """For each task that finished out of order, the later task with the same key that finished first."""
+        return overtakers(self.tasks, self.times.finished)
+
+    @cached_property
+    def out_of_order(self) -> frozenset[str]:
+        """The IDs of the tasks that finished after a later task with the same key."""
+        return frozenset(self.overtakers)
+
+    @cached_property
+    def redelivered(self) -> int:
+        """The number of deliveries with the ``redelivered`` flag."""
+        return sum(record.redelivered for record in self.records.values())
+
+    @property
+    def throughput(self) -> float:
+        """The number of tasks finished per second."""
+        return self.counts.done / self.times.total if self.times.total else 0.0
+
+    @cached_property
+    def arrivals(self) -> dict[str, float]:
+        """When the workload's schedule has each task published, by task ID, counting from the first task."""
+        delays = [0.0, *(task.delay for task in self.tasks[1:])]
+        return {task.id: time for task, time in zip(self.tasks, accumulate(delays), strict=False)}
+
+    @cached_property
+    def work(self) -> dict[str, float]:
+        """How long each task takes at speed 1, by task ID. Without a known pace, the run's own average is used."""
+        pace = self.conditions.seconds_per_dot
+        if not pace and (cost := sum(task.cost for task in self.tasks if task.id in self.first_attempts)):
+            pace = sum(self.busy_seconds.values()) / cost
+        return {task.id: task.cost * pace for task in self.tasks}
+
+    @cached_property
+    def head_start(self) -> float:
+        """How much of the workload's arrival schedule had already passed when the first worker connected."""
+        if not self._published:
+            return 0.0
+        return min(max(self.arrivals.values()), self.start - min(self._published.values()))
+
+    # --- workers -----------------------------------------------------------------------------
+
+    @cached_property
+    def workers(self) -> list[str]:
+        """The names of the workers that took part, in order of first appearance."""
+        earlier = self.ledger.left_before_first_task()
+        return [name for name in self.ledger.workers if name not in earlier]
+
+    @cached_property
+    def connections(self) -> dict[str, ConnectionTimes]:
+        """When each worker was connected and paused, and how its connections ended."""
+        events = self.ledger.events(LIFECYCLE)
+        times = connection_times(replace(event, time=event.time - self.start) for event in events)
+        return {name: times[name] for name in self.workers if name in times}
+
+    @cached_property
+    def done_word(self) -> str:
+        """What is known of the finished tasks: "done", "acknowledged", or "done or acknowledged"."""
+        return done_or_acknowledged(self.records.values())
+
+    @cached_property
+    def tasks_per_worker(self) -> dict[str, int]:
+        """How many tasks each worker finished."""
+        counts = Counter(event.worker for event in self.finishes)
+        return {name: counts[name] for name in self.workers}
+
+    @cached_property
+    def busy_seconds(self) -> dict[str, float]:
+        """How long each worker was working, or holding tasks if the lab can't see its work."""
+        now = self.ledger.now()
+        return {name: self.records[name].busy_seconds(now) for name in self.workers}
+
+    @cached_property
+    def busy_shares(self) -> dict[str, float]:
+        """The share of the total time in which each worker was busy. It is empty if no task finished."""
+        if not self.times.total:
+            return {}
+        return {name: min(1.0, busy / self.times.total) for name, busy in self.busy_seconds.items()}
+
+    @property
+    def spread(self) -> float:
+        """Jain's fairness index of the workers' busy time."""
+        return jain(list(self.busy_seconds.values())) if self.workers else 1.0
+
+    # --- disturbances ------------------------------------------------------------------------
+
+    @cached_property
+    def faults(self) -> list[FaultRecord]:
+        """The faults that hit the run, in order. Their times count from the first task."""
+        return faults_of(self.ledger, self._about)
+
+    @cached_property
+    def outages(self) -> list[tuple[float, float]]:
+        """When the broker went down and came back, for each outage that lasted beyond the start."""
+        return [
+            (down - self.start, up - self.start) for down, up in self.ledger.downtimes() if up > self.start
+        ]
+
+    @cached_property
+    def downtime(self) -> float:
+        """How long the broker was down in total."""
+        return self.ledger.downtime()
+
+    @cached_property
+    def plan(self) -> Plan:
+        """How long everything would have taken if the computer and the broker needed no time of their own."""
+        conditions = self.conditions
+        changed_speed = {fault.worker for fault in self.faults if fault.kind in SPEED_FAULTS}
+        disruptions = [event.time - self.start for event in self.ledger.events(LIFECYCLE)]
+        follows_schedule = conditions.seconds_per_dot and not self.outages
+        return Plan(
+            arrivals=self.arrivals if follows_schedule else self.times.ready,
+            # The handlers of other kinds of tasks take time of their own.
+            work={
+                task.id: task.cost * conditions.seconds_per_dot
+                for task in self.tasks
+                if task.kind == "dots" and conditions.seconds_per_dot
+            },
+            speeds={name: speed for name, speed in conditions.speeds.items() if name not in changed_speed},
+            pauses={
+                name: 2 * conditions.latency + conditions.poll_intervals.get(name, 0.0)
+                for name in self.records
+            },
+            disruptions=[time for time in disruptions if time > 0],
+        )
+
+    @cached_property
+    def times_without_overhead(self) -> TaskTimes:
+        """What ``times`` would be if each worker had processed the same tasks, but nothing had ever been late."""
+        return without_overhead(self.times, self.attempts, self.plan)
+
+    @cached_property
+    def was_busy(self) -> bool:
+        """True if other programs kept the computer busy, or if the tasks took much longer than planned."""
+        if self.conditions.busy:
+            return True
+        planned = 0.0
+        overruns = []
+        for attempt in self.attempts:
+            if attempt.how in COMPLETED and (seconds := self.plan.duration(attempt)):
+                planned += seconds
+                overruns.append(attempt.ended - attempt.started - seconds)
+        return sum(overruns) > max(BUSY_OVERRUN_SHARE * planned, BUSY_OVERRUN_SECONDS * len(overruns))
+
+    @property
+    def is_distorted(self) -> bool:
+        """True if overhead weighs more than it normally would, because of a busy computer or a speed-up."""
+        return self.conditions.speed_up > 1 or self.was_busy
+
+
+def _first_times(events: Iterable[Event]) -> dict[str, float]:
+    times: dict[str, float] = {}
+    for event in events:
+        if event.task_id is not None:
+            times.setdefault(event.task_id, event.time)
+    return times

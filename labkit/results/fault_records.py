@@ -1,0 +1,69 @@
+"""List the faults that really hit a run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from labkit.faults import find_fault
+from labkit.ledger import Kind, Ledger
+from labkit.results.conditions import as_list, is_number
+from labkit.results.phrases import one_line
+from labkit.words import called
+
+OUTAGE = "outage"  # the broker went down, in whatever way
+SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
+
+
+class FaultRecord(NamedTuple):
+    """A fault that really happened, ``after`` seconds into a run."""
+
+    what: str
+    worker: str
+    after: float
+
+    @property
+    def kind(self) -> str:
+        """The fault's usual name, with one word for every way in which the broker can go down."""
+        kind = find_fault(self.what)
+        if kind is None:
+            return self.what
+        return OUTAGE if kind.target == "broker" else kind.name
+
+    @property
+    def event(self) -> str:
+        """What happened, as a clause: "worker-1 crashed"."""
+        kind = find_fault(self.what)
+        if kind is None:
+            return "the broker went down" if self.what == OUTAGE else "a fault happened"
+        return kind.past.format(worker=called(self.worker) or "a worker")
+
+    def matches(self, other: FaultRecord) -> bool:
+        """Return True if the other fault is the same one in another run."""
+        # A new worker's name depends on the size of the team.
+        same_worker = self.worker == other.worker or self.kind == "join"
+        return self.kind == other.kind and same_worker and abs(self.after - other.after) <= SAME_MOMENT
+
+
+def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
+    """Return the faults that were injected, and the crashes and outages that only the events show, in order."""
+    faults = [
+        FaultRecord(str(fault.get("what")), one_line(str(fault.get("worker") or "")), fault["after"])
+        for fault in as_list(about.get("faults"))
+        if isinstance(fault, dict) and is_number(fault.get("after"))
+    ]
+    kinds = {fault.kind for fault in faults}
+    begin = ledger.first_task_time() or 0.0
+    if "crash" not in kinds:
+        records = ledger.worker_records()
+        for event in ledger.events({Kind.CRASHED}):
+            # A foreign worker only disconnects; nobody knows whether it crashed.
+            if event.worker and event.time >= begin and not records[event.worker].foreign:
+                faults.append(FaultRecord("crash", one_line(event.worker), event.time - begin))
+    if OUTAGE not in kinds:
+        counts = ledger.counts()
+        for down, up in ledger.downtimes():
+            was_over = counts.done == counts.total and ledger.makespan() <= down - begin
+            if up > begin and not was_over:
+                faults.append(FaultRecord(OUTAGE, "", max(0.0, down - begin)))
+    return sorted(faults, key=lambda fault: fault.after)

@@ -1,0 +1,51 @@
+"""Format the names and times that appear in sentences about runs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labkit.words import called, duration, plain, seconds, some
+
+MAX_NAME_LENGTH = 60  # characters of a name in a sentence
+MAX_SECONDS_SHOWN = 600  # longer times are given in minutes, hours or days
+
+
+def one_line(text: str) -> str:
+    """Return a user's text without line breaks and control characters."""
+    return plain(" ".join(text.split()))
+
+
+def quoted(name: str) -> str:
+    """Return a name for a sentence. Without quotes, "no prefetch limit lost 3 tasks" would mislead."""
+    return f"“{called(one_line(name), MAX_NAME_LENGTH)}”"
+
+
+def worker_names(names: Sequence[str]) -> str:
+    """Return the names of workers as a list in a sentence."""
+    return some([called(one_line(name)) for name in names], 3)
+
+
+def capitalized(clause: str) -> str:
+    """Return the clause with a capital first letter, leaving the other letters as they are."""
+    return clause[:1].upper() + clause[1:]
+
+
+def time_text(value: float) -> str:
+    """Format seconds about as precisely as they can be reproduced: "3.3 s", "0.55 s", "20 ms", "0 s", "2.5 h"."""
+    if value < 0.0005:
+        return "0 s"
+    if value >= MAX_SECONDS_SHOWN:
+        return duration(value)
+    return f"{value:.2f} s" if 0.0995 <= value < 0.995 else seconds(value)
+
+
+def time_range(values: Sequence[float]) -> str:
+    """Return the shortest and the longest of some times: "2.1 s to 2.4 s"."""
+    low = time_text(min(values))
+    high = time_text(max(values))
+    return low if low == high else f"{low} to {high}"
+
+
+def factor_text(factor: float) -> str:
+    """Format a speed-up: "2.5×", "50,000×"."""
+    return f"{factor:,.10g}×"
