@@ -12,8 +12,6 @@ from labkit.compare.strategy import Strategy
 from labkit.tasks import Task
 from labkit.tasks.schedule import Schedule
 
-MIN_MEASURABLE = 0.01  # seconds: shorter tasks measure this machine and not the strategy
-
 
 def run_time(strategy: Strategy, workload: Sequence[Task], speeds: Sequence[float], pace: float) -> float:
     """Estimate the seconds that the strategy's workers take on one queue; ``pace`` is the seconds per dot."""
@@ -62,9 +60,3 @@ def _queue_time(strategy: Strategy, tasks: Sequence[Task], team: Sequence[float]
         return published + Schedule(costs, team if limited else team[:1], pace).greedy()
     planned = Schedule(tasks, team, pace)
     return max(planned.greedy() if limited else planned.round_robin(), published)
-
-
-def too_short(workload: Sequence[Task], speeds: Sequence[float], pace: float) -> int:
-    """Count the tasks that are too short to be measured; those without any work are not meant to be measured."""
-    limit = MIN_MEASURABLE * max(speeds)
-    return sum(0 < task.cost * pace < limit for task in workload) if pace else 0

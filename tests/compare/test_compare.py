@@ -15,7 +15,7 @@ from labkit.compare import Comparison, Strategy, compare, measure, time_estimate
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
-from labkit.results.task_measures import TaskMeasures, Waits
+from labkit.results.task_measures import Waits
 from labkit.tap.tcp_proxy import TcpProxy
 
 untimed = settings(deadline=None)  # the machine may be busy
@@ -110,8 +110,7 @@ def test_fair_dispatch_holds_one_task_at_a_time_while_no_limit_gives_one_worker_
         kinds = [event.kind for event in events if event.worker == name]
         assert kinds == [Kind.DELIVERED, Kind.ACKNOWLEDGED] * len(fair.run.ledger.delivered_to(name))
     assert plain.ratio > 1.3  # 25 dots for one worker, where 15 or 16 each would do
-    measures = TaskMeasures(fair.run)
-    assert measures.waits(workload) == Waits(fair.waiting_median, fair.waiting_95, 10)
+    assert fair.facts.waits(workload) == Waits(fair.waiting_median, fair.waiting_95, 10)
     assert plain.run.about["strategy"]["prefetch"] is None
 
 
