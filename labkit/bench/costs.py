@@ -13,6 +13,7 @@ from statistics import median
 from typing import TypeVar
 
 from labkit import tasks
+from labkit.compare.labs import QueueType
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger
@@ -46,7 +47,7 @@ class Setting:
     ack: str = "manual"
     persistent: bool = True
     confirms: bool | int = False  # a number: in windows of this many messages
-    queue_type: str = "classic"
+    queue_type: QueueType = "classic"
     size: int = 64
 
     def workload(self, count: int) -> list[Task]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from labkit.compare.faults import PHRASES, WORKER_FAULTS, Fault
+from labkit.compare.faults import Fault
 from labkit.errors import UsageError
+from labkit.faults import FAULTS, find_fault
 from labkit.words import brief, listed
 
 NO_FAULTS = "none"
@@ -20,23 +21,23 @@ def parse_faults(texts: Sequence[str]) -> list[Fault]:
 
 def _parse_fault(text: str) -> Fault:
     event, has_time, time = text.partition("@")
-    kind, _, worker = event.partition(":")
-    what = re.sub(r"[-_ ]", " ", kind.strip().lower())
+    name, _, worker = event.partition(":")
+    kind = find_fault(name)
     worker = worker.strip()
     refused = f"{brief(text)} is not a valid value for --fault."
-    if what not in PHRASES:
-        kinds = listed([name.replace(" ", "-") for name in PHRASES], "or")
-        raise UsageError(refused, do=f"Use {kinds}, as in crash:worker-1@1.5 or join@2.")
-    if what in WORKER_FAULTS and not worker:
-        raise UsageError(refused, do=f"Name the worker, as in {kind}:worker-1@1.5.")
-    if what not in WORKER_FAULTS and worker:
-        raise UsageError(refused, do=f"Leave out the worker, as in {kind}@2.")
+    if kind is None:
+        names = listed([re.sub("[ _]", "-", known) for known in FAULTS], "or")
+        raise UsageError(refused, do=f"Use {names}, as in crash:worker-1@1.5 or join@2.")
+    if kind.needs_worker and not worker:
+        raise UsageError(refused, do=f"Name the worker, as in {name}:worker-1@1.5.")
+    if worker and not kind.needs_worker:
+        raise UsageError(refused, do=f"Leave out the worker, as in {name}@2.")
     after = _parse_time(time) if has_time else Fault.after
     if after is None:
         raise UsageError(refused, do=f"Put the time in seconds after the @, as in {event}@1.5.")
     if worker.isdecimal():
         worker = f"worker-{worker}"
-    fault = Fault(what, worker or None, after)
+    fault = Fault(kind.name, worker or None, after)
     if problem := fault.problem():
         raise UsageError(refused, do=problem)
     return fault

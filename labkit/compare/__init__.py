@@ -5,6 +5,7 @@ workers and any faults. ``STRATEGIES`` and ``SCENARIOS`` hold the built-in ones 
 """
 
 # `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
+# `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.compare.compare import compare

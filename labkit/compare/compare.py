@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from labkit import checks
 from labkit.compare.fault_clock import check_broker_fault
 from labkit.compare.faults import Fault
-from labkit.compare.labs import HasWorkers, has_lanes
+from labkit.compare.labs import HasLanes, HasWorkers
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ANNOUNCED_FROM, plan_comparison
@@ -15,7 +15,7 @@ from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Scenario
 from labkit.compare.strategy import Strategy
-from labkit.errors import UsageError
+from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
 
@@ -24,7 +24,7 @@ __all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
 
 @checks.known_settings()
 def compare(
-    lab: HasWorkers,
+    lab: HasLanes | WorkerPool,
     strategies: Iterable[Strategy | str] | None = None,
     workload: Iterable[Task | float] | None = None,
     workers: int | Sequence[float] | None = None,
@@ -43,20 +43,23 @@ def compare(
     loads: bool = True,
     speed_up: float = 1.0,
     baseline: str | int | None = None,
+    worker_kind: WorkerKind = "threads",
+    command: str = "",
     observers: Iterable[RaceObserver] = (),
     on_progress: Callable[[str], object] = print,
 ) -> Comparison:
     """Race several strategies on the same tasks in ``lab``, and return the results.
 
-    This is the function behind ``Lab.compare``, which documents the arguments. Here, ``lab`` may also be a stand-in
-    that starts other kinds of workers, in which case the strategies run one after another.
+    This is the function behind ``Lab.compare``, which documents the arguments. Here, ``lab`` may also be a
+    ``WorkerPool``, which then takes the place of ``worker_kind`` and ``command``.
 
     Raises:
         UsageError: A setting is invalid or misspelled, or a strategy can't be used here.
         WaitTimeoutError: A run didn't finish in time.
     """
-    if seconds_per_dot is None and scenario is None:
-        seconds_per_dot = lab.seconds_per_dot
+    pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, worker_kind, command)
+    if seconds_per_dot is None and (scenario is None or pool.kind == "command"):
+        seconds_per_dot = pool.seconds_per_dot
     if timeout is not None:
         checks.seconds("timeout", timeout)
     plan = plan_comparison(
@@ -75,37 +78,24 @@ def compare(
         repeat=repeat,
         speed_up=speed_up,
         baseline=baseline,
-        broker=_features(lab),
-        obstacle=_obstacle(lab),
+        broker=BrokerFeatures(pool.lab.version, pool.lab.has_hash_exchange),
+        obstacle=_obstacle(pool),
     )
-    all_observers = list(observers)
-    if has_lanes(lab):
-        all_observers += lab.race_observers
-        for fault in plan.faults:
-            check_broker_fault(lab, fault.what)
-    elif plan.faults:
-        raise UsageError(
-            "faults= works only with the lab's own worker threads.",
-            do="For other workers, use labkit.playground.happen.",
-            field="faults",
-        )
+    check_plan(plan, pool.kind)
+    for fault in plan.faults:
+        check_broker_fault(pool.lab, fault.kind)
+    all_observers = [*observers, *pool.lab.race_observers]
     if plan.seconds >= ANNOUNCED_FROM:
         on_progress(str(plan))
-    rounds = [Race(lab, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
+    rounds = [Race(pool, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
 
 
-def _features(lab: HasWorkers) -> BrokerFeatures:
-    if has_lanes(lab):
-        return BrokerFeatures(lab.version, lab.has_hash_exchange)
-    return BrokerFeatures(has_hash_exchange=False)
-
-
-def _obstacle(lab: HasWorkers) -> str:
-    """Return why this lab can't run strategies at the same time; "" if it can."""
-    if not has_lanes(lab):
-        return "only the lab's own worker threads can race"
-    if lab.follows_one_experiment:
+def _obstacle(pool: WorkerPool) -> str:
+    """Return why strategies can't run at the same time with these workers; "" if they can."""
+    if pool.kind != "threads":
+        return ONLY_THREADS_RACE
+    if pool.lab.follows_one_experiment:
         return "a scheduled fault or a custom view can follow only one run at a time"
     return ""
 

@@ -1,46 +1,19 @@
-"""Describe a fault that hits every strategy of a comparison at the same moment."""
+"""Describe a fault and when it happens, check a schedule of faults, and record those that hit a run."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from labkit import checks
-from labkit.clients.worker import Worker
 from labkit.errors import UsageError
+from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
+from labkit.faults import JOIN as JOIN
+from labkit.results.run import Run
 from labkit.words import some
 
 MAX_AFTER = 3600.0  # seconds
-JOIN = "join"
-
-
-def _slow_down(worker: Worker) -> None:
-    worker.speed /= 2
-
-
-def _speed_up(worker: Worker) -> None:
-    worker.speed *= 2
-
-
-WORKER_FAULTS: dict[str, Callable[[Worker], object]] = {
-    "crash": Worker.crash,
-    "pause": Worker.pause,
-    "resume": Worker.resume,
-    "slow down": _slow_down,
-    "speed up": _speed_up,
-}
-BROKER_FAULTS = ("restart broker", "kill broker")
-PHRASES = {
-    "crash": "{worker} crashes",
-    "pause": "{worker} pauses",
-    "resume": "{worker} resumes",
-    "slow down": "{worker} slows to half its speed",
-    "speed up": "{worker} doubles its speed",
-    JOIN: "another worker joins",
-    "restart broker": "RabbitMQ restarts",
-    "kill broker": "RabbitMQ is killed",
-}
 
 
 @dataclass(frozen=True)
@@ -48,8 +21,10 @@ class Fault:
     """A fault that hits every strategy in a comparison at the same moment.
 
     Attributes:
-        what: ``"crash"``, ``"pause"``, ``"resume"``, ``"slow down"`` or ``"speed up"``, which apply to a worker, or
-            ``"join"``, ``"restart broker"`` or ``"kill broker"``, which don't.
+        what: The kind of fault, such as ``"crash"``, ``"stop"``, ``"pause"``, ``"resume"``, ``"slow down"`` or
+            ``"cut"``, which apply to a worker, or ``"join"`` or ``"restart broker"``, which don't. The manual lists all
+            of them under "Dispatch strategies". Another name for a fault, such as ``"kill"``, is replaced by its main
+            name.
         worker: The name of the worker.
         after: When the fault happens, in seconds after the first task.
 
@@ -62,25 +37,37 @@ class Fault:
     worker: str | None = None
     after: float = 1.0
 
+    def __post_init__(self) -> None:
+        if (kind := find_fault(self.what)) is not None:
+            object.__setattr__(self, "what", kind.name)
+
+    @property
+    def kind(self) -> FaultKind:
+        """What is known about this kind of fault. Raises ``UsageError`` if there is no such kind."""
+        return fault_named(self.what)
+
     def problem(self) -> str:
         """Return advice on how to fix the fault if it is invalid, or an empty string if it is valid."""
-        if not isinstance(self.what, str) or self.what not in PHRASES:
-            return f"Use one of these: {', '.join(PHRASES)}."
-        if self.what in WORKER_FAULTS and not self.worker:
-            return f"Name the worker that should {self.what}."
+        if find_fault(self.what) is None:
+            return f"Use one of these: {', '.join(FAULTS)}."
+        if self.kind.needs_worker and not (self.worker and isinstance(self.worker, str)):
+            return f"Name the worker that the fault {self.what!r} applies to."
         if not checks.is_number(self.after) or not 0 <= self.after <= MAX_AFTER:
             return f"Schedule the fault between 0 and {MAX_AFTER:g} seconds after the first task."
         return ""
 
     def __str__(self) -> str:
-        phrase = PHRASES.get(self.what, "{what}: {worker}").format(what=self.what, worker=self.worker)
+        kind = find_fault(self.what)
+        phrase = f"{self.what}: {self.worker}" if kind is None else kind.present.format(worker=self.worker)
         return f"{phrase} after {self.after:g} s"
 
 
 def is_endless_pause(fault: Fault, faults: Sequence[Fault]) -> bool:
-    """Return True if this fault pauses a worker that none of the ``faults`` resumes or crashes later."""
+    """Return True if this fault pauses a worker that none of the ``faults`` resumes, stops or crashes later."""
     return fault.what == "pause" and not any(
-        other.what in ("resume", "crash") and other.worker == fault.worker and other.after > fault.after
+        other.what in ("resume", "stop", "crash")
+        and other.worker == fault.worker
+        and other.after > fault.after
         for other in faults
     )
 
@@ -103,14 +90,14 @@ def checked_schedule(
         if is_endless_pause(fault, given):
             raise UsageError(
                 f"{fault.worker} would pause and never resume, so the tasks it holds would never finish.",
-                do=f'Schedule a later "resume" or "crash" for {fault.worker}.',
+                do=f'Schedule a later "resume", "stop" or "crash" for {fault.worker}.',
                 field="faults",
             )
     joined = 0
     ordered = sorted(given, key=lambda fault: fault.after)
     for fault in ordered:
         joined += fault.what == JOIN
-        for label, names in teams if fault.what in WORKER_FAULTS else ():
+        for label, names in teams if fault.kind.needs_worker else ():
             numbered = [f"worker-{number}" for number in range(1, len(names) + joined + 1)]
             if fault.worker not in (*names, *numbered):
                 raise UsageError(
@@ -119,3 +106,22 @@ def checked_schedule(
                     field="faults",
                 )
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
+
+
+def fault_records(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
+    """Return the faults that really hit the run, in the order they happened, for ``run.about["faults"]``."""
+    # A broker takes seconds to go down, so its faults are timed and confirmed by the ledger.
+    start = run.ledger.first_task_time() or 0.0
+    outages = [max(0.0, went_down - start) for went_down, _ in run.ledger.downtimes()]
+    if run.counts.done == run.counts.total:
+        outages = [seconds for seconds in outages if seconds < run.makespan]
+    confirmed = []
+    for fault in faults:
+        if fault.kind.target != "broker":
+            confirmed.append(fault)
+        elif outages:
+            confirmed.append(Fault(fault.what, after=round(outages.pop(0), 1)))
+    return [
+        {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
+        for fault in sorted(confirmed, key=lambda fault: fault.after)
+    ]

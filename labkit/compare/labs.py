@@ -3,20 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Protocol, TypeGuard
+from typing import Any, Literal, Protocol
+
+import pika
 
 from labkit.brokers import Broker
+from labkit.clients.program import Program
 from labkit.clients.worker import Worker
+from labkit.compare.faults import Fault
 from labkit.ledger import Ledger
 from labkit.results.run import Run
 
+QueueType = Literal["classic", "quorum"]
+
 
 class HasWorkers(Protocol):
-    """What it takes to run strategies in turn: a lab, or a stand-in that starts other kinds of workers."""
+    """What it takes to run an experiment."""
 
     seconds_per_dot: float
 
-    def queue(self, name: str, *, type: str, arguments: dict[str, Any] | None = None) -> str: ...
+    def queue(self, name: str, *, type: QueueType, arguments: dict[str, Any] | None = None) -> str: ...
 
     def workers(self, *arguments: Any, **settings: Any) -> Any: ...
 
@@ -26,18 +32,31 @@ class HasWorkers(Protocol):
 
 
 class HasLanes(HasWorkers, Protocol):
-    """What it takes to race strategies and to inject faults: a lab."""
+    """What it takes to compare strategies and to inject faults."""
 
     broker: Broker
     progress: bool
+    race: Any
     race_observers: list[Any]
     follows_one_experiment: int
+
+    @property
+    def lane_name(self) -> str: ...
 
     @property
     def ledger(self) -> Ledger: ...
 
     @property
+    def injected_faults(self) -> list[Fault]: ...
+
+    @property
     def active(self) -> list[Worker]: ...
+
+    @property
+    def programs(self) -> dict[str, Program]: ...
+
+    @property
+    def taps(self) -> list[Any]: ...
 
     @property
     def version(self) -> tuple[int, ...]: ...
@@ -49,7 +68,11 @@ class HasLanes(HasWorkers, Protocol):
         self, name: str, queues: Sequence[str], keys: Iterable[str]
     ) -> tuple[str, dict[str, str]]: ...
 
-    def lane(self, name: str) -> HasLanes: ...
+    def parameters(self, name: str) -> pika.ConnectionParameters: ...
+
+    def processes(self, *arguments: Any, **settings: Any) -> object: ...
+
+    def program(self, *arguments: Any, **settings: Any) -> object: ...
 
     def restart_broker(self) -> float: ...
 
@@ -57,7 +80,7 @@ class HasLanes(HasWorkers, Protocol):
 
     def wait(self, condition: Callable[[], object], description: str, timeout: float) -> None: ...
 
-    def delete(self, queue: str) -> None: ...
+    def at_end(self, callback: Callable[[], object]) -> None: ...
 
     def begin(self) -> None: ...
 
@@ -65,7 +88,6 @@ class HasLanes(HasWorkers, Protocol):
 
     def close(self) -> None: ...
 
+    def _open_lane(self, name: str, *, tapped: bool = False) -> HasLanes: ...
 
-def has_lanes(lab: HasWorkers) -> TypeGuard[HasLanes]:
-    """Return True for a lab, and False for a stand-in."""
-    return hasattr(lab, "lane")
+    def _declare(self, name: str, arguments: dict[str, Any]) -> str: ...

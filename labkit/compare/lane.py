@@ -2,28 +2,25 @@
 
 from __future__ import annotations
 
-import threading
-from collections import Counter
-from collections.abc import Callable
+import contextlib
+from collections.abc import Callable, Iterator
 from itertools import groupby
 from typing import Any
 
 from labkit.clients.producer import Route
-from labkit.clients.worker import State, Worker
-from labkit.compare.faults import BROKER_FAULTS, JOIN, WORKER_FAULTS, Fault
-from labkit.compare.labs import has_lanes
+from labkit.compare.faults import Fault
+from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, Entry
-from labkit.errors import BrokerError, LabError
+from labkit.compare.worker_pool import WorkerPool
 from labkit.ledger import Ledger
-from labkit.log import ignoring
 from labkit.machine_load import LoadWatch
 from labkit.results.circumstances import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
-PREFIX = "compare"  # of the queues when strategies run in turn, in the lab itself
+COMMAND_QUEUE = "compare"  # a user's own worker program may rely on this name
 EXCHANGE = "by-key"
 CONFIRM_WINDOW = 1000  # messages; waiting for each confirm would spread out tasks that should arrive at once
 EXTRA_RUN_TIME = 60.0  # seconds that a run may take beyond three times its estimate
@@ -39,16 +36,20 @@ class Lane:
         result: The result, or None until the lane has finished.
     """
 
+    # Both are set when the lane is opened.
+    _pool: WorkerPool
+    _injector: LaneInjector
+
     def __init__(
         self, number: int, entry: Entry, plan: ComparisonPlan, *, loads: bool, timeout: float | None
     ) -> None:
         self.number = number
         self.strategy = entry.strategy
-        self.lab: Any = None  # a Lab, or a stand-in for one
+        self.lab: Any = None  # a Lab
         self.result: Result | None = None
         self.ledger: Ledger | None = None  # set at the start; the lab's own is replaced when the run ends
         self.running = False  # True from the start until its workers have stopped
-        self.faults: list[Fault] = []  # those that really happened
+        self.faults: list[Fault] = []  # those that have been injected
         self._entry = entry
         self._plan = plan
         self._loads = loads
@@ -58,11 +59,23 @@ class Lane:
         self._queues: dict[str, str] = {}  # full names, by short name
         self._publishing: dict[str, Any] = {}  # the producer's settings
         self._notes = [*plan.notes, *entry.layout.notes]
-        self._joining = threading.Lock()
-        self._joins_tried = 0
         self._load = LoadWatch()
 
     # --- the run -----------------------------------------------------------------------------
+
+    @contextlib.contextmanager
+    def _opened(self, pool: WorkerPool) -> Iterator[LaneInjector]:
+        """Open a lab for this lane alone, and yield what injects faults into it."""
+        lab = pool.lab._open_lane(f"lane-{self.number}", tapped=pool.kind != "threads")
+        with contextlib.closing(lab):
+            self._pool = pool.in_lab(lab)
+            self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
+            self.faults = self._injector.faults
+            self.lab = lab
+            try:
+                yield self._injector
+            finally:
+                self.running = False
 
     def prepare(self) -> None:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
@@ -79,18 +92,19 @@ class Lane:
             self._start_team()
         else:
             self._publish(wait=False)
+        self.ledger = self.lab.ledger
         self.running = True
-        self.ledger = self.lab.ledger if has_lanes(self.lab) else None
+        self._injector.started = True
 
     def wait_for_new_workers(self, is_cancelled: Callable[[], bool]) -> None:
-        """Wait until the workers that are scheduled to join have done so, since they may replace crashed ones."""
-        joins = [fault.after for fault in self._plan.faults if fault.what == JOIN]
+        """Wait for the workers that are scheduled to join or get their network back, since they may finish the run."""
 
         def is_over() -> bool:
-            return self._joins_tried >= len(joins) or not self.has_work_left() or is_cancelled()
+            return not self._injector.pending_recoveries() or not self.has_work_left() or is_cancelled()
 
-        if joins:
-            self.lab.wait(is_over, "a worker to join", max(joins) + self._timeout)
+        if pending := self._injector.pending_recoveries():
+            last = max(fault.after for fault in pending)
+            self.lab.wait(is_over, "a scheduled fault", last + self._timeout)
 
     def finish(self) -> Run:
         """Wait until nothing more can happen to any task, and return the run."""
@@ -110,17 +124,15 @@ class Lane:
         counts = self.ledger.counts()
         return counts.published - counts.waiting - counts.in_flight
 
+    def has_work_left(self) -> bool:
+        """Return True if the lane has started and some of its tasks have yet to be published or processed."""
+        return self.running and self.tasks_over() < len(self._plan.tasks)
+
     def record_result(self, run: Run) -> None:
         """Describe the comparison in ``run.about``, and measure the run."""
         plan = self._plan
-        faults = self._faults_that_hit(run)
-        happened = Counter(fault.what for fault in faults)
-        for fault in plan.faults:
-            happened[fault.what] -= 1
-            if happened[fault.what] < 0:
-                self._notes.append(
-                    f"At least one run had already finished before this fault was due: {fault}."
-                )
+        faults = run.about.setdefault("faults", [])
+        self._notes += self._injector.notes([fault["what"] for fault in faults])
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -135,10 +147,6 @@ class Lane:
             "busy": self._load.busy_with_other_programs,
             "in_turn": plan.ran_in_turn,
             "notes": self._notes,
-            "faults": [
-                {"what": fault.what, "worker": fault.worker, "after": fault.after, "text": str(fault)}
-                for fault in faults
-            ],
         }
         if plan.focus:
             run.about["focus"] = plan.focus
@@ -152,42 +160,14 @@ class Lane:
                 intervals[name] = interval
         return intervals
 
-    def _faults_that_hit(self, run: Run) -> list[Fault]:
-        """Return its faults. A broker takes seconds to go down, so its faults are timed and confirmed by the ledger."""
-        start = run.ledger.first_task_time() or 0.0
-        outages = [went_down - start for went_down, _ in run.ledger.downtimes()]
-        if run.counts.done == run.counts.total:
-            outages = [seconds for seconds in outages if seconds < run.makespan]
-        faults = []
-        for fault in self.faults:
-            if fault.what not in BROKER_FAULTS:
-                faults.append(fault)
-            elif outages:
-                faults.append(Fault(fault.what, after=round(outages.pop(0), 1)))
-        return faults
-
-    def end_turn(self) -> None:
-        """Clean up after a run that used the lab itself because the strategies didn't race."""
-        if not has_lanes(self.lab):
-            return
-        with ignoring(BrokerError):  # the lab deletes its queues when it closes
-            if self.result is None:
-                self.lab.begin()
-            for queue in self._queues.values():
-                self.lab.delete(queue)
-
-    def _name(self, short: str) -> str:
-        """Return a name that can't be that of a lesson's queue; a racing lane adds a prefix of its own."""
-        if self._plan.races:
-            return short
-        if short == DEFAULT_QUEUE and not has_lanes(self.lab):
-            return PREFIX  # the name that a user's own worker program may rely on
-        return f"{PREFIX}/{short}"
-
     def _declare_queues(self) -> None:
+        queue_type = self.strategy.queue_type
         for short, arguments in self._entry.layout.queues.items():
-            more = {"arguments": dict(arguments)} if arguments else {}
-            self._queues[short] = self.lab.queue(self._name(short), type=self.strategy.queue_type, **more)
+            if short == DEFAULT_QUEUE and self._pool.kind == "command":
+                name = self.lab._declare(COMMAND_QUEUE, {"x-queue-type": queue_type, **arguments})
+            else:
+                name = self.lab.queue(short, type=queue_type, arguments=dict(arguments))
+            self._queues[short] = name
 
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout
@@ -195,9 +175,7 @@ class Lane:
         if layout.uses_hash_exchange:
             keys = {task.id: task.key or task.id for task in self._plan.tasks}
             queues = list(self._queues.values())
-            exchange, queue_of = self.lab.hash_exchange(
-                self._name(EXCHANGE), queues, dict.fromkeys(keys.values())
-            )
+            exchange, queue_of = self.lab.hash_exchange(EXCHANGE, queues, dict.fromkeys(keys.values()))
             settings["exchange"] = exchange
             settings["routes"] = {
                 task_id: Route(queue_of[key], routing_key=key) for task_id, key in keys.items()
@@ -218,12 +196,18 @@ class Lane:
     def _start_team(self) -> None:
         """Start the workers in order, those with the same queues and settings in one call."""
         roles = [
-            (queues, self._entry.worker_settings(worker, self._speeds))
+            (queues, self._worker_settings(worker))
             for worker, queues in enumerate(self._entry.layout.subscriptions)
         ]
         for (queues, settings), workers in groupby(range(len(roles)), key=roles.__getitem__):
             if queues:
                 self._start_workers(list(workers), queues, settings)
+
+    def _worker_settings(self, worker: int) -> dict[str, Any]:
+        settings = self._entry.worker_settings(worker, self._speeds)
+        if self._pool.kind == "threads" and (tap := self._injector.route(self._names[worker])) is not None:
+            return {**settings, "parameters": tap}
+        return settings
 
     def _start_workers(
         self, workers: list[int], queues: tuple[str, ...], own_settings: dict[str, Any]
@@ -237,45 +221,9 @@ class Lane:
             "loads": self._loads,
             **own_settings,
         }
-        self.lab.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
+        self._pool.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
 
-    # --- faults ------------------------------------------------------------------------------
-
-    def has_worker(self, name: str | None) -> bool:
-        """Return True if a worker with this name is running."""
-        return self._worker(name) is not None
-
-    def _worker(self, name: str | None) -> Worker | None:
-        by_number = {f"worker-{number}": own for number, own in enumerate(self._names, 1)}
-        if name not in self._names:
-            name = by_number.get(name or "")
-        workers: list[Worker] = self.lab.active
-        for worker in workers:
-            if worker.name == name and worker.is_alive() and worker.state != State.CRASHED:
-                return worker
-        return None
-
-    def has_work_left(self) -> bool:
-        """Return True if the lane has started and some of its tasks have yet to be published or processed."""
-        return self.running and self.tasks_over() < len(self._plan.tasks)
-
-    def inject(self, fault: Fault) -> None:
-        """Apply a fault to one of the lane's workers, or add a worker."""
-        if fault.what == JOIN:
-            with self._joining:
-                self.faults.append(fault)  # first, because the new worker may finish the run
-                try:
-                    self._add_worker()
-                except LabError:
-                    self.faults.remove(fault)
-                    raise
-                finally:
-                    self._joins_tried += 1
-        elif (worker := self._worker(fault.worker)) is not None:
-            self.faults.append(Fault(fault.what, worker.name, fault.after))
-            WORKER_FAULTS[fault.what](worker)
-
-    def _add_worker(self) -> None:
+    def _add_worker(self, name: str) -> None:
         worker = len(self._names)
         queues = self.strategy.subscription(worker, list(self._queues))
         if not queues:
@@ -283,7 +231,6 @@ class Lane:
                 f"With {quoted(self.strategy.label)}, the new worker had no queue to consume from."
             )
             return
-        name = f"worker-{worker + 1}"
-        self._names.append(f"{name} (new)" if name in self._names else name)
+        self._names.append(name)
         self._speeds.append(1.0)
-        self._start_workers([worker], queues, self._entry.worker_settings(worker, self._speeds))
+        self._start_workers([worker], queues, self._worker_settings(worker))

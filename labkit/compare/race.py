@@ -1,4 +1,4 @@
-"""Run the strategies of a comparison: all at once on one clock, or in turn."""
+"""Run the strategies of a comparison, each in a fresh lane: all at once on one clock, or in turn."""
 
 from __future__ import annotations
 
@@ -8,9 +8,10 @@ import time
 from collections.abc import Sequence
 
 from labkit.compare.fault_clock import FaultClock, nothing_running
-from labkit.compare.labs import HasLanes, HasWorkers, has_lanes
+from labkit.compare.labs import HasLanes
 from labkit.compare.lane import Lane
 from labkit.compare.planning import ComparisonPlan
+from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import CancelledError
 from labkit.results.strategy_result import Result
 from labkit.setup.progress import waiting
@@ -41,11 +42,12 @@ class Race:
     Attributes:
         lanes: The lanes, in the order of the strategies.
         in_turn: A sentence that explains why the strategies run one after another. It is empty if they race.
+        clock: What injects faults into the lanes that are running, or None before the first lane begins.
     """
 
     def __init__(
         self,
-        lab: HasWorkers,
+        lab: HasLanes | WorkerPool,
         plan: ComparisonPlan,
         observers: Sequence[RaceObserver],
         *,
@@ -61,10 +63,11 @@ class Race:
         self.focus = plan.focus
         self.in_turn = plan.in_turn
         self.tasks = plan.tasks
-        self._lab = lab
+        self.clock: FaultClock | None = None
+        self._pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, "threads")
+        self._lab = self._pool.lab
         self._plan = plan
         self._observers = observers
-        self._clock: FaultClock | None = None
         self._cancelled = threading.Event()
         self._start_line = threading.Barrier(len(self.lanes) if plan.races else 1)
         self._errors: list[BaseException] = []
@@ -75,109 +78,93 @@ class Race:
         Raises:
             CancelledError: Another thread called ``cancel``.
         """
+        groups = [self.lanes] if self._plan.races else [[lane] for lane in self.lanes]
         with contextlib.ExitStack() as ending:
+            ending.callback(setattr, self._lab, "race", None)
+            self._lab.race = self
             for observer in self._observers:
                 ending.callback(observer.race_ends, self)
                 observer.race_begins(self)
-            if self._plan.races and has_lanes(self._lab):
-                self._run_together(self._lab)
-            else:
-                self._run_in_turn()
+            for lanes in groups:
+                self._run_together(lanes)
+                self._raise_if_cancelled()
         return [lane.result for lane in self.lanes if lane.result is not None]
 
     def inject(self, what: str, worker: str | None = None) -> None:
-        """Inject a fault into all running lanes, and return immediately. The arguments are as for ``Fault``.
+        """Inject a fault into all running lanes. The arguments are as for ``Fault``.
+
+        This doesn't wait for a new worker to start, or for the broker to come back.
 
         Raises:
             UsageError: The fault is invalid, or nothing is running.
         """
-        if (clock := self._clock) is None:
+        if self.clock is None or self.clock.elapsed() is None:
             raise nothing_running()
-        clock.inject(what, worker)
+        self.clock.inject(what, worker)
 
     def cancel(self) -> None:
-        """Stop the race from another thread. Lanes that have finished keep their results."""
+        """Stop the race from another thread. Lanes that have finished their tasks keep their results."""
         self._cancelled.set()
         self._start_line.abort()
-        if self._plan.races:
-            for lane in self.lanes:
-                if lane.lab is not None:
-                    lane.lab.cancel()
-        elif has_lanes(self._lab) and any(lane.running for lane in self.lanes):
-            self._lab.begin()
-
-    def _run_in_turn(self) -> None:
         for lane in self.lanes:
-            lane.lab = self._lab
-            try:
-                with self._fault_clock([lane]):
-                    self._run_lane(lane)
-            finally:
-                lane.end_turn()
+            if lane.lab is not None:
+                lane.lab.cancel()
 
-    def _run_together(self, lab: HasLanes) -> None:
+    def _run_together(self, lanes: Sequence[Lane]) -> None:
         with contextlib.ExitStack() as cleanup:
-            for lane in self.lanes:
-                lane.lab = lab.lane(f"lane-{lane.number}")
-                cleanup.callback(lane.lab.close)
-            cleanup.enter_context(self._fault_clock(self.lanes))
+            injectors = [cleanup.enter_context(lane._opened(self._pool)) for lane in lanes]
+            clock = FaultClock(self._lab, injectors)
+            cleanup.callback(clock.close)
+            clock.schedule(self._plan.faults)
+            self.clock = clock
             threads = [
-                threading.Thread(
-                    target=self._run_racing_lane, args=[lane], name=f"lane {lane.number}", daemon=True
-                )
-                for lane in self.lanes
+                threading.Thread(target=self._run_lane, args=[lane], name=f"lane {lane.number}", daemon=True)
+                for lane in lanes
             ]
             try:
                 for thread in threads:
                     thread.start()
-                self._wait_for(threads, show_progress=lab.progress)
+                self._wait_for(threads, lanes, show_progress=self._lab.progress)
             except BaseException:
                 self.cancel()
-                self._wait_for(threads, show_progress=False)
+                self._wait_for(threads, lanes, show_progress=False)
                 raise
-            if self._errors:
-                raise self._errors[0]
+        if self._errors:
+            raise self._errors[0]
+        if clock.broker_error is not None:
+            raise clock.broker_error
 
-    def _wait_for(self, threads: Sequence[threading.Thread], *, show_progress: bool) -> None:
-        with waiting(f"Racing {len(self.lanes)} strategies", shown=show_progress) as show:
+    def _wait_for(
+        self, threads: Sequence[threading.Thread], lanes: Sequence[Lane], *, show_progress: bool
+    ) -> None:
+        label = f"Racing {len(lanes)} strategies" if len(lanes) > 1 else lanes[0].strategy.label
+        with waiting(label, shown=show_progress) as show:
             # Not with join(): in Python 3.11 it considers a thread ended after an interrupt.
             while any(thread.is_alive() for thread in threads):
-                show(sum(lane.tasks_over() for lane in self.lanes), len(self.lanes) * len(self.tasks))
+                if show_progress:
+                    show(sum(lane.tasks_over() for lane in lanes), len(lanes) * len(self.tasks))
                 time.sleep(POLL_INTERVAL)
 
-    def _run_racing_lane(self, lane: Lane) -> None:
-        try:
-            self._run_lane(lane)
-        except BaseException as error:  # the thread that runs the race raises it
-            self._errors.append(error)
-            self.cancel()
-            lane.lab.begin()  # stops its workers now, while the other lanes stop theirs
-
     def _run_lane(self, lane: Lane) -> None:
-        self._raise_if_cancelled()
-        for observer in self._observers:
-            observer.lane_begins(lane)
-        lane.prepare()
         try:
+            self._raise_if_cancelled()
+            for observer in self._observers:
+                observer.lane_begins(lane)
+            lane.prepare()
             self._start_line.wait()
-        except threading.BrokenBarrierError:
-            self._cancelled.set()
-        self._raise_if_cancelled()
-        lane.start()
-        lane.wait_for_new_workers(self._cancelled.is_set)
-        self._raise_if_cancelled()
-        run = lane.finish()
-        self._raise_if_cancelled()
-        lane.record_result(run)
-        for observer in self._observers:
-            observer.lane_ends(lane)
+            lane.start()
+            lane.wait_for_new_workers(self._cancelled.is_set)
+            lane.record_result(lane.finish())
+            for observer in self._observers:
+                observer.lane_ends(lane)
+        except BaseException as error:
+            # The thread that runs the race raises it. Errors after a cancellation are only its side effects.
+            if not self._cancelled.is_set():
+                self._errors.append(error)
+            self.cancel()
+            # This stops its workers now, while the other lanes stop theirs.
+            lane.lab.begin()
 
     def _raise_if_cancelled(self) -> None:
         if self._cancelled.is_set():
             raise CancelledError(STOPPED)
-
-    def _fault_clock(self, lanes: Sequence[Lane]) -> contextlib.AbstractContextManager[object]:
-        if not has_lanes(self._lab):
-            return contextlib.nullcontext()
-        self._clock = FaultClock(self._lab, lanes, self._plan.faults)
-        return self._clock

@@ -1,6 +1,7 @@
 """Everything that has been renamed since a release. In each table, the old name comes first."""
 
 MODULES = {
+    "labkit.playground.worker_pool": "labkit.compare.worker_pool",
     "labkit.schedule": "labkit.compat.schedule",
     "labkit.strategy": "labkit.compare.strategy",
 }
@@ -22,6 +23,10 @@ NAMES = {
         "lesson_version": "labkit.clients.program_lookup:lesson_version",
         "lesson_versions": "labkit.clients.program_lookup:lesson_versions",
         "url_with_password": "labkit.clients.program_environment:url_with_password",
+    },
+    "labkit.compare.faults": {
+        "PHRASES": "labkit.faults:FAULTS",
+        "WORKER_FAULTS": "labkit.faults:WORKER_FAULTS",
     },
     "labkit.exercises": {"attempt": "call_function"},
     "labkit.exercises.failures": {"Figures": "labkit.compat.lesson_08:Figures"},
@@ -67,6 +72,7 @@ NAMES = {
     "labkit.ledger": {"Account": "TaskStates", "Seat": "WorkerRecord"},
     "labkit.lesson": {"lines": "html_lines", "tried": "tested_versions"},
     "labkit.live": {"Replay": "Playback", "replay": "playback"},
+    "labkit.live.faults": {"Fault": "labkit.faults:FaultKind"},
     "labkit.loads": {"Meter": "RunningTotal"},
     "labkit.playground": {"Crew": "WorkerPool", "Happening": "ScheduledFault"},
     "labkit.results.tables": {"Table": "DeliveryTable", "passport": "task_history"},
@@ -76,6 +82,7 @@ NAMES = {
         "Bound": "labkit.compat.tap:Bound",
         "ExchangeDeclared": "labkit.compat.tap:ExchangeDeclared",
     },
+    "labkit.tap.fault_steps": {"Struck": "InjectedFault"},
     "labkit.tap.names": {"called": "name_of_command"},
 }
 
@@ -193,6 +200,7 @@ ARGUMENTS = {
     "labkit.clients.program:Program.close": {"grace": "timeout"},
     "labkit.clients.program:Program.last_lines": {"most": "count"},
     "labkit.compare.compare:compare": {"say": "on_progress"},
+    "labkit.compare.worker_pool:WorkerPool.__init__": {"ready": "on_ready"},
     "labkit.exercises.lesson_13:orders": {"lasts": "duration"},
     "labkit.exercises.on_call:OnCallIncident.logs": {"most": "lines"},
     "labkit.handout.page:index": {"attempts": "notebooks"},
@@ -223,7 +231,6 @@ ARGUMENTS = {
     "labkit.loads.load:RunningTotal.update": {"now": "counts"},
     "labkit.plan.worker_counts:TriedSettings.fewest": {"least": "minimum"},
     "labkit.playground.settings:Settings.code": {"happened": "injected_faults"},
-    "labkit.playground.worker_pool:WorkerPool.__init__": {"ready": "on_ready"},
     "labkit.tap.tap:Tap.__init__": {"at_once": "concurrency", "hears": "on_bytes"},
     "labkit.tap.tap:Tap.worker": {"tags": "consumer_tags"},
     "labkit.tap.tcp_proxy:TcpProxy.__init__": {"hears": "on_bytes", "seconds": "delay"},
@@ -236,7 +243,7 @@ EXTENSIONS = {
     "labkit.charts.chart": "labkit.compat.charts",
     "labkit.commands.playground_command": "labkit.compat.options",
     "labkit.commands.tap_command": "labkit.compat.options",
-    "labkit.compare.compare": "labkit.compat.comparison",
+    "labkit.compare.compare": "labkit.compat.runner",
     "labkit.exercises.on_call": "labkit.compat.on_call",
     "labkit.exercises.shop": "labkit.compat.shop",
     "labkit.lab.lab": "labkit.compat.lab",

@@ -7,6 +7,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from labkit import checks
+from labkit.compare.faults import fault_records
 from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession
@@ -34,18 +35,22 @@ def finish(
     checks.seconds("timeout", timeout)
     with session.reuse_connections():
         _wait(session, experiment, timeout, name or "Processing tasks", progress=progress)
+        # From here on the run is complete, so a cancellation only cuts the wait for the broker's metrics short.
+        experiment.raise_if_ended()
         about = _circumstances(session, experiment, seconds_per_dot)
         run = Run(name or session.lesson, experiment.ledger, Loads(), about)
         if experiment.sampler is not None:
             # Before the workers' channels, and their metrics, are gone.
             run.loads = experiment.sampler.final()
-            experiment.raise_if_ended()
+            experiment.raise_if_abandoned()
             seen = {load.worker for sample in experiment.sampler.samples[-1:] for load in sample.loads}
             if not seen <= {*experiment.ledger.workers}:
                 experiment.missing.others = True
         experiment.stop()
         experiment.missing.record()
         experiment.depths.record()
+    if experiment.faults:
+        run.about["faults"] = fault_records(list(experiment.faults), run)
     return run
 
 

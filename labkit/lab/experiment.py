@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
@@ -11,12 +12,13 @@ from typing import Any
 import pika
 
 from labkit import checks
-from labkit.brokers.connection import every_node
+from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.consumer import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.program import Program
 from labkit.clients.worker import State, Worker
-from labkit.errors import CancelledError, UsageError, WaitTimeoutError
+from labkit.compare.faults import Fault
+from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.lab import retry_queues
 from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
@@ -49,13 +51,14 @@ class Experiment:
         ] = []  # those of them that messages leave after a time, without a consumer
         self.workers: list[Worker] = []  # the dead ones, too
         self.producers: list[Producer] = []
+        self.faults: list[Fault] = []
         self.programs = Programs(session, taps, self.ledger)
         self.process_queues: dict[Program, str] = {}  # what each worker process consumes from
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
-        self._latency_proxies: dict[float, TcpProxy] = {}  # by latency in seconds
+        self._latency_proxies: dict[tuple[float, int], TcpProxy] = {}  # by latency in seconds, and port
         taps.record_in(self.ledger)
         self.measure_taps()
 
@@ -113,6 +116,7 @@ class Experiment:
         latency: float,
         loads: bool,
         timeout: float,
+        parameters: pika.ConnectionParameters | None,
     ) -> list[Worker]:
         """Start a worker for each of the ``roles`` and return them when the broker shows them as consumers."""
         queues = queue_names(queue) if isinstance(queue, list | tuple) else (valid_queue_name(queue),)
@@ -130,7 +134,8 @@ class Experiment:
                 if own["ledger"] is None:
                     own["ledger"] = self.ledger
                 name = own["name"] = f"worker-{number}" if role["name"] is None else role["name"]
-                started.append(Worker(self._parameters(name, latency, polled_queue), queues, **own))
+                route = self._parameters(name, latency, polled_queue, parameters)
+                started.append(Worker(route, queues, **own))
             self._start_workers(started, queues[0], timeout)
         return started
 
@@ -145,17 +150,25 @@ class Experiment:
                 self._stop_parts()
                 self.raise_if_ended()
 
-    def _parameters(self, name: str, latency: float, polled_queue: str) -> pika.ConnectionParameters:
+    def _parameters(
+        self, name: str, latency: float, polled_queue: str, given: pika.ConnectionParameters | None
+    ) -> pika.ConnectionParameters:
         """Return connection parameters that lead through a proxy if there is to be a latency (seconds each way)."""
         parameters = self._session.parameters(name)
+        if given is not None:
+            check_parameters(given)
+            properties = parameters.client_properties
+            parameters = copy.copy(given)
+            parameters.client_properties = properties
         if polled_queue:
             for node in every_node(parameters):
                 node.client_properties = {**(node.client_properties or {}), POLLED_QUEUE: polled_queue}
         if not latency:
             return parameters
-        if latency not in self._latency_proxies:
-            self._latency_proxies[latency] = TcpProxy(parameters, latency)
-        return self._latency_proxies[latency].parameters_to(parameters)
+        key = (latency, 0 if given is None else given.port)
+        if key not in self._latency_proxies:
+            self._latency_proxies[key] = TcpProxy(parameters, latency)
+        return self._latency_proxies[key].parameters_to(parameters)
 
     def _start_workers(self, workers: list[Worker], queue: str, timeout: float) -> None:
         """Start one after the other, so that RabbitMQ serves them in this order; ``queue`` is their first queue."""
@@ -298,6 +311,10 @@ class Experiment:
     def raise_if_ended(self) -> None:
         """Raise CancelledError if another thread has abandoned this experiment, or cancelled what the lab does."""
         self._session.raise_if_cancelled()
+        self.raise_if_abandoned()
+
+    def raise_if_abandoned(self) -> None:
+        """Raise CancelledError if another thread has begun a new experiment."""
         if self.abandoned:
             raise CancelledError("This experiment was stopped before it finished.")
 
@@ -355,35 +372,3 @@ def _subscribed_or_failed(worker: Worker, deadline: float) -> bool:
     """Wait for it briefly, because a worker usually subscribes before the next poll. ``deadline`` is monotonic."""
     patience = min(POLL_INTERVAL, max(0.0, deadline - time.monotonic()))
     return worker.subscribed.wait(patience) or worker.error is not None
-
-
-def roles(
-    count: int,
-    names: Sequence[str] | None,
-    speed: float | Sequence[float],
-    priority: int | Sequence[int] | None,
-) -> list[dict[str, Any]]:
-    """Return what differs between ``count`` workers: name (None: the next number), speed and priority."""
-    checks.whole("The number of workers", count, 1, checks.MOST_WORKERS)
-    if isinstance(names, str) or not isinstance(names, Sequence | None):
-        raise checks.refused("names", names, "Pass a list of names, one for each worker.")
-    each = {
-        one: value if isinstance(value, Sequence) else [value] * count
-        for one, value in (("name", names), ("speed", speed), ("priority", priority))
-    }
-    for noun, nouns, field in (
-        ("name", "names", "names"),
-        ("speed", "speeds", "speed"),
-        ("priority", "priorities", "priority"),
-    ):
-        if len(each[noun]) != count:
-            raise UsageError(
-                f"You asked for {plural(count, 'worker')} but gave {plural(len(each[noun]), noun, nouns)}.",
-                do=f"Pass one {noun} per worker, or leave out {field}=.",
-                field=field,
-            )
-    if names is not None and len(set(map(str, names))) < count:
-        raise UsageError(
-            f"Two workers have the same name: {list(names)}.", do="Give each worker a different name."
-        )
-    return [dict(zip(each, values, strict=True)) for values in zip(*each.values(), strict=True)]

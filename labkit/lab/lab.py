@@ -27,16 +27,18 @@ from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
-from labkit.compare import Comparison, Fault, RaceObserver, Scenario, Strategy, compare
+from labkit.compare import Comparison, Fault, Race, RaceObserver, Scenario, Strategy, compare
+from labkit.compare.worker_pool import WorkerKind
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
-from labkit.lab.experiment import Experiment, roles
+from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession, check_lesson_name
 from labkit.lab.lab_tap import LabTap, OpenTaps
 from labkit.lab.lanes import SEPARATOR, Lanes
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
 from labkit.lab.program_launcher import CONSUMERS_TIMEOUT
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
+from labkit.lab.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
 from labkit.log import ignoring
@@ -72,6 +74,7 @@ class Lab:
     Attributes:
         broker: The broker, with connection details that point to the lab's own virtual host.
         management: A client for the management API.
+        race: The ``Race`` that ``compare`` is running at the moment, or None.
 
     Raises:
         UsageError: An argument is invalid.
@@ -121,6 +124,7 @@ class Lab:
         """Set up what a lab doesn't share with its lanes."""
         self._session = session
         self.broker = self._session.broker  # leads to the lab's own virtual host
+        self.race: Race | None = None
         self._taps = OpenTaps()
         self._begin_lock = threading.RLock()  # held while one experiment replaces another
         self.management = self._session.management
@@ -144,6 +148,11 @@ class Lab:
                 f"Lane {self.lane_name!r} can't have lanes.",
                 do="Open the new lane on the parent lab instead.",
             )
+        return self._open_lane(name)
+
+    def _open_lane(self, name: str, *, tapped: bool = False) -> Lab:
+        """Open a lane, or a lane next to this one. If it is ``tapped``, a tap records the work of its programs."""
+        self._session.raise_if_cancelled()
 
         def create(session: LabSession) -> Lab:
             lane = copy.copy(self)
@@ -151,7 +160,10 @@ class Lab:
             lane._use_session(session)
             return lane
 
-        return self._lanes.open(name, create)
+        lane = self._lanes.open(f"{self.lane_name}-{name}" if self.lane_name else name, create)
+        if tapped and not lane._taps.borrow_from(self._taps):
+            lane.tap()
+        return lane
 
     @property
     def lane_name(self) -> str:
@@ -441,6 +453,7 @@ class Lab:
         ledger: Ledger | None = None,
         loads: bool = True,
         timeout: float = WORKERS_TIMEOUT,
+        parameters: pika.ConnectionParameters | None = None,
     ) -> list[Worker]:
         """Start workers, and return them once RabbitMQ reports them as consumers.
 
@@ -479,6 +492,7 @@ class Lab:
             loads: Whether to collect per-worker metrics from the management API. Turning this off saves about a second
                 at the end of the run, and leaves more CPU time for the workers.
             timeout: How long to wait for the workers to subscribe, in seconds.
+            parameters: Where to connect, for example a proxy's parameters. The default is the broker.
 
         Raises:
             UsageError: A setting is invalid or misspelled.
@@ -522,6 +536,7 @@ class Lab:
             latency=latency,
             loads=loads,
             timeout=timeout,
+            parameters=parameters,
         )
 
     @abandon_if_interrupted
@@ -816,10 +831,14 @@ class Lab:
         loads: bool = True,
         speed_up: float = 1.0,
         baseline: str | int | None = None,
+        worker_kind: WorkerKind = "threads",
+        command: str = "",
         observers: Iterable[RaceObserver] = (),
         on_progress: Callable[[str], object] = print,
     ) -> Comparison:
         """Race several strategies on the same tasks, each with its own queues and workers, and return the results.
+
+        Each strategy runs in a fresh lane, so the lab's own experiment and the comparison don't affect each other.
 
         Args:
             strategies: ``Strategy`` objects, or strings such as ``"priority-queue"`` and ``"prefetch=5"``.
@@ -842,6 +861,11 @@ class Lab:
             speed_up: A factor by which to speed up the work, the delays, the latency and the faults.
             baseline: The name or the index of the strategy that the verdict compares the others with. The default is
                 the first strategy.
+            worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. Only threads can race; with the other kinds,
+                the strategies run one after another.
+            command: The command that starts one worker, if ``worker_kind`` is ``"command"``. It gets the broker's URL
+                in ``AMQP_URL``, and the queue's name in place of ``{queue}`` or as its last argument. The command
+                controls its own prefetch count, acknowledgements and speed.
             observers: ``RaceObserver`` objects to notify as the race progresses.
             on_progress: Called with a time estimate before a comparison that will take more than a minute.
 
@@ -876,6 +900,8 @@ class Lab:
             loads=loads,
             speed_up=speed_up,
             baseline=baseline,
+            worker_kind=worker_kind,
+            command=command,
             observers=observers,
             on_progress=on_progress,
         )
@@ -910,7 +936,7 @@ class Lab:
                 progress=self.progress,
                 seconds_per_dot=self.seconds_per_dot,
             )
-            experiment.raise_if_ended()
+            experiment.raise_if_abandoned()
         finally:
             # Also if an ``at_end`` callback raised: a stopped experiment cannot be continued.
             if experiment.stopped and not experiment.abandoned:
@@ -940,6 +966,7 @@ class Lab:
 
         Queues keep their messages.
         """
+        self._cancel_race()
         with self._begin_lock:  # the thread that gets CancelledError closes the lab meanwhile
             self._experiment.abandoned = True  # a thread that waits in ``finish`` gets CancelledError
             try:
@@ -964,6 +991,11 @@ class Lab:
         return self._experiment.ledger
 
     @property
+    def injected_faults(self) -> list[Fault]:
+        """The faults that a schedule or a button has injected into the current experiment, oldest first."""
+        return self._experiment.faults
+
+    @property
     def active(self) -> list[Worker]:
         """All workers in the current experiment, including those that have crashed or stopped.
 
@@ -976,8 +1008,14 @@ class Lab:
 
     @property
     def programs(self) -> dict[str, Program]:
-        """The processes and programs in the current experiment by name, including those that have exited."""
-        return self._experiment.programs.by_name
+        """The processes and programs in the current experiment by name, including those that have exited.
+
+        If the lab has no programs of its own, these are the programs of its lanes.
+        """
+        programs = self._experiment.programs.by_name
+        if programs or self.lane_name:
+            return programs
+        return {name: program for lane in self._lanes for name, program in lane.programs.items()}
 
     @property
     def taps(self) -> list[LabTap]:
@@ -1013,8 +1051,13 @@ class Lab:
         """
         self._session.cancel()
         self._experiment.cancel()
+        self._cancel_race()
         if not self.lane_name:
             self._lanes.cancel()
+
+    def _cancel_race(self) -> None:
+        if (race := self.race) is not None:
+            race.cancel()
 
     def delete_queues(self) -> None:
         """Delete all of this lab's queues, exchanges and policies."""
@@ -1033,6 +1076,7 @@ class Lab:
         with contextlib.ExitStack() as cleanup:
             cleanup.callback(self._release_broker)
             cleanup.callback(self.begin)
+            self._taps.give_back()
             for tap in self._taps:
                 cleanup.callback(tap.close)
 

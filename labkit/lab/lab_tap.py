@@ -57,6 +57,11 @@ class LabTap(Tap):
 class OpenTaps(list[LabTap]):
     """The open taps of a lab, the oldest first."""
 
+    def __init__(self) -> None:
+        super().__init__()
+        self._ledger = Ledger()
+        self._borrowed: list[tuple[LabTap, OpenTaps]] = []  # each with its lender
+
     def open(
         self, session: LabSession, ledger: Ledger, *, port: int, loads: bool | None, **settings: Any
     ) -> LabTap:
@@ -78,7 +83,26 @@ class OpenTaps(list[LabTap]):
         self.append(tap)
         return tap
 
+    def borrow_from(self, lender: OpenTaps) -> bool:
+        """Use the lender's newest tap, which may have a port that programs rely on; False if none is free."""
+        if not lender or lender[-1].open:
+            return False
+        tap = lender[-1]
+        tap.follow(self._ledger)
+        self.append(tap)
+        self._borrowed.append((tap, lender))
+        return True
+
+    def give_back(self) -> None:
+        """Make the borrowed taps record for their lenders again."""
+        borrowed = self._borrowed
+        self._borrowed = []
+        for tap, lender in borrowed:
+            self.remove(tap)
+            tap.follow(lender._ledger)
+
     def record_in(self, ledger: Ledger) -> None:
+        self._ledger = ledger
         for tap in self:
             tap.follow(ledger)
 

@@ -1,202 +1,125 @@
-"""Inject faults into connections through a tap and into processes: what the buttons of the live view do."""
+"""Offer faults as buttons in the picture of an experiment or a race."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from typing import Any
 
 from labkit import checks
-from labkit.clients.program import Program
-from labkit.clients.worker import Worker
-from labkit.errors import LabError, UsageError
+from labkit.compare import Race
+from labkit.compare.fault_clock import FaultClock, nothing_running
+from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget
+from labkit.errors import LabError
+from labkit.faults import FAULTS, JOIN, FaultKind, fault_named
 from labkit.lab import Lab
 from labkit.notebook import note_intervention
-from labkit.tap import Tap
+from labkit.words import natural
 
-DELAY = 0.2  # seconds, each way
-BANDWIDTH = 500  # bytes a second, each way: about two small messages
 LESSON = re.compile(r"(\d\d)[a-z]?")  # the name of a lesson's lab: "03", "03b"
 FIRST_LESSON_WITH_KILL = 2
 
 
-@dataclass(frozen=True)
-class Target:
-    """A connection through a ``tap``, a ``program``, or both, into which a fault can be injected.
-
-    ``name`` is the name of the connection, or else of the program. One of the lab's own workers, which run in a
-    ``thread``, can only be killed.
-    """
-
-    name: str
-    tap: Tap | None = None
-    program: Program | None = None
-    thread: Worker | None = None
-
-    @property
-    def label(self) -> str:
-        """Return its name, with the name of the program if that is different."""
-        other = self.program.name if self.program is not None else self.name
-        return self.name if other == self.name else f"{self.name} ({other})"
-
-
-class Fault(NamedTuple):
-    """A fault: the ``word`` on its button, a ``title`` that explains it, and the function that causes it."""
-
-    word: str
-    title: str
-    network: Callable[[Tap, str], object] | None = None
-    process: Callable[[Program], object] | None = None
-    thread: Callable[[Worker], object] | None = None
-
-    def applies_to(self, target: Target) -> bool:
-        """Return True if the fault can be injected into this target."""
-        if target.thread is not None:
-            return self.thread is not None
-        return (target.tap if self.network else target.program) is not None
-
-
-def _release(tap: Tap, name: str) -> None:
-    tap.release(name)
-    tap.delay(0, name)
-    tap.limit(None, name)
-
-
-FAULTS = {
-    "cut": Fault("Cut", "Cut the connection (RST)", Tap.cut),
-    "disconnect": Fault("Close", "Close the connection (FIN) without the AMQP handshake", Tap.disconnect),
-    "silence": Fault("Silence", "Stop all traffic in both directions until you press Release", Tap.silence),
-    "delay": Fault(
-        "Delay", f"Delay traffic by {DELAY:g} s in each direction", lambda tap, name: tap.delay(DELAY, name)
-    ),
-    "limit": Fault(
-        "Limit",
-        f"Limit traffic to {BANDWIDTH} bytes per second in each direction",
-        lambda tap, name: tap.limit(BANDWIDTH, name),
-    ),
-    "release": Fault("Release", "Undo Silence, Delay and Limit", _release),
-    "swallow_ack": Fault("Drop the next ack", "Drop the next ack, then cut the connection", Tap.swallow_ack),
-    "kill": Fault("Kill", "Crash the worker, as kill -9 does", process=Program.kill, thread=Worker.crash),
-    "stop": Fault("Stop", "Ask the process to exit (SIGTERM)", process=Program.ask_to_end),
-    "freeze": Fault(
-        "Freeze", "Freeze the process (SIGSTOP) without releasing its tasks", process=Program.freeze
-    ),
-    "thaw": Fault("Resume", "Resume a frozen process (SIGCONT)", process=Program.thaw),
-}
-
-
-def offered(lab: Lab, faults: Iterable[str] | None) -> list[str]:
-    """Return the names of the faults to offer: the given ones, or else those that the lab's lesson has introduced.
-
-    A fault can be given by its name or by its button's label. Raises UsageError for an unknown fault.
-    """
-    if faults is None:
-        lesson = LESSON.fullmatch(lab.lesson)
-        if lesson is None:
-            return list(FAULTS)
-        return ["kill"] if int(lesson[1]) >= FIRST_LESSON_WITH_KILL else []
+def chosen_faults(faults: Iterable[str]) -> list[str]:
+    """Return the main names of these faults. Raises UsageError for an unknown one."""
     if isinstance(faults, str) or not isinstance(faults, Iterable):
-        raise checks.refused("faults", faults, "Use a list, such as faults=['kill'].")
-    names = {fault.word.lower(): name for name, fault in FAULTS.items()} | {name: name for name in FAULTS}
-    chosen = []
-    for fault in faults:
-        if str(fault).lower() not in names:
-            raise UsageError(
-                f"There is no fault named {fault!r}.", do=f"Use one of these: {', '.join(FAULTS)}."
-            )
-        chosen.append(names[str(fault).lower()])
-    return list(dict.fromkeys(chosen))
+        raise checks.refused("faults", faults, "Use a list, such as faults=['crash'].")
+    return list(dict.fromkeys(fault_named(fault).name for fault in faults))
 
 
-def targets(lab: Lab) -> dict[str, Target]:
-    """Return the possible targets by name: connections through the lab's taps, its programs and its workers."""
-    by_name = {program.name: program for program in lab.programs.values() if program.exit_code is None}
-    found: dict[str, Target] = {}
-    for tap in list(lab.taps):
-        for connection in tap.open:
-            name = connection.name
-            owners = (program for program in by_name.values() if program.has_process(connection.pid))
-            found[name] = Target(name, tap, next(owners, by_name.get(name)))
-    connected = {id(target.program) for target in found.values()}
-    for program in by_name.values():
-        if id(program) not in connected:
-            found[program.name] = replace(found.get(program.name, Target(program.name)), program=program)
-    for worker in lab.active:
-        if worker.is_alive() and worker.state != "crashed":
-            found.setdefault(worker.name, Target(worker.name, thread=worker))
-    return found
-
-
-def inject(lab: Lab, fault: str, name: str) -> str:
-    """Inject the fault into the target of this name now, and return what was done: "Cut: Ada".
-
-    Raises UsageError for an unknown fault or target, or a fault that does not apply to it.
-    """
-    if fault not in FAULTS:
-        raise UsageError(f"There is no fault named {fault!r}.", do=f"Use one of these: {', '.join(FAULTS)}.")
-    available = targets(lab)
-    if name not in available:
-        do = (
-            f"Use one of these: {', '.join(available)}."
-            if available
-            else "Start a worker or a program first."
-        )
-        raise UsageError(f"There is no connection or program named {name}.", do=do)
-    chosen, target = FAULTS[fault], available[name]
-    if not chosen.applies_to(target):
-        reason = "isn't connected through a tap" if chosen.network else "isn't a process that the lab started"
-        raise UsageError(f"“{chosen.word}” doesn't work on {name}, because it {reason}.")
-    if chosen.network and target.tap is not None:
-        chosen.network(target.tap, name)
-    if chosen.process and target.program is not None:
-        chosen.process(target.program)
-    if chosen.thread and target.thread is not None:
-        chosen.thread(target.thread)
-    return f"{chosen.word}: {target.label}"
+def offered(lab: Lab, faults: Iterable[str] | None) -> list[str] | None:
+    """Return the given faults, or else those that the lab's lesson has introduced; None outside the lessons."""
+    if faults is not None:
+        return chosen_faults(faults)
+    lesson = LESSON.fullmatch(lab.lesson)
+    if lesson is None:
+        return None
+    return ["crash"] if int(lesson[1]) >= FIRST_LESSON_WITH_KILL else []
 
 
 class Buttons:
-    """The buttons of the live view; ``injected(fault, target)`` is called after each fault."""
+    """The buttons for the experiments of a ``lab``, or for a ``race``, where each one hits all lanes at once.
 
-    def __init__(self, lab: Lab, faults: Iterable[str] | None = None) -> None:
+    Attributes:
+        offered: The names of the faults. Without ``faults``, these are all that usually apply, except the broker's.
+        injected: Called with the fault and the worker's name, or "", after each fault.
+    """
+
+    def __init__(
+        self, faults: Iterable[str] | None, *, lab: Lab | None = None, race: Race | None = None
+    ) -> None:
+        if faults is not None:
+            self.offered = list(faults)
+        elif race is not None:
+            self.offered = [*THREAD_ACTIONS, JOIN]
+        else:
+            self.offered = [
+                name for name, kind in FAULTS.items() if kind.in_menus and kind.target != "broker"
+            ]
+        self.targets: dict[str, FaultTarget] = {}
+        self.injected: Callable[[str, str], object] = lambda fault, name: None
         self._lab = lab
-        self.offered = offered(lab, faults)
-        self._faults = {name: FAULTS[name] for name in self.offered}
+        self._race = race
+        self._own_clock: FaultClock | None = None
         self._result = ""
         self._presses = 0
-        self.targets: dict[str, Target] = {}
-        self.injected: Callable[[str, str], object] = lambda fault, name: None
+
+    def _clock(self) -> FaultClock | None:
+        race = self._race if self._lab is None else self._lab.race
+        if race is not None or self._lab is None:
+            return None if race is None else race.clock
+        if self._own_clock is None or not self._own_clock.unfinished_runs():
+            self._own_clock = FaultClock(self._lab, [FaultInjector(self._lab)])
+        return self._own_clock
 
     def refresh(self) -> None:
         """Look up the present targets."""
-        self.targets = targets(self._lab) if self._faults else {}
+        clock = self._clock() if self.offered else None
+        self.targets = {} if clock is None else clock.targets()
 
     def press(self, fault: str, name: str) -> None:
         """Inject a fault, and keep what was done, or why not, for ``state``."""
         self._presses += 1
         try:
-            done = inject(self._lab, fault, name)
-            note_intervention(f"pressed {FAULTS[fault].word} for {name}")
-            self.injected(fault, name)
+            done = self._inject(fault_named(fault), name)
         except LabError as error:
             done = f"✕ {error.what} {error.do}".rstrip()
-        self._result = f"{self._presses}. {done}"  # numbered, so that a second equal one is shown, too
+        # The number makes the browser show a second equal result, too.
+        self._result = f"{self._presses}. {done}"
+
+    def _inject(self, kind: FaultKind, name: str) -> str:
+        if (clock := self._clock()) is None:
+            raise nothing_running()
+        worker = clock.inject(kind.name, name).worker or ""
+        note_intervention(f"pressed {kind.label} for {worker}" if worker else f"pressed {kind.label}")
+        self.injected(kind.name, worker)
+        done = f"{kind.label}: {worker}" if worker else kind.label
+        return done if self._race is None else f"{done}, in every lane"
 
     @property
     def state(self) -> dict[str, Any]:
-        """Return what the browser shows: targets with their faults, and the last result; {} if there was no target."""
+        """What the browser shows: targets with their faults, and the last result; {} if there was no target."""
         if not self.targets and not self._result:
             return {}
+        # The browser knows a button by its label in lowercase, which is one of the fault's names.
+        kinds = {FAULTS[name].label.lower(): FAULTS[name] for name in self.offered}
+        targets = sorted(self.targets.values(), key=lambda target: natural(target.name))
         return {
             "targets": [
                 [
                     target.name,
                     target.label,
-                    [name for name, fault in self._faults.items() if fault.applies_to(target)],
+                    [button for button, kind in kinds.items() if _works(kind, target)],
                 ]
-                for target in self.targets.values()
+                for target in targets
             ],
-            "faults": [[name, fault.word, fault.title] for name, fault in self._faults.items()],
+            "faults": [[button, kind.label, kind.explanation] for button, kind in kinds.items()],
             "result": self._result,
         }
+
+
+def _works(kind: FaultKind, target: FaultTarget) -> bool:
+    """Return True if the button can be pressed while this target is selected."""
+    if kind.name == JOIN:
+        return target.thread is not None
+    return not kind.needs_worker or target.action(kind) is not None

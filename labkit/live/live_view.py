@@ -14,12 +14,11 @@ from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Ledger
 from labkit.live import display
-from labkit.live.faults import FAULTS, Buttons
+from labkit.live.faults import Buttons, offered
 from labkit.live.film import Film
 from labkit.live.histories import all_histories
 from labkit.live.lab_follower import LabFollower
 from labkit.live.picture import Picture
-from labkit.live.race_faults import RACE_NAMES
 from labkit.live.race_follower import MAX_INTERVAL, Races
 from labkit.live.scene import Scene
 from labkit.live.scene_text import scene_text
@@ -35,23 +34,16 @@ _open: WeakKeyDictionary[Lab, tuple[int, bool]] = WeakKeyDictionary()
 
 
 class _LabRaces(Races):
-    """The races of a lab, and which of the lab's ledgers belong to the latest one, if it ran in the lab itself."""
+    """The races of a lab. ``left_over`` is the ledger of an unfinished experiment that the latest one has outlasted."""
 
-    def __init__(self, lab: Lab, offered: list[str]) -> None:
-        limited = [RACE_NAMES[fault] for fault in offered if fault in RACE_NAMES]
-        super().__init__(None if offered == list(FAULTS) else limited)
+    def __init__(self, lab: Lab, faults: list[str] | None) -> None:
+        super().__init__(faults)
         self._lab = lab
-        self.first_turn: Ledger | None = None
-        self.last_turn = Ledger()  # a stand-in, unless the race has left an unfinished experiment in the lab
-
-    def race_begins(self, race: Race) -> None:
-        ledger = self._lab.ledger
-        self.first_turn = ledger if race.in_turn or not ledger.task_ids() else None
-        super().race_begins(race)
+        self.left_over = Ledger()
 
     def race_ends(self, race: Race) -> None:
         ledger = self._lab.ledger
-        self.last_turn = ledger if ledger.task_ids() else Ledger()
+        self.left_over = ledger if ledger.task_ids() else Ledger()
         super().race_ends(race)
 
 
@@ -94,15 +86,16 @@ class Watch:
         self.seconds = 0.0  # of processor time that drawing took
         self.problem: Exception | None = None  # why it stopped drawing, if it did
         self._lab, self._follow = lab, follow
-        self.buttons = Buttons(lab, faults)
+        chosen = offered(lab, faults)
+        self.buttons = Buttons(chosen, lab=lab)
         self._shows_races = screen is None
-        self._races = _LabRaces(lab, self.buttons.offered)
+        self._races = _LabRaces(lab, chosen)
         self._screen = screen or display.choose_view()
         self._fps = min(fps, TERMINAL_FPS) if isinstance(self._screen, display.TerminalView) else fps
         self._screen.press = self._press
         self._targets_updated = 0.0
         self._film = Film()
-        self._begin()
+        self._begin(self._current_lab())
         self._follower.read()
         # What the lab had before this view. If that is all an experiment has, it isn't worth replaying.
         self._inherited: object = self._activity()
@@ -118,9 +111,16 @@ class Watch:
                 lab.follows_one_experiment += 1
         self._thread.start()
 
-    def _begin(self) -> None:
-        """Start showing the lab's current experiment."""
-        self._follower = LabFollower(self._lab)
+    def _current_lab(self) -> Lab:
+        """Return the lab to show. For a screen that can't show races, that is the lane whose turn it is."""
+        race = None if self._shows_races else self._lab.race
+        lanes: list[Lab] = [] if race is None else [lane.lab for lane in race.lanes if lane.lab is not None]
+        return lanes[-1] if lanes else self._lab
+
+    def _begin(self, lab: Lab) -> None:
+        """Start showing the current experiment of the lab or one of its lanes."""
+        self._shown_lab = lab
+        self._follower = LabFollower(lab)
         self._ledger = self._screen.ledger = self._follower.ledger
         self._state = self._follower.state
         self._sample: Sample | None = None  # the broker's latest metrics
@@ -143,16 +143,14 @@ class Watch:
             self._end()
 
     def _update(self) -> None:
-        # In this order, a race that has begun is noticed before the experiment of its first strategy is.
-        ledger = self._lab.ledger
         if self._races.pending:
             self._update_race()
             return
-        if ledger is not self._ledger and not self._next_experiment():
+        if self._current_lab().ledger is not self._ledger and not self._next_experiment():
             return
         if self._ended:
             return
-        if samples := self._lab.samples:
+        if samples := self._shown_lab.samples:
             self._sample = samples[-1]
         if time.monotonic() - self._targets_updated > TARGETS_INTERVAL:
             self.buttons.refresh()
@@ -169,14 +167,14 @@ class Watch:
         """Draw the next scene of a race, after the result of the experiment before it."""
         if not self._ended:
             self._follower.read()
-            if self._ledger is not self._races.first_turn and self._activity() != self._inherited:
+            if self._ledger.task_ids() and self._activity() != self._inherited:
                 self._draw_result()
             else:
                 self._film = Film()
                 self._ended = True
         self._races.draw_next(self._film, self._draw_race, last=last)
         if not self._races.pending:
-            self._ledger = self._races.last_turn
+            self._ledger = self._races.left_over
             if not self._follow:
                 self._stopping.set()
 
@@ -186,21 +184,22 @@ class Watch:
 
     def _next_experiment(self) -> bool:
         """Show the result of the experiment that has ended; return True once the next one is shown instead."""
+        lab = self._current_lab()
         if not self._ended:
             self._follower.read()
             if self._activity() == self._inherited and (self._follow or not self._state.event_count):
                 self._film = Film()
                 self._inherited = (0, 0, 0)
-                self._begin()
+                self._begin(lab)
                 return True
             self._draw_result()
         if not self._follow:
             self._stopping.set()
             return False
-        if self._lab.ledger.first_task_time() is None and not self._lab.ledger.task_ids():
+        if lab.ledger.first_task_time() is None and not lab.ledger.task_ids():
             return False
         self._inherited = None
-        self._begin()
+        self._begin(lab)
         self._follower.read()
         self._draw()
         return True
@@ -264,7 +263,7 @@ class Watch:
             else:
                 while self._races.pending:
                     self._update_race(last=True)
-                if self._follow and self._lab.ledger is not self._ledger:
+                if self._follow and self._current_lab().ledger is not self._ledger:
                     self._next_experiment()  # it may have begun since the last scene
                 if not self._ended:
                     self._draw_result()
@@ -309,7 +308,7 @@ def watch(lab: Lab, *, title: str = "", fps: float = FPS, faults: Iterable[str] 
         lab: The lab to watch.
         title: A title to show above the picture.
         fps: The number of frames per second that Python sends, up to 60. The browser animates between them.
-        faults: The fault buttons to offer, such as ``["kill", "freeze"]``. By default, a lesson offers the ones it
+        faults: The fault buttons to offer, such as ``["crash", "pause"]``. By default, a lesson offers the ones it
             has introduced, and any other lab offers all of them.
 
     Raises:

@@ -10,10 +10,10 @@ from typing import Any
 from labkit.compare import Lane, Race, RaceObserver
 from labkit.ledger import Ledger
 from labkit.live.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
+from labkit.live.faults import Buttons
 from labkit.live.film import Film
 from labkit.live.lab_follower import LabFollower
 from labkit.live.lane_picture import LanePicture
-from labkit.live.race_faults import RaceButtons
 from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane, race_scene
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
@@ -33,7 +33,6 @@ class LaneFollower:
         self._race = race
         self._workload = workload
         self._began = False
-        self._earlier_ledger: Ledger | None = None
         self.follower: LabFollower | None = None
         self.scene = self._empty_lane(final=False)
         if race.in_turn:
@@ -52,9 +51,7 @@ class LaneFollower:
         return Ledger() if self.follower is None else self.follower.ledger
 
     def begin(self) -> None:
-        """Start following the lane. In turn, its lab still has the previous strategy's experiment at this point."""
-        ledger = self.lane.lab.ledger
-        self._earlier_ledger = ledger if ledger.task_ids() else None
+        """Start following the lane."""
         self._began = True
 
     def update(self, *, overdue: bool) -> bool:
@@ -63,7 +60,7 @@ class LaneFollower:
             changed = self.scene is not self.result
             self.scene = self.result
             return changed
-        if not self._began or self.lane.lab.ledger is self._earlier_ledger:
+        if not self._began:
             return False
         if self.follower is None or not self.follower.state.event_count:
             self.follower = LabFollower(self.lane.lab, asks_broker=False)
@@ -103,7 +100,8 @@ class RaceFollower:
         self.race = race
         self.workload = Workload(race.tasks, race.focus)
         self.lanes = [LaneFollower(lane, race, self.workload) for lane in race.lanes]
-        self.buttons = RaceButtons(race, faults)
+        # In turn, a fault would hit only one strategy.
+        self.buttons = Buttons([] if race.in_turn else faults, race=race)
         self.over = False
         self._drawn = -MAX_INTERVAL
         self._faults: dict[str, Any] = {}
@@ -114,7 +112,8 @@ class RaceFollower:
         now = time.monotonic()
         overdue = now - self._drawn > MAX_INTERVAL
         updates = [lane.update(overdue=overdue) for lane in self.lanes]
-        faults = self.buttons.state()
+        self.buttons.refresh()
+        faults = self.buttons.state
         if not any(updates) and faults == self._faults and self._drawn > 0:
             return None
         if overdue or all(updates):

@@ -9,10 +9,10 @@ from typing import Any
 
 from labkit.compare import Race
 from labkit.live.display import EmbeddedView
+from labkit.live.faults import chosen_faults
 from labkit.live.film import Film
 from labkit.live.html_player import valid_height
 from labkit.live.live_view import FPS
-from labkit.live.race_faults import offered_in_race
 from labkit.live.race_film import Runs, as_runs, race_scene, recorded_race
 from labkit.live.race_follower import Races
 from labkit.live.scene import Scene
@@ -55,7 +55,7 @@ class RaceView(Races):
         faults: Iterable[str] | None = None,
         heading: bool = True,
     ) -> None:
-        super().__init__(offered_in_race(faults))
+        super().__init__(None if faults is None else chosen_faults(faults))
         self._heading = heading
         self._view = EmbeddedView()
         self._view.press = self.press

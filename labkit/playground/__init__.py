@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from labkit.compare import Strategy
+from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import UsageError
 from labkit.playground.playground import Playground
 from labkit.playground.scheduled_fault import ScheduledFault, happen
 from labkit.playground.settings import Settings
-from labkit.playground.worker_pool import WorkerPool
 
 __all__ = ["WorkerPool", "ScheduledFault", "Playground", "Settings", "happen", "show"]
 

@@ -2,32 +2,24 @@
 
 from __future__ import annotations
 
-from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES
-from labkit.live.faults import FAULTS as TAP_FAULTS
-from labkit.playground.scheduled_fault import PROCESS_FAULTS
+from labkit.compare.fault_targets import THREAD_ACTIONS
+from labkit.compare.worker_pool import fault_refusal
+from labkit.faults import FAULTS, JOIN, find_fault
 
-NETWORK_FAULTS = [name for name, fault in TAP_FAULTS.items() if fault.network]
 PROMINENT = ("crash", "pause", "slow down", JOIN, "cut")  # these get a button of their own during a run
-LABELS = {
-    JOIN: "Add worker",
-    "cut": "Cut connection",
-    "disconnect": "Close connection",
-    "silence": "Silence network",
-    "delay": "Delay network",
-    "limit": "Limit bandwidth",
-    "release": "Restore network",
-    "swallow_ack": "Drop the next ack",
-}
 
 
 def label(what: str) -> str:
     """Return the text of a fault's button."""
-    return LABELS.get(what, what.capitalize())
+    kind = find_fault(what)
+    return what if kind is None else kind.label
 
 
 def offered(worker_kind: str) -> list[str]:
-    """Return the faults that work with this kind of worker."""
-    return list(PHRASES) if worker_kind == "threads" else [*PROCESS_FAULTS, *NETWORK_FAULTS, *BROKER_FAULTS]
+    """Return the faults that can be scheduled for this kind of worker."""
+    return [
+        name for name, kind in FAULTS.items() if kind.in_menus and fault_refusal(kind, worker_kind) is None
+    ]
 
 
 def choices(worker_kind: str, chosen: str) -> list[tuple[str, str]]:
@@ -36,7 +28,10 @@ def choices(worker_kind: str, chosen: str) -> list[tuple[str, str]]:
 
 
 def buttons(worker_kind: str, *, is_paused: bool) -> tuple[list[str], list[str]]:
-    """Return the faults for the buttons and for the menu; Resume replaces Pause while the worker is paused."""
+    """Return the faults for the buttons and for the menu; Resume replaces Freeze while the worker is paused."""
     faults = [what for what in offered(worker_kind) if what != "resume"]
+    if worker_kind == "threads":
+        # A thread only connects through a tap if such a fault has been scheduled for it.
+        faults = [what for what in faults if FAULTS[what].target != "connection" or what in THREAD_ACTIONS]
     prominent = ["resume" if what == "pause" and is_paused else what for what in faults if what in PROMINENT]
     return prominent, [what for what in faults if what not in PROMINENT]

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
-from labkit.compare.faults import BROKER_FAULTS, JOIN
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
+from labkit.faults import JOIN, WORKER_FAULTS
 from labkit.log import ignoring, logger
 from labkit.playground.picks import Picks
 from labkit.playground.scheduled_fault import ScheduledFault
@@ -36,7 +36,7 @@ class FaultRow:
     @property
     def needs_worker(self) -> bool:
         """False for a fault that hits the broker or adds a worker."""
-        return self.what not in (JOIN, *BROKER_FAULTS)
+        return self.what in WORKER_FAULTS
 
     def fault(self) -> ScheduledFault:
         """Return the fault, which may be invalid."""

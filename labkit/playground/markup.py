@@ -9,9 +9,9 @@ from typing import Any
 import jinja2
 
 from labkit.compare import SCENARIOS
+from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
-from labkit.playground.worker_pool import WORKER_KINDS
 from labkit.words import duration
 
 FOLDER = Path(__file__).with_name("front")

@@ -16,7 +16,7 @@ from labkit.log import ignoring, logger
 from labkit.notebook import show_widget
 from labkit.playground import banner, fault_menu, markup
 from labkit.playground.chart_gallery import ChartGallery
-from labkit.playground.form import FaultRow, Form
+from labkit.playground.form import Form
 from labkit.playground.markup import RACE, TABLE
 from labkit.playground.playground import Playground
 from labkit.playground.saved_comparison import saved_folders
@@ -149,8 +149,7 @@ class Page:
             self.playground.start(self.form.settings)
 
     def _inject(self, what: str) -> None:
-        fault = FaultRow(what, self.target).fault()
-        self.playground.act(what, fault.worker, repeat=True)
+        self.playground.act(what, self.target, repeat=True)
         self._notify(f"Fault injected: {self.playground.injected_faults[-1]}.")
 
     def _open(self, name: str) -> None:

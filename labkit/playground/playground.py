@@ -14,6 +14,7 @@ from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import CancelledError, LabError, UsageError
+from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.live import Playback, Watch
 from labkit.log import logger
@@ -71,6 +72,7 @@ class Playground:
         self._broker = broker
         self._session: Session | None = None
         self._view: Watch | None = None
+        self._results_lock = threading.Lock()
         self._stopping = threading.Event()
         self._thread: threading.Thread | None = None
 
@@ -182,11 +184,13 @@ class Playground:
         if session is None or session.race is None or session.turn is None:
             return
         self.race = session.race
-        self.results = session.results
+        # Two lanes can finish at the same moment.
+        with self._results_lock:
+            self.results = session.results
         lanes = len(session.race.lanes)
         if session.race.in_turn:
             turn = f"{session.turn.strategy.label} ({session.turn.number} of {lanes})"
-            if self._view is not None and (self.screen is not None or session.turn.lab is not session.lab):
+            if self._view is not None and self.screen is not None:
                 self._view.title = turn  # such a view shows one run at a time, and doesn't know its strategy
             self._say(f"Running {turn}.")
         else:
@@ -206,7 +210,9 @@ class Playground:
     def workers(self) -> list[str]:
         """The names of the workers, including any that joined later. Available even before the run starts."""
         settings = self.last_settings if self.running and self.last_settings else self.settings
-        joined = [worker.name for lab in self._labs() for worker in lab.active]
+        joined = [
+            fault.worker or "" for lab in self._labs() for fault in lab.injected_faults if fault.what == JOIN
+        ]
         return sorted({*settings.workers, *joined}, key=natural)
 
     def paused(self, worker: str) -> bool:
@@ -228,7 +234,7 @@ class Playground:
         """Inject a fault into all running strategies immediately.
 
         Args:
-            what: The kind of fault, such as ``"crash"``. See ``ScheduledFault`` for the choices.
+            what: The kind of fault, such as ``"crash"``. See ``Fault`` for the choices.
             worker: The name of the affected worker, if the fault needs one.
             repeat: When the strategies run one after another, the fault normally affects only the current one. If True,
                 the remaining strategies get the same fault at the same point in their runs. This works only while the
@@ -247,7 +253,7 @@ class Playground:
         session = self._session
         if session is not None and session.turn is not None:
             after = round(session.seconds_since_start() or 0.0, 1)
-            self.injected_faults += (ScheduledFault(what, worker, after, session.turn.number),)
+            self.injected_faults += (ScheduledFault(what, worker or None, after, session.turn.number),)
             self.on_change()
 
     # --- save and load -----------------------------------------------------------------------

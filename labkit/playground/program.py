@@ -17,15 +17,14 @@ def program(
     workload: str,
     arguments: Mapping[str, Any],
     *,
-    pool: Sequence[str],
     scheduled_faults: Sequence[ScheduledFault],
 ) -> str:
     """Return the program's source code.
 
     ``workload`` is a Python expression, or "" for a scenario's tasks, and ``arguments`` are those of ``compare``.
-    ``pool`` has the arguments of a ``WorkerPool``, if one is needed. ``scheduled_faults`` are injected with ``happen``.
+    ``scheduled_faults`` are injected with ``happen``.
     """
-    lines = [*_imports(workload, arguments, pool, scheduled_faults), "", 'lab = Lab("playground")']
+    lines = [*_imports(workload, arguments, scheduled_faults), "", 'lab = Lab("playground")']
     expressions = [strategy.code() for strategy in strategies]
     own_classes = [
         code.partition("(")[0] for code in expressions if not code.startswith(("Strategy(", "Strategy."))
@@ -38,29 +37,23 @@ def program(
         passed.append("workload")
     passed += [f"{name}={_value(name, value)}" for name, value in arguments.items()]
     contexts = ["live.watch(lab)", *(fault.code() for fault in scheduled_faults)]
-    function = "lab.compare"
-    if pool:
-        contexts.insert(0, "lab.tap()")
-        passed.insert(0, f"WorkerPool(lab, {', '.join(map(literal, pool))})")
-        function = "compare"
     if scheduled_faults:
         lines += ["with (", *(f"{INDENT}{context}," for context in contexts), "):"]
     else:
         lines.append(f"with {', '.join(contexts)}:")
-    lines += [f"{INDENT}results = {function}(", *(f"{2 * INDENT}{code}," for code in passed), f"{INDENT})"]
+    lines += [f"{INDENT}results = lab.compare(", *(f"{2 * INDENT}{code}," for code in passed), f"{INDENT})"]
     return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
 
 
 def _imports(
     workload: str,
     arguments: Mapping[str, Any],
-    pool: Sequence[str],
     scheduled_faults: Sequence[ScheduledFault],
 ) -> list[str]:
     is_used = {
         "labkit": {"Lab": True, "Strategy": True, "charts": True, "live": True, "tasks": bool(workload)},
-        "labkit.compare": {"Fault": bool(arguments.get("faults")), "compare": bool(pool)},
-        "labkit.playground": {"WorkerPool": bool(pool), "happen": bool(scheduled_faults)},
+        "labkit.compare": {"Fault": bool(arguments.get("faults"))},
+        "labkit.playground": {"happen": bool(scheduled_faults)},
     }
     lines = []
     for module, candidates in is_used.items():

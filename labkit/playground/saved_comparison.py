@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.compare import Comparison, Result, Strategy, measure, save
-from labkit.compare.faults import JOIN
 from labkit.errors import SavedRunError, UsageError
+from labkit.faults import JOIN
 from labkit.log import ignoring
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings

@@ -1,33 +1,28 @@
-"""Inject a fault into the experiment that a lab is running, whatever its workers are: now, or on a schedule."""
+"""Schedule a fault for every run in a block of code, or for just one of them."""
 
 from __future__ import annotations
 
-import math
+import contextlib
 import threading
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from labkit.clients.program import Program
 from labkit.compare import Fault, Lane, Race, RaceObserver
-from labkit.compare.fault_clock import check_broker_fault
-from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES, WORKER_FAULTS
+from labkit.compare.fault_clock import FaultClock, check_broker_fault
+from labkit.compare.fault_targets import FaultInjector, Outcome
 from labkit.compare.pika_lines import literal
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Ledger
-from labkit.live.faults import FAULTS as TAP_FAULTS
-from labkit.live.faults import inject
 
 POLL_INTERVAL = 0.02  # seconds
-PROCESS_FAULTS = {"crash": Program.kill, "pause": Program.freeze, "resume": Program.thaw}
 
 
 @dataclass(frozen=True)
 class ScheduledFault(Fault):
-    """A ``Fault`` that can also target a worker process, its network connection, or just one strategy.
+    """A ``Fault`` that can be limited to one strategy.
 
     Attributes:
-        what: Any kind of fault that ``Fault`` accepts, or a network fault such as ``"cut"``, ``"silence"`` or
-            ``"delay"``. Network faults work only on worker processes.
+        what: The kind of fault. See ``Fault``.
         worker: The name of the affected worker, if the fault needs one.
         after: When to inject the fault, in seconds after the first task.
         which: The position of the affected strategy, starting at 1, or None for all strategies.
@@ -38,17 +33,6 @@ class ScheduledFault(Fault):
     """
 
     which: int | None = None
-
-    def problem(self) -> str:
-        """Return advice on how to fix an invalid fault, or an empty string if the fault is valid."""
-        known = [*PHRASES, *TAP_FAULTS]
-        if self.what not in known:
-            return f"Use one of these: {', '.join(known)}."
-        if self.what not in TAP_FAULTS:
-            return super().problem()
-        if not self.worker:
-            return f"Specify a worker for the fault {self.what!r}."
-        return Fault(JOIN, after=self.after).problem()
 
     def plain(self) -> Fault:
         """Return the equivalent ``Fault``, without ``which``."""
@@ -65,60 +49,26 @@ class ScheduledFault(Fault):
         return f"happen(lab, {self.arguments()})"
 
 
-def act(lab: Lab, what: str, worker: str | None = None) -> None:
-    """Inject a fault now. Raises UsageError for an unknown fault, or a worker that isn't running."""
-    if problem := ScheduledFault(what, worker).problem():
-        raise UsageError(problem)
-    program = lab.programs.get(worker or "")
-    threads = {
-        thread.name: thread for thread in lab.active if thread.is_alive() and thread.state != "crashed"
-    }
-    if what == "restart broker":
-        lab.restart_broker()
-    elif what == "kill broker":
-        lab.kill_broker()
-    elif what == JOIN:
-        raise UsageError("You can add a worker only when the workers run as threads.")
-    elif what in TAP_FAULTS:
-        inject(lab, what, worker or "")
-    elif program is not None and program.exit_code is None:
-        if what not in PROCESS_FAULTS:
-            raise UsageError(
-                f"{worker} is a process, so its speed can't be changed.", do="Limit its bandwidth instead."
-            )
-        PROCESS_FAULTS[what](program)
-    elif worker in threads:
-        WORKER_FAULTS[what](threads[worker])
-    else:
-        raise UsageError(f"{worker} isn't running.", do="Choose another worker.")
-
-
-def running_lane(race: Race | None) -> Lane | None:
-    """Return the lane whose turn it is."""
-    return next((lane for lane in race.lanes if lane.running), None) if race else None
-
-
 class happen(threading.Thread, RaceObserver):
     """Inject a fault into each run inside a ``with`` block.
 
     For example, this cuts a worker's connection 1.5 seconds into each strategy's run::
 
-        with lab.tap(), happen(lab, "cut", "worker-1", after=1.5):
-            compare(WorkerPool(lab, "processes"), strategies, workload)
+        with happen(lab, "cut", "worker-1", after=1.5):
+            lab.compare(strategies, workload)
 
     Inside the block, strategies run one after another. To inject a fault into strategies that race side by side, use
     ``lab.compare(faults=...)`` instead.
 
     Args:
         lab: The lab that runs the experiments.
-        what: The kind of fault. See ``ScheduledFault`` for the choices.
+        what: The kind of fault. See ``Fault`` for the choices.
         worker: The name of the affected worker, if the fault needs one.
         after: When to inject the fault, in seconds after the run's first task.
         which: The position of the affected run, starting at 1, or None for all runs.
 
     Attributes:
         fault: The ``ScheduledFault`` that the arguments describe.
-        problem: The error that prevented the fault from being injected, or None.
 
     Raises:
         UsageError: If the fault is unknown.
@@ -132,15 +82,29 @@ class happen(threading.Thread, RaceObserver):
         self.fault = ScheduledFault(what, worker, after, which)
         if problem := self.fault.problem():
             raise UsageError(problem)
-        check_broker_fault(lab, what)
-        self.problem: LabError | None = None
+        check_broker_fault(lab, self.fault.kind)
         self._lab = lab
-        self._race: Race | None = None
+        self._runs = 0
+        self._outcomes: list[Outcome] = []
         self._over = threading.Event()
+        self._seen: Ledger | None = None  # of the lab's latest experiment that has tasks
+        self._clocks = contextlib.ExitStack()  # those of the lab's own experiments
+
+    @property
+    def problem(self) -> LabError | None:
+        """The error that prevented the fault from being injected, or None."""
+        errors = [
+            outcome.result() for outcome in self._outcomes if outcome.done() and not outcome.cancelled()
+        ]
+        return next(filter(None, reversed(errors)), None)
 
     def __enter__(self) -> happen:
         self._lab.follows_one_experiment += 1
         self._lab.race_observers.append(self)
+        race = self._lab.race
+        if race is not None and race.clock is not None:
+            self._schedule(race.clock, race.clock.elapsed() or 0.0)
+        self._follow_experiment(is_under_way=True)
         self.start()
         return self
 
@@ -149,42 +113,34 @@ class happen(threading.Thread, RaceObserver):
         if self in self._lab.race_observers:
             self._lab.race_observers.remove(self)
             self._lab.follows_one_experiment -= 1
-        self.join()  # this also waits for a broker that is restarting
+        self.join()
+        for outcome in self._outcomes:
+            outcome.cancel()
+        # This waits for a broker that is restarting.
+        self._clocks.close()
 
-    def race_begins(self, race: Race) -> None:
-        """Remember the comparison, so that its verdict can mention the fault."""
-        self._race = race
+    def lane_begins(self, lane: Lane) -> None:
+        """Schedule the fault for a strategy's run."""
+        race: Race | None = self._lab.race
+        if race is not None and race.clock is not None and not self._over.is_set():
+            self._schedule(race.clock)
 
     def run(self) -> None:
-        """Inject the fault whenever it's due. The ``with`` block runs this method in a background thread."""
-        fault = self.fault
-        number = 0
-        due = math.inf
-        ledger: Ledger | None = None  # of the latest run that has tasks
+        """Schedule the fault for each experiment of the lab. The ``with`` block runs this in a background thread."""
         while not self._over.wait(POLL_INTERVAL):
-            current = self._lab.ledger
-            if current is not ledger and current.counts().published:
-                ledger = current
-                number += 1
-                due = current.now() + fault.after if fault.which in (None, number) else math.inf
-            if current is ledger and current.now() >= due:
-                due = math.inf
-                try:
-                    self._inject(fault.plain())
-                except LabError as error:
-                    self.problem = error
-                if fault.which:
-                    return
+            self._follow_experiment(is_under_way=False)
 
-    def _inject(self, fault: Fault) -> None:
-        lane = running_lane(self._race)
-        if lane is None:
-            act(self._lab, fault.what, fault.worker)
-        elif fault.what == JOIN and lane.lab is self._lab:
-            lane.inject(fault)
-        elif fault.what in BROKER_FAULTS:
-            lane.faults.append(fault)  # first, because the run may end before the call returns
-            act(self._lab, fault.what)
-        else:
-            act(self._lab, fault.what, fault.worker)
-            lane.faults.append(fault)
+    def _follow_experiment(self, *, is_under_way: bool) -> None:
+        ledger = self._lab.ledger
+        if self._lab.race is None and ledger is not self._seen and ledger.counts().published:
+            self._seen = ledger
+            clock = FaultClock(self._lab, [FaultInjector(self._lab)])
+            self._clocks.callback(clock.close)
+            self._schedule(clock, (clock.elapsed() or 0.0) if is_under_way else 0.0)
+
+    def _schedule(self, clock: FaultClock, elapsed: float = 0.0) -> None:
+        """Count one more run. If it began ``elapsed`` seconds before the block, the delay starts with the block."""
+        self._runs += 1
+        if self.fault.which in (None, self._runs):
+            fault = replace(self.fault.plain(), after=self.fault.after + round(elapsed, 1))
+            self._outcomes += clock.schedule([fault])

@@ -8,16 +8,17 @@ from typing import Any
 
 from labkit import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
-from labkit.compare.faults import BROKER_FAULTS, JOIN, PHRASES, is_endless_pause
+from labkit.compare.catalog import RoundRobin
+from labkit.compare.faults import is_endless_pause
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.scenarios import scenario_of
+from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
+from labkit.faults import JOIN
 from labkit.lab.program_launcher import MAX_PROGRAMS
-from labkit.live.faults import FAULTS as TAP_FAULTS
 from labkit.playground.program import program
-from labkit.playground.scheduled_fault import PROCESS_FAULTS, ScheduledFault
-from labkit.playground.worker_pool import USE_THREADS, as_command_runs_it, check_kind, needs_threads
+from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, Workload
 from labkit.tasks import WORKLOADS, Task
 from labkit.tasks.workloads import SECONDS
@@ -48,7 +49,7 @@ class Settings:
         strategies: The strategies to compare, at most four.
         seconds_per_dot: How long one unit of work takes, in seconds.
         scheduled_faults: The faults to inject.
-        worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. See ``WorkerPool``.
+        worker_kind: ``"threads"``, ``"processes"`` or ``"command"``. See ``Lab.compare``.
         command: The command that starts one worker, if ``worker_kind`` is ``"command"``.
         file: The path of the workload's file, if ``workload`` is ``"your file"``.
         costs: The tasks' costs in dots, such as ``"5, 1, 12x0.5"``, if ``workload`` is ``"costs"``.
@@ -128,20 +129,16 @@ class Settings:
     def runnable_strategies(self) -> list[Strategy]:
         """Return the strategies as they will actually run, without any settings that a command controls itself."""
         if self.worker_kind == "command":
-            return [as_command_runs_it(strategy) for strategy in self.strategies]
+            return [_as_command_runs_it(strategy) for strategy in self.strategies]
         return list(self.strategies)
 
     def faults_for_happen(self) -> list[ScheduledFault]:
         """Return the faults that need ``happen`` because ``compare`` can't inject them.
 
-        These are faults that target a process or a single strategy, and pauses that you have to end manually.
+        These are faults that target a single strategy, and pauses that you have to end manually.
         """
         return [
-            fault
-            for fault in self.faults
-            if fault.which is not None
-            or self.worker_kind != "threads"
-            or is_endless_pause(fault, self.faults)
+            fault for fault in self.faults if fault.which is not None or is_endless_pause(fault, self.faults)
         ]
 
     def arguments(self) -> dict[str, Any]:
@@ -174,21 +171,23 @@ class Settings:
             arguments["in_turn"] = True
         return arguments
 
+    def _compare_arguments(self) -> dict[str, Any]:
+        """Return ``arguments()``, and those that choose the kind of worker."""
+        arguments = self.arguments()
+        if self.worker_kind != "threads":
+            arguments["worker_kind"] = self.worker_kind
+        if self.worker_kind == "command":
+            arguments |= {"command": self.command, "seconds_per_dot": 0, "timeout": MAX_RUN_SECONDS}
+        return arguments
+
     def code(self, injected_faults: tuple[ScheduledFault, ...] = ()) -> str:
         """Return a Python program that runs this comparison, with the ``injected_faults`` added to its faults."""
         settings = replace(self, scheduled_faults=(*self.scheduled_faults, *injected_faults))
-        arguments = settings.arguments()
-        pool = [] if self.worker_kind == "threads" else [self.worker_kind]
-        if self.worker_kind == "command":
-            pool.append(self.command)
-            arguments |= {"seconds_per_dot": 0, "timeout": MAX_RUN_SECONDS}
-        scheduled_faults = settings.faults_for_happen()
         return program(
             self.runnable_strategies(),
             self.source.code(),
-            arguments,
-            pool=pool,
-            scheduled_faults=scheduled_faults,
+            settings._compare_arguments(),
+            scheduled_faults=settings.faults_for_happen(),
         )
 
     # --- checking ----------------------------------------------------------------------------
@@ -215,8 +214,7 @@ class Settings:
             if name not in (*vars(self), *self.options):
                 name = "workload"
             raise UsageError(error.what, do=error.do, field=name) from error
-        if self.worker_kind != "threads":
-            _check_without_threads(plan)
+        check_plan(plan, self.worker_kind)
         if (seconds := max(entry.seconds for entry in plan.entries)) > MAX_RUN_SECONDS:
             raise self._too_long(seconds)
         return plan
@@ -237,10 +235,11 @@ class Settings:
     def _plan(self, broker: BrokerFeatures | None) -> ComparisonPlan:
         obstacle = ""
         if self.worker_kind != "threads":
-            obstacle = "only the lab's own worker threads can race"
-            broker = BrokerFeatures(broker.version if broker else None, has_hash_exchange=False)
-        elif self.faults_for_happen():
+            obstacle = ONLY_THREADS_RACE
+        elif any(fault.which is not None for fault in self.faults):
             obstacle = "a fault is scheduled for only one strategy"
+        elif self.faults_for_happen():
+            obstacle = "a worker is scheduled to pause until you resume it"
         tasks = None if self.source.scenario else self.tasks()
         return plan_comparison(
             self.runnable_strategies(), tasks, **self.arguments(), broker=broker, obstacle=obstacle
@@ -299,17 +298,12 @@ class Settings:
         if fault.which is not None and not 1 <= fault.which <= len(self.strategies):
             what = f"A fault is scheduled for strategy {fault.which}, which doesn't exist."
             raise UsageError(what, field="scheduled_faults")
-        if self.worker_kind == "threads" and fault.what not in PHRASES:
-            raise UsageError(
-                f"The fault {fault.what!r} only works on worker processes.", field="scheduled_faults"
-            )
-        if self.worker_kind != "threads" and fault.what not in (*PROCESS_FAULTS, *TAP_FAULTS, *BROKER_FAULTS):
-            raise UsageError(
-                f"The fault {fault.what!r} only works with worker threads.", field="scheduled_faults"
-            )
-        needs_worker = fault.what not in (JOIN, *BROKER_FAULTS)
-        if fault in self.faults_for_happen() and needs_worker and fault.worker not in self.workers:
-            what = f"A fault is scheduled for {fault.worker}, but the last worker is {self.workers[-1]}."
+        if (error := fault_refusal(fault.kind, self.worker_kind)) is not None:
+            raise UsageError(error.what, do=error.do, field="scheduled_faults")
+        joins = sum(other.what == JOIN for other in self.faults)
+        workers = [f"worker-{number}" for number in range(1, len(self.workers) + joins + 1)]
+        if fault in self.faults_for_happen() and fault.kind.needs_worker and fault.worker not in workers:
+            what = f"A fault is scheduled for {fault.worker}, but the last worker is {workers[-1]}."
             raise UsageError(what, field="scheduled_faults")
 
     def _too_long(self, seconds: float) -> UsageError:
@@ -361,12 +355,10 @@ class Settings:
             raise SavedRunError(what, do="Choose another folder, or save the comparison again.") from error
 
 
-def _check_without_threads(plan: ComparisonPlan) -> None:
-    """Refuse the first strategy that worker processes can't follow."""
-    for entry in plan.entries:
-        for worker, queues in enumerate(entry.layout.subscriptions):
-            if feature := needs_threads(queues, entry.strategy.settings_for(worker, entry.speeds)):
-                raise entry.strategy.impossible(
-                    f"relies on {feature}, which only worker threads support",
-                    do="Pick another strategy, or run the workers as threads.",
-                )
+def _as_command_runs_it(strategy: Strategy) -> Strategy:
+    """Return the strategy without the settings that a command chooses itself, so that its label doesn't claim them."""
+    defaults = Strategy().team_settings()
+    if type(strategy) not in (Strategy, RoundRobin):
+        return replace(strategy, **{**defaults, "prefetch": strategy.usual_prefetch})
+    plain = Strategy(**{**vars(strategy), **defaults})
+    return replace(plain, name=plain.label.replace(Strategy().label, "one queue"))

@@ -1,4 +1,4 @@
-"""Check the faults that are scheduled, and note those that struck."""
+"""Check the faults that are scheduled, and note those that were injected."""
 
 from __future__ import annotations
 
@@ -6,34 +6,30 @@ from typing import Any, NamedTuple
 
 from labkit import checks
 from labkit.errors import UsageError
+from labkit.faults import FAULTS as ALL_FAULTS
+from labkit.faults import find_fault
 
 # The methods of Tap that are faults, with the number of values that each takes beside a connection's name.
 FAULTS = {
-    "cut": 0,
-    "disconnect": 0,
-    "silence": 0,
-    "release": 0,
-    "delay": 1,
-    "limit": 1,
-    "swallow_ack": 0,
-    "swallow_confirm": 0,
-    "close_channel": 0,
+    name: int(name in ("delay", "limit")) for name, kind in ALL_FAULTS.items() if kind.target == "connection"
 }
 Step = tuple[float, str, tuple[Any, ...]]  # seconds, the fault, and its arguments
 
 
-class Struck(NamedTuple):
-    """A fault that was called for."""
+class InjectedFault(NamedTuple):
+    """A fault that was injected at a tap."""
 
     time: float  # seconds since the ledger began
     fault: str
     name: str | None  # of a connection; None: all
-    connections: int  # how many it struck
+    connections: int  # how many it hit
 
 
 def checked_step(step: Any) -> Step:
     """Return a step of a schedule as ``Step``; UsageError if it is none."""
     seconds, fault, name, *values = step if isinstance(step, tuple) and len(step) > 2 else (0, "", None)
+    if (kind := find_fault(fault)) is not None:
+        fault = kind.name
     if fault not in FAULTS or len(values) != FAULTS[fault] or not isinstance(name, str | None):
         raise UsageError(
             f"Expected a schedule step, got {step!r}.",

@@ -18,7 +18,7 @@ from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
 from labkit.tap.byte_forwarder import ByteForwarder
-from labkit.tap.fault_steps import Struck, check_rate, checked_step
+from labkit.tap.fault_steps import InjectedFault, check_rate, checked_step
 from labkit.tap.missing_tasks import DepthCheck
 from labkit.tap.names import ClientProgram, program_on_port
 from labkit.tap.proxied_connection import EventListener, ProxiedConnection
@@ -124,7 +124,7 @@ class Tap(TcpProxy):
         self._topology_request: asyncio.Task[None] | None = None
         self.update_topology()
         self._missing = DepthCheck(self._recorder, parameters)
-        self.struck: list[Struck] = []  # oldest first
+        self.struck: list[InjectedFault] = []  # oldest first
         super().__init__(
             parameters,
             port=port,
@@ -301,7 +301,7 @@ class Tap(TcpProxy):
     def _strike(self, fault: str, name: str | None, strike: Callable[[ProxiedConnection], object]) -> int:
         def strike_all() -> int:
             found = [one for one in self.open_connections if name is None or one.name == name]
-            self.struck.append(Struck(self.ledger.now(), fault, name, len(found)))
+            self.struck.append(InjectedFault(self.ledger.now(), fault, name, len(found)))
             if name is not None and not found:
                 names = ", ".join(sorted(one.name for one in self.open_connections)) or "none"
                 do = f"Open connections: {names}."

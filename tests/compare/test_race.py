@@ -2,14 +2,16 @@
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
-from labkit.compare import Fault, RaceObserver, Strategy
+from labkit.compare import Fault, RaceObserver, Strategy, compare
 from labkit.errors import CancelledError, UsageError, WaitTimeoutError
 from labkit.ledger import Kind
+from labkit.loads import LoadSampler
 
 SECONDS_PER_DOT = 0.02  # in the shared lab
 STUCK = SECONDS_PER_DOT / FOREVER  # the speed of a worker that never finishes its first task
@@ -76,6 +78,14 @@ def with_keys(count):
     return tasks.workload(tasks.timed(1, key=f"account-{number}") for number in range(count))
 
 
+def faults_of(result):
+    return [(fault["what"], fault["worker"]) for fault in result.run.about["faults"]]
+
+
+def workers_with(result, kind):
+    return [event.worker for event in result.run.ledger.events({kind})]
+
+
 def test_strategies_run_at_the_same_time_and_one_crash_hits_all_of_them(lab, referee):
     strategies = ["round-robin,ack=automatic", "round-robin", "single-active-consumer", "queue-per-worker"]
     referee.start(lab, strategies, with_keys(12), speeds=[STUCK, 1])
@@ -128,6 +138,7 @@ def test_a_run_waits_for_the_worker_that_replaces_a_crashed_one(lab):
     )
     assert [event.worker for event in result.run.ledger.events({Kind.CRASHED})] == ["worker-1"]
     assert len(result.run.ledger.delivered_to("worker-2")) == result.done == 3
+    assert faults_of(result) == [("crash", "worker-1"), ("join", "worker-2")]
 
 
 def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, referee):
@@ -136,12 +147,100 @@ def test_a_worker_that_joins_only_gets_tasks_that_are_still_in_the_queue(lab, re
     referee.until_delivered(0, "worker-1", 6)
     referee.race.inject("join")
     referee.until_delivered(1, "worker-2", 5)
-    until(lambda: all(lane._joins_tried for lane in referee.race.lanes), "the worker to join everywhere")
+    until(lambda: all(lane.faults for lane in referee.race.lanes), "the worker to join everywhere")
     assert referee.race.lanes[0].lab.ledger.delivered_to("worker-2") == []
     referee.race.inject("crash", "worker-1")
     unlimited, limited, hashed = referee.results()
     assert (unlimited.done, limited.done, hashed.done) == (6, 6, 0)
     assert "the new worker had no queue" in " ".join(hashed.run.about["notes"])
+
+
+def test_a_worker_that_stops_finishes_its_task_and_returns_the_others(lab, referee):
+    referee.start(lab, ["round-robin", "prefetch=2"], tasks.equal(6), speeds=[STUCK, 1])
+    referee.until_stuck()
+    referee.until_delivered(0, "worker-1", 3)
+    referee.until_delivered(1, "worker-1", 2)
+    referee.race.inject("stop", "worker-1")
+    for lane in referee.race.lanes:
+        lane.lab.active[0].speed = 1.0
+    for result, returned in zip(referee.results(), (2, 1), strict=True):
+        assert len(result.run.ledger.finished_by("worker-1")) == 1
+        assert (result.done, result.done_twice) == (6, 0) and result.redelivered >= returned
+        assert workers_with(result, Kind.CRASHED) == []
+        assert faults_of(result) == [("stop", "worker-1")]
+
+
+@pytest.mark.parametrize("what", ["cut", "swallow-ack", "close channel"])
+def test_a_connection_fault_can_be_scheduled_for_a_worker_thread(lab, referee, what):
+    fault = Fault(what, "worker-1", after=FOREVER)
+    referee.start(
+        lab, ["prefetch", "prefetch=2"], tasks.equal(8), speeds=[STUCK], names=["Ada"], faults=[fault]
+    )
+    referee.until_stuck()
+    referee.race.inject(what, "worker-1")
+    for lane in referee.race.lanes:
+        lane.lab.active[0].speed = 1.0
+    for result in referee.results():
+        assert workers_with(result, Kind.DISCONNECTED) == ["Ada"]
+        assert result.done == 8 and result.redelivered >= 1
+        assert faults_of(result) == [(fault.what, "Ada")]
+
+
+def test_a_run_waits_until_a_silent_network_is_back(lab):
+    faults = [Fault("silence", "worker-1", after=0), Fault("release", "worker-1", after=1.5)]
+    workload = tasks.bursts(2, size=1, pause=0.5, cost=1)
+    (result,) = lab.compare(["prefetch"], workload, 1, faults=faults, loads=False)
+    assert result.done == 2 and result.run.makespan > 1.4
+    assert faults_of(result) == [("silence", "worker-1"), ("release", "worker-1")]
+
+
+def test_a_scheduled_fault_whose_worker_is_gone_is_not_recorded(lab):
+    faults = [Fault("kill", "worker-1", 0), Fault("slow_down", "worker-1", 0), Fault("join", after=1)]
+    (result,) = lab.compare(["prefetch"], tasks.equal(2), speeds=[STUCK], faults=faults, loads=False)
+    assert faults_of(result) == [("crash", "worker-1"), ("join", "worker-2")]
+    (note,) = result.run.about["notes"]
+    assert "worker-1 isn't running" in note
+
+
+def test_a_comparison_and_an_unfinished_experiment_leave_each_other_alone(lab):
+    queue = lab.queue("unfinished")
+    (worker,) = lab.workers(1, queue, speed=STUCK, loads=False)
+    lab.publish(queue, tasks.equal(6))
+    results = lab.compare(["prefetch", "prefetch,name=twin"], tasks.equal(20, cost=0), loads=False)
+    assert results.in_turn
+    assert [(result.published, result.done) for result in results] == [(20, 20), (20, 20)]
+    worker.speed = 1.0
+    run = lab.finish()
+    assert (run.counts.published, len(run.ledger.finished_by("worker-1"))) == (6, 6)
+
+
+def test_a_lane_and_a_stand_in_for_a_lab_can_run_a_comparison(lab):
+    methods = ("seconds_per_dot", "queue", "workers", "publish", "finish")
+    with lab.lane("mine") as lane:
+        stand_in = SimpleNamespace(**{name: getattr(lane, name) for name in methods})
+        for runner in (lane, stand_in):
+            results = compare(runner, ["round-robin", "prefetch"], [1, 1], loads=False)
+            assert [result.done for result in results] == [2, 2]
+
+
+def test_a_lane_whose_tasks_are_done_keeps_its_result_when_the_race_is_stopped(lab, referee, monkeypatch):
+    waiting = threading.Event()
+
+    def never_settled(*_, **__):
+        waiting.set()
+        return False
+
+    monkeypatch.setattr(LoadSampler, "_settled", never_settled)
+    monkeypatch.setattr(LoadSampler, "_age", lambda _: FOREVER)
+    strategies = [Strategy(), Strategy(speeds=[STUCK])]
+    referee.start(lab, strategies, tasks.equal(2), loads=True, in_turn=False)
+    until(waiting.is_set, "the first lane to wait for the broker's metrics")
+    referee.race.cancel()
+    with pytest.raises(CancelledError):
+        referee.results()
+    finished, stuck = referee.race.lanes
+    assert (finished.result.done, stuck.result) == (2, None)
+    assert "1 ends" in referee.calls
 
 
 def test_each_lane_gets_its_own_loads_from_the_management_api(lab):

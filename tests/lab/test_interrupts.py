@@ -51,6 +51,7 @@ BEFORE = left()
 
 # These are asked two hundred times a second.
 WORKING = "lab.ledger.counts().done >= 2"
+LANE_WORKING = "any(worker.ledger.counts().done >= 2 for worker in lab.active)"
 PROGRAM_RUNS = "any(one.name.startswith('output of ') for one in threading.enumerate())"
 # What is interrupted, and when.
 MOMENTS = {
@@ -71,9 +72,12 @@ MOMENTS = {
     ),
     "compare": (
         "lab.compare([Strategy(), Strategy(prefetch=1)], slow(), in_turn=False)",
-        "any(worker.ledger.counts().done >= 2 for worker in lab.active)",
+        LANE_WORKING,
     ),
-    "compare in turn": ("lab.compare([Strategy(), Strategy(prefetch=1)], slow(), in_turn=True)", WORKING),
+    "compare in turn": (
+        "lab.compare([Strategy(), Strategy(prefetch=1)], slow(), in_turn=True)",
+        LANE_WORKING,
+    ),
     "tap": (
         "with lab.tap() as parameters:\n"
         "    lab.publish(queue, slow())\n"

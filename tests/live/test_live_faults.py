@@ -13,6 +13,7 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks
 from labkit.errors import UsageError
+from labkit.faults import DELAY, find_fault
 from labkit.ledger import Kind
 from labkit.live import faults
 from labkit.notebook import take_interventions
@@ -20,7 +21,7 @@ from labkit.notebook import take_interventions
 TIMEOUT = 60  # seconds, generous for a busy machine
 SECONDS_PER_DOT = 0.05  # in the shared lab
 WAITS = [sys.executable, "-c", "import time; print('up', flush=True); time.sleep(600)"]
-LATE = 2 * faults.DELAY  # seconds by which a request and its answer together are delayed
+LATE = 2 * DELAY  # seconds by which a request and its answer together are delayed
 
 
 @pytest.fixture
@@ -56,12 +57,13 @@ def took(action):
 
 def offered(view):
     return {
-        name: set(applies_to) for name, _, applies_to in (view.scene["faults"] or {"targets": []})["targets"]
+        name: {find_fault(button).name for button in buttons}
+        for name, _, buttons in (view.scene["faults"] or {"targets": []})["targets"]
     }
 
 
 NETWORK = {"cut", "disconnect", "silence", "delay", "limit", "release", "swallow_ack"}
-PROCESS = {"kill", "stop", "freeze", "thaw"}
+PROCESS = {"crash", "stop", "pause", "resume"}
 
 # ---------------------------------------------------------------- targets
 
@@ -85,7 +87,7 @@ def test_a_process_behind_a_tap_is_one_target_for_all_faults(lab, view):
 
 @pytest.mark.parametrize(
     ("lesson", "names"),
-    [("00", []), ("01", []), ("02", ["kill"]), ("03b", ["kill"]), ("mine", list(faults.FAULTS))],
+    [("00", []), ("01", []), ("02", ["crash"]), ("03b", ["crash"]), ("mine", None)],
 )
 def test_a_lesson_offers_only_the_faults_that_it_has_introduced(lesson, names):
     assert faults.offered(SimpleNamespace(lesson=lesson), None) == names
@@ -101,21 +103,35 @@ def test_only_the_chosen_faults_are_offered_and_a_successful_one_is_noted(lab):
     (ada,) = lab.workers(1, lab.queue("work"), names=["Ada"])
     take_interventions()
     with live.Watch(lab, screen=Replay(), faults=["Kill", "Resume"]) as view:
-        until(lambda: offered(view) == {"Ada": {"kill"}}, "Ada to be a target")
-        assert [name for name, *_ in view.scene["faults"]["faults"]] == ["kill", "thaw"]
+        until(lambda: offered(view) == {"Ada": {"crash", "resume"}}, "Ada to be a target")
+        assert [name for name, *_ in view.scene["faults"]["faults"]] == ["kill", "resume"]
         press(view, "kill", "Ben")
         press(view, "kill", "Ada")
     assert ada.state == "crashed"
     assert take_interventions() == ["pressed Kill for Ada"]
 
 
+def test_buttons_replace_a_worker_thread_and_the_run_records_that(lab, view):
+    queue = lab.queue("work")
+    lab.workers(1, queue, names=["Ada"], prefetch=1, speed=1 / FOREVER, loads=False)
+    lab.publish(queue, tasks.equal(3))
+    press(view, "kill", "Ada")
+    press(view, "Add a worker", "Ada")
+    lab.wait(lambda: lab.ledger.counts().done == 3, "the new worker to take over", TIMEOUT)
+    run = lab.finish()
+    assert [(worker["name"], worker["prefetch"]) for worker in run.about["workers"]][1:] == [("worker-2", 1)]
+    assert [(fault["what"], fault["worker"]) for fault in run.about["faults"]] == [
+        ("crash", "Ada"),
+        ("join", "worker-2"),
+    ]
+
+
 def test_an_impossible_fault_is_refused_and_does_no_harm(lab, view, client):
-    assert "✕ There is no connection or program named Ada." in press(view, "kill", "Ada")
+    assert "✕ Ada isn't running." in press(view, "kill", "Ada")
     assert "isn't a process that the lab started" in (
         until(lambda: offered(view), "seen") and press(view, "kill", "bare")
     )
-    with pytest.raises(UsageError, match="There is no fault"):
-        faults.inject(lab, "dance", "bare")
+    assert "There is no fault" in press(view, "dance", "bare")
     client.process_data_events(0)
     assert client.is_open
 

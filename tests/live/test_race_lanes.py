@@ -139,7 +139,7 @@ def test_a_terminal_gets_a_race_as_text(capsys):
         (lambda: live.race_html("run.jsonl"), "Expected several runs"),
         (lambda: live.race_films([3]), "Expected a run, got 3"),
         (lambda: live.race_html([steady_run("a", 1)], height="tall"), "height"),
-        (lambda: live.RaceView(faults=["cut"]), "no button for 'cut'"),
+        (lambda: live.RaceView(faults=["dance"]), "no fault named 'dance'"),
     ],
 )
 def test_bad_arguments_are_refused(call, message):

@@ -19,7 +19,8 @@ from support.waiting import until
 from labkit import management, tasks
 from labkit.commands import jupyter_servers
 from labkit.commands import playground_command as command
-from labkit.compare import SCENARIOS, Lane, Strategy
+from labkit.compare import SCENARIOS, Strategy
+from labkit.compare.lane_faults import LaneInjector
 from labkit.errors import SavedRunError, UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -101,13 +102,13 @@ def test_a_custom_screen_follows_one_strategy_at_a_time(playground, screen):
 
 
 def test_a_scheduled_fault_is_injected_in_every_run(playground, monkeypatch):
-    inject = Lane.inject
+    inject = LaneInjector.inject
 
     def inject_when_working(lane, fault):
-        until(lambda: lane.ledger.delivered_to("worker-1"), "worker-1 to have a task to lose")
+        until(lambda: lane._ledger.delivered_to("worker-1"), "worker-1 to have a task to lose")
         inject(lane, fault)
 
-    monkeypatch.setattr(Lane, "inject", inject_when_working)
+    monkeypatch.setattr(LaneInjector, "inject", inject_when_working)
     crash = ScheduledFault("crash", "worker-1", after=0.2)
     strategies = (Strategy(), Strategy(ack="automatic"))
     playground.run(replace(SHORT, speeds=(CRAWLING, 1.0), scheduled_faults=(crash,), strategies=strategies))
@@ -123,14 +124,28 @@ def test_a_fault_can_be_scheduled_for_one_run(broker):
         strategies = [Strategy(), Strategy(speeds=(1.0, CRAWLING))]
         with ThreadPoolExecutor(1) as pool, happen(lab, "pause", "worker-2", after=0.1, which=2) as pause:
             future = pool.submit(lab.compare, strategies, tasks.equal(10, cost=2), timeout=TIMEOUT)
-            until(lambda: not pause.is_alive() or future.done(), "the pause in the second run")
+            until(
+                lambda: any(worker.paused for worker in lab.active) or future.done(),
+                "the pause in the second run",
+            )
             lab.active[1].speed = 1.0
             with happen(lab, "resume", "worker-2", after=0):
                 results = future.result()
     paused = [[event.worker for event in one.run.ledger.events({Kind.PAUSED})] for one in results]
     assert paused == [[], ["worker-2"]]
     assert results.in_turn and lab.follows_one_experiment == 0
-    assert "pause" in [fault["what"] for fault in results[1].run.about["faults"]], "for the verdict"
+    assert [fault["what"] for fault in results[1].run.about["faults"]] == ["pause", "resume"]
+    assert pause.problem is None
+
+
+def test_a_fault_can_be_scheduled_for_an_experiment_of_your_own(lab):
+    with happen(lab, "kill", "Ada", after=0), happen(lab, "freeze", "Nobody", after=0) as missed:
+        queue = lab.queue("work")
+        lab.workers(2, queue, names=["Ada", "Ben"], speed=[CRAWLING / 100, 1], loads=False)
+        run = lab.run(tasks.equal(4), queue)
+        until(lambda: missed.problem, "the other fault to fail")
+    assert crashed(run.ledger) == ["Ada"] and len(run.ledger.finished_by("Ben")) == 4
+    assert [(fault["what"], fault["worker"]) for fault in run.about["faults"]] == [("crash", "Ada")]
 
 
 def test_a_fault_button_hits_every_strategy_and_is_added_to_the_code(playground):
@@ -357,7 +372,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.keyboard.type("4x900, 1, 1")
     page.keyboard.press("Enter")
     wait_for_banner(page, "6 tasks")
-    press(page, "Crash")
+    press(page, "Kill")
     wait_for_banner(page, "Fault injected: worker-1 crashes")
     for lane in range(2):
         page.locator(".lk-worker.trouble").nth(lane).wait_for(timeout=RUN)
@@ -394,7 +409,7 @@ def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, s
     open_notebook(page, site.replace("voila/render", "lab/tree"), "playground")
     run_all(page)
     press(page, "▶ Run")
-    page.locator("button:enabled", has_text="Crash").wait_for(timeout=RUN)
+    page.locator("button:enabled", has_text=re.compile("^Kill$")).wait_for(timeout=RUN)
     page.get_by_role("menuitem", name="Kernel", exact=True).click()
     page.get_by_role("menuitem", name="Restart Kernel and Run All Cells…").click()
     page.locator(".jp-Dialog button.jp-mod-accept").click()

@@ -97,14 +97,13 @@ def test_plain_faults_can_be_scheduled():
             "speeds",
         ),
         ({"worker_kind": "command", "command": "w"}, "strategies"),
-        ({"scheduled_faults": (ScheduledFault("cut", "worker-1"),)}, "scheduled_faults"),
+        ({"scheduled_faults": (ScheduledFault("swallow_confirm", "worker-1"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("crash", "worker-5"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("crash", "worker-1", which=3),)}, "scheduled_faults"),
         (
             {"worker_kind": "processes", "scheduled_faults": (ScheduledFault("slow down", "worker-1"),)},
             "scheduled_faults",
         ),
-        ({"worker_kind": "processes", "scheduled_faults": (ScheduledFault("join"),)}, "scheduled_faults"),
         (
             {"worker_kind": "processes", "scheduled_faults": (ScheduledFault("crash", "worker-5"),)},
             "scheduled_faults",

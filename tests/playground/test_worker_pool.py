@@ -12,7 +12,7 @@ from support.simulated_runs import uneven
 from support.waiting import until
 
 from labkit import tasks
-from labkit.compare import Strategy, compare
+from labkit.compare import Fault, Strategy, compare
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -39,7 +39,7 @@ def playground(broker):
 
 
 def done(playground):
-    return playground.is_processing and playground._session.lab.ledger.counts().done >= 2
+    return playground.is_processing and playground.race.lanes[0].ledger.counts().done >= 2
 
 
 def events(result, kind):
@@ -60,7 +60,7 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
         playground.act("slow down", "worker-2")
     playground.screen.press("cut", "worker-2")
     # A run ends when no worker has been connected for a while.
-    ledger = playground._session.lab.ledger
+    ledger = playground.race.lanes[0].ledger
     until(lambda: len(list(ledger.events({Kind.CONNECTED}))) == 3, "worker-2 to reconnect")
     playground.act("crash", "worker-1")
     assert playground._session.lab.programs["worker-1"].state == "killed"
@@ -69,12 +69,11 @@ def test_processes_can_be_killed_frozen_and_cut_off(playground):
     assert "worker-1" in events(result, Kind.CRASHED)
     assert "worker-2" in events(result, Kind.DISCONNECTED)
     assert result.done == 30 and result.makespan > 1.0
-    assert "worker-1 crashes" in [
-        fault["text"].partition(" after")[0] for fault in result.run.about["faults"]
-    ]
+    injected = [fault["what"] for fault in result.run.about["faults"]]
+    assert injected == ["pause", "pause", "resume", "cut", "crash"]
     code = playground.code()
-    assert 'WorkerPool(lab, "processes")' in code and "lab.tap()" in code
-    assert 'happen(lab, "cut", "worker-2"' in code and 'happen(lab, "crash", "worker-1"' in code
+    assert 'worker_kind="processes"' in code
+    assert 'happen(lab, "cut", "worker-2"' in code and 'Fault("crash", "worker-1"' in code
     compile(code, "program.py", "exec")
 
 
@@ -82,6 +81,7 @@ def test_a_learners_own_command_runs_and_is_shown(playground):
     settings = replace(SETTINGS, worker_kind="command", command=WORKER)
     (result,) = playground.run(settings)
     assert result.done == 30
+    assert result.run.about["queues"] == ["compare"], "a command may rely on this name"
     assert set(events(result, Kind.ACKNOWLEDGED)) == {"worker-1", "worker-2"}
     assert Settings.from_dict(json.loads(json.dumps(settings.to_dict()))) == settings
 
@@ -95,9 +95,23 @@ def test_a_fault_is_injected_on_schedule(broker):
     ):
         strategy, workload = Strategy(prefetch=1), tasks.equal(20, cost=4)
         (result,) = compare(WorkerPool(lab, "processes"), [strategy], workload, 2, timeout=TIMEOUT)
+        (tap,) = lab.taps
+        assert [fault.fault for fault in tap.struck] == ["swallow_ack"], "the processes use the open tap"
+        assert tap.ledger is lab.ledger and not lab.ledger.task_ids()
     assert happened.problem is None
     assert result.redelivered == 1, "the finished task is redelivered"
     assert "worker-1" in events(result, Kind.DISCONNECTED)
+
+
+def test_a_process_can_be_replaced_without_doing_a_task_twice(lab):
+    faults = [Fault("stop", "worker-1", after=0.2), Fault("join", after=0.2)]
+    workload = tasks.bursts(8, size=4, pause=2.0, cost=2)
+    settings = {"seconds_per_dot": 0.05, "loads": False, "timeout": TIMEOUT}
+    (result,) = lab.compare(["round-robin"], workload, 1, worker_kind="processes", faults=faults, **settings)
+    assert (result.done, result.done_twice) == (8, 0)
+    assert events(result, Kind.CRASHED) == [] and events(result, Kind.STOPPED)[0] == "worker-1"
+    assert events(result, Kind.ACKNOWLEDGED)[-1] == "worker-2"
+    assert sorted(fault["worker"] for fault in result.run.about["faults"]) == ["worker-1", "worker-2"]
 
 
 def test_the_page_shows_processes_in_turn_and_says_why(broker):
@@ -122,6 +136,15 @@ def test_results_that_arrive_after_the_page_has_shut_down_are_not_drawn():
     assert page.gallery.drawn == {}
 
 
-def test_a_pool_refuses_what_its_processes_would_ignore(lab):
-    with pytest.raises(UsageError, match="polling"):
-        compare(WorkerPool(lab, "processes"), ["polling"], tasks.equal(2), timeout=TIMEOUT)
+@pytest.mark.parametrize(
+    ("settings", "named"),
+    [
+        ({"strategies": ["prefetch", "polling"]}, "polling"),
+        ({"latency": 0.01}, "latency"),
+        ({"faults": [Fault("slow down", "worker-1")]}, "slow down"),
+    ],
+)
+def test_what_processes_cannot_do_is_refused_before_anything_runs(lab, settings, named):
+    pool = WorkerPool(lab, "processes", on_ready=lambda: pytest.fail("A worker was started."))
+    with pytest.raises(UsageError, match=named):
+        compare(pool, workload=tasks.equal(2), **settings)

@@ -2,35 +2,36 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
-from typing import Any
+from typing import Any, Literal
 
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
-from labkit.compare import Strategy
-from labkit.compare.catalog import RoundRobin
+from labkit.compare.fault_targets import PROCESS_ACTIONS
+from labkit.compare.labs import HasLanes
+from labkit.compare.planning import ComparisonPlan
 from labkit.errors import UsageError
-from labkit.lab import Lab
+from labkit.faults import FaultKind
+from labkit.results.run import Run
 from labkit.words import split_words
 
+WorkerKind = Literal["threads", "processes", "command"]
 WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}
 QUEUE = "{queue}"  # placeholder in a command
 USE_THREADS = "Run the workers as threads instead."
+ONLY_THREADS_RACE = "only the lab's own worker threads can race"
 
 
 class WorkerPool:
-    """A stand-in for the lab in ``compare`` that runs the workers as threads, as processes, or with your own command.
+    """A lab, together with the kind of worker that a comparison starts in it.
 
-    The strategies run one after another. Processes and commands need an open ``lab.tap()``; otherwise their work isn't
-    recorded and faults can't be injected.
+    ``compare(WorkerPool(lab, "processes"), ...)`` does the same as ``lab.compare(..., worker_kind="processes")``.
 
     Args:
         lab: The lab that runs the comparison.
         kind: ``"threads"``, ``"processes"`` or ``"command"``.
-        command: The command that starts one worker. It gets the broker's URL in ``AMQP_URL``, and the queue's name in
-            place of ``{queue}`` or as its last argument. The command controls its own prefetch count,
-            acknowledgements and speed.
+        command: The command that starts one worker. See ``Lab.compare``.
         on_ready: A function that is called each time workers have started.
 
     Raises:
@@ -38,24 +39,33 @@ class WorkerPool:
     """
 
     def __init__(
-        self, lab: Lab, kind: str, command: str = "", on_ready: Callable[[], object] = lambda: None
+        self, lab: HasLanes, kind: str, command: str = "", on_ready: Callable[[], object] = lambda: None
     ) -> None:
         check_kind(kind, command)
         self.lab = lab
+        self.kind = kind
         # The lab doesn't know how long a command takes for a task, so there is no ideal time to compare with.
         self.seconds_per_dot = 0.0 if kind == "command" else lab.seconds_per_dot
-        self.queue = lab.queue
-        self.publish = lab.publish
-        self.finish = lab.finish
-        self._kind = kind
         self._command = command
         self._on_ready = on_ready
 
-    def __getattr__(self, name: str) -> Any:
-        """Let a picture follow the pool as if it were the lab. It has no lanes, so its strategies can't race."""
-        if name in ("lab", "lane"):
-            raise AttributeError(name)
-        return getattr(self.lab, name)
+    def in_lab(self, lab: HasLanes) -> WorkerPool:
+        """Return a pool that starts the same kind of worker in another lab, such as a lane."""
+        pool = copy.copy(self)
+        pool.lab = lab
+        return pool
+
+    def queue(self, *arguments: Any, **settings: Any) -> str:
+        """Call ``Lab.queue``."""
+        return self.lab.queue(*arguments, **settings)
+
+    def publish(self, *arguments: Any, **settings: Any) -> object:
+        """Call ``Lab.publish``."""
+        return self.lab.publish(*arguments, **settings)
+
+    def finish(self, **settings: Any) -> Run:
+        """Call ``Lab.finish``."""
+        return self.lab.finish(**settings)
 
     @takes_settings
     def workers(
@@ -75,14 +85,13 @@ class WorkerPool:
         names = list(names or (f"worker-{number}" for number in range(1, count + 1)))
         speeds = list(speed) or [1.0] * count
         queues = [queue] if isinstance(queue, str) else list(queue)
-        if self._kind == "threads":
+        if self.kind == "threads":
             self.lab.workers(count, queue, names=names, speed=speeds, **settings)
         elif feature := needs_threads(queues, settings):
             raise UsageError(f"Only worker threads support {feature}.", do=USE_THREADS)
-        elif self._kind == "processes":
-            options = {
-                field.name: settings[field.name] for field in worker_options() if field.name in settings
-            }
+        elif self.kind == "processes":
+            supported = ["loads", *(field.name for field in worker_options())]
+            options = {name: settings[name] for name in supported if name in settings}
             for name, own_speed in zip(names, speeds, strict=True):
                 self.lab.processes(1, queues[0], names=[name], speed=own_speed, **options)
         else:
@@ -103,15 +112,6 @@ def needs_threads(queues: Sequence[str], settings: Mapping[str, Any]) -> str:
     return ""
 
 
-def as_command_runs_it(strategy: Strategy) -> Strategy:
-    """Return the strategy without the settings that a command chooses itself, so that its label doesn't claim them."""
-    defaults = Strategy().team_settings()
-    if type(strategy) not in (Strategy, RoundRobin):
-        return replace(strategy, **{**defaults, "prefetch": strategy.usual_prefetch})
-    plain = Strategy(**{**vars(strategy), **defaults})
-    return replace(plain, name=plain.label.replace(Strategy().label, "one queue"))
-
-
 def command_words(command: str, queue: str) -> list[str]:
     """Return the words of the command, with the queue's name."""
     words = split_words(command)
@@ -120,11 +120,14 @@ def command_words(command: str, queue: str) -> list[str]:
 
 def check_kind(kind: str, command: str) -> None:
     """Raise UsageError for an unknown kind of worker, or a command that can't be run."""
-    if kind not in WORKER_KINDS:
+    if not isinstance(kind, str) or kind not in WORKER_KINDS:
         do = 'Use "threads", "processes" or "command".'
         raise UsageError(f"Workers can't run as {kind!r}.", do=do, field="command")
     if kind != "command":
         return
+    if not isinstance(command, str):
+        do = 'Use a string, such as "python worker.py".'
+        raise UsageError(f"The command can't be {command!r}.", do=do, field="command")
     try:
         words = split_words(command)
     except ValueError as error:
@@ -132,3 +135,38 @@ def check_kind(kind: str, command: str) -> None:
     if not words:
         do = "Enter the command that starts one worker, for example: python worker.py"
         raise UsageError("You haven't entered a command yet.", do=do, field="command")
+
+
+def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
+    """Return the error for a fault that can't hit this kind of worker, or None if it can."""
+    if worker_kind != "threads" and fault.target == "worker" and fault.name not in PROCESS_ACTIONS:
+        return UsageError(
+            f"The fault {fault.name!r} only works with worker threads.",
+            do='Run the workers as threads, or use the fault "limit" to slow down a process.',
+            field="faults",
+        )
+    if worker_kind != "command" and fault.name == "swallow_confirm":
+        return UsageError(
+            "The lab's workers don't publish, so there is no confirm to drop.",
+            do='Use the fault "swallow_ack" instead.',
+            field="faults",
+        )
+    return None
+
+
+def check_plan(plan: ComparisonPlan, worker_kind: str) -> None:
+    """Raise UsageError for the first strategy, fault or setting that this kind of worker doesn't support."""
+    for fault in plan.faults:
+        if (error := fault_refusal(fault.kind, worker_kind)) is not None:
+            raise error
+    if worker_kind == "threads":
+        return
+    if plan.latency:
+        raise UsageError("Only worker threads support simulated latency.", do=USE_THREADS, field="latency")
+    for entry in plan.entries:
+        for worker, queues in enumerate(entry.layout.subscriptions):
+            if feature := needs_threads(queues, entry.worker_settings(worker, entry.speeds)):
+                raise entry.strategy.impossible(
+                    f"relies on {feature}, which only worker threads support",
+                    do="Pick another strategy, or run the workers as threads.",
+                )

@@ -1,0 +1,90 @@
+"""Keep what comparisons offered before every strategy had a lane: some methods, and stand-ins for a lab."""
+
+from __future__ import annotations
+
+import importlib
+from collections.abc import Callable
+from typing import Any
+
+import labkit.compat.comparison  # noqa: F401 (it extends the same module)
+from labkit.compare.faults import Fault
+from labkit.compare.lane import Lane
+from labkit.compare.layout import DEFAULT_QUEUE
+from labkit.compare.worker_pool import WorkerPool
+from labkit.compat.aliases import adds_to, replaces
+from labkit.errors import UsageError
+from labkit.ledger import Ledger
+from labkit.log import ignoring
+
+
+@adds_to(Lane)
+class _LaneFaults:
+    def has_worker(self: Any, name: str | None) -> bool:
+        """Return True if a worker with this name is running."""
+        with ignoring(UsageError):
+            return self._injector.target(name) is not None
+        return False
+
+    def inject(self: Any, fault: Fault) -> None:
+        """Apply a fault to one of the lane's workers, or add a worker."""
+        if not fault.kind.needs_worker or self.has_worker(fault.worker):
+            self._injector.inject(fault)
+
+    def end_turn(self) -> None:
+        """Do nothing, because a lane cleans up when it closes."""
+
+
+def _from_the_lab(pool: WorkerPool, name: str) -> Any:
+    if name == "lab" or name.startswith("__"):
+        raise AttributeError(name)
+    return getattr(pool.lab, name)
+
+
+WorkerPool.__getattr__ = _from_the_lab  # type: ignore[attr-defined]
+
+
+class _StandIn:
+    """Lets strategies take turns in any object that has the methods of ``HasWorkers``."""
+
+    version = None
+    has_hash_exchange = False
+    progress = False
+    follows_one_experiment = 1
+    race_observers = ()
+
+    def __init__(self, original: Any) -> None:
+        self._original = original
+        self.ledger = Ledger()
+        self.injected_faults: list[Fault] = []
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._original, name)
+
+    def _open_lane(self, name: str, *, tapped: bool) -> _StandIn:
+        return self
+
+    def queue(self, name: str, *, type: str, arguments: dict[str, Any]) -> Any:
+        more = {"arguments": arguments} if arguments else {}
+        return self._original.queue(
+            "compare" if name == DEFAULT_QUEUE else f"compare/{name}", type=type, **more
+        )
+
+    def close(self) -> None:
+        """Leave the cleanup to the original's owner."""
+
+    begin = close
+    cancel = close
+
+
+@replaces(importlib.import_module("labkit.compare.compare"), "compare", "distance")
+def _with_stand_in(compare: Callable[..., Any], /, lab: Any, *args: Any, **options: Any) -> Any:
+    """Call ``compare``, with an adapter if ``lab`` is the user's own stand-in for a lab."""
+    from labkit.lab import Lab
+
+    if isinstance(lab, Lab | WorkerPool):
+        return compare(lab, *args, **options)
+    if options.get("faults"):
+        raise UsageError(
+            "faults= needs a real lab.", do="Pass a Lab, and choose worker_kind=.", field="faults"
+        )
+    return compare(_StandIn(lab), *args, **options)

@@ -1,0 +1,45 @@
+"""Every name that a fault has had means the same fault everywhere."""
+
+import pytest
+
+from labkit.commands.fault_option import parse_faults
+from labkit.compare import Fault
+from labkit.faults import FAULTS, find_fault
+from labkit.live.faults import chosen_faults
+from labkit.playground import ScheduledFault
+from labkit.tap.fault_steps import checked_step
+
+OTHER_NAMES = {
+    "crash": ["kill", "Kill", "Crash"],
+    "stop": ["Stop"],
+    "pause": ["freeze", "Pause"],
+    "resume": ["thaw", "Resume"],
+    "slow down": ["slow-down", "slow_down", "Slow down"],
+    "join": ["Add worker", "Add a worker"],
+    "cut": ["Cut", "Cut connection"],
+    "disconnect": ["Close", "Close connection"],
+    "release": ["Release", "Restore network"],
+    "swallow_ack": ["swallow-ack", "swallow ack", "Drop the next ack"],
+    "kill broker": ["kill-broker", "Kill broker"],
+}
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_every_name_of_a_fault_works_everywhere(name):
+    kind = FAULTS[name]
+    worker = "worker-1" if kind.needs_worker else None
+    for other in [name, kind.label, *OTHER_NAMES.get(name, [])]:
+        assert find_fault(other) is kind
+        assert ScheduledFault(other, worker).plain() == Fault(name, worker)
+        assert Fault(other, worker).problem() == ""
+        assert parse_faults([f"{other}:{worker or ''}@2"]) == [Fault(name, worker, 2)]
+        assert chosen_faults([other]) == [name]
+        if kind.target == "connection":
+            values = [1] if name in ("delay", "limit") else []
+            assert checked_step((2, other, worker, *values))[1] == name
+
+
+@pytest.mark.parametrize("wrong", ["dance", "", None, ["crash"]])
+def test_an_unknown_fault_is_a_problem(wrong):
+    assert find_fault(wrong) is None
+    assert "crash" in Fault(wrong, "worker-1").problem()
