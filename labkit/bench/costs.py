@@ -13,7 +13,7 @@ from statistics import median
 from typing import TypeVar
 
 from labkit import tasks
-from labkit.compare.labs import QueueType
+from labkit.compare.strategy import QueueType
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger

@@ -108,7 +108,7 @@ def checked_schedule(
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
 
 
-def fault_records(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
+def faults_that_hit(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
     """Return the faults that really hit the run, in the order they happened, for ``run.about["faults"]``."""
     # A broker takes seconds to go down, so its faults are timed and confirmed by the ledger.
     start = run.ledger.first_task_time() or 0.0

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Literal, Protocol
+from typing import Any, Protocol
 
 import pika
 
@@ -11,10 +11,9 @@ from labkit.brokers import Broker
 from labkit.clients.program import Program
 from labkit.clients.worker import Worker
 from labkit.compare.faults import Fault
+from labkit.compare.strategy import QueueType
 from labkit.ledger import Ledger
 from labkit.results.run import Run
-
-QueueType = Literal["classic", "quorum"]
 
 
 class HasWorkers(Protocol):

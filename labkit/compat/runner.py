@@ -6,7 +6,7 @@ import importlib
 from collections.abc import Callable
 from typing import Any
 
-import labkit.compat.comparison  # noqa: F401 (it extends the same module)
+import labkit.compat.comparison  # it extends the same module
 from labkit.compare.faults import Fault
 from labkit.compare.lane import Lane
 from labkit.compare.layout import DEFAULT_QUEUE
@@ -79,9 +79,8 @@ class _StandIn:
 @replaces(importlib.import_module("labkit.compare.compare"), "compare", "distance")
 def _with_stand_in(compare: Callable[..., Any], /, lab: Any, *args: Any, **options: Any) -> Any:
     """Call ``compare``, with an adapter if ``lab`` is the user's own stand-in for a lab."""
-    from labkit.lab import Lab
-
-    if isinstance(lab, Lab | WorkerPool):
+    # `labkit.lab` imports this module, so `Lab` has to be looked up now.
+    if isinstance(lab, labkit.Lab | WorkerPool):
         return compare(lab, *args, **options)
     if options.get("faults"):
         raise UsageError(

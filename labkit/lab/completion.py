@@ -7,7 +7,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from labkit import checks
-from labkit.compare.faults import fault_records
+from labkit.compare.faults import faults_that_hit
 from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession
@@ -50,7 +50,7 @@ def finish(
         experiment.missing.record()
         experiment.depths.record()
     if experiment.faults:
-        run.about["faults"] = fault_records(list(experiment.faults), run)
+        run.about["faults"] = faults_that_hit(list(experiment.faults), run)
     return run
 
 

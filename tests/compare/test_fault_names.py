@@ -1,6 +1,9 @@
 """Every name that a fault has had means the same fault everywhere."""
 
+import re
+
 import pytest
+from support.releases import ROOT
 
 from labkit.commands.fault_option import parse_faults
 from labkit.compare import Fault
@@ -37,6 +40,12 @@ def test_every_name_of_a_fault_works_everywhere(name):
         if kind.target == "connection":
             values = [1] if name in ("delay", "limit") else []
             assert checked_step((2, other, worker, *values))[1] == name
+
+
+def test_the_manual_lists_every_fault_with_its_button():
+    manual = (ROOT / "docs" / "strategies.md").read_text(encoding="utf-8").partition("\n## Faults")[2]
+    rows = re.findall(r"^\| `(.+?)` \|.*?\| (.+?) \|", manual.partition("\n## ")[0], re.MULTILINE)
+    assert rows == [(kind.name, kind.label) for kind in FAULTS.values()]
 
 
 @pytest.mark.parametrize("wrong", ["dance", "", None, ["crash"]])
