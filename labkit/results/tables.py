@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from labkit.errors import UsageError
@@ -19,7 +20,7 @@ __all__ = ["Cell", "DeliveryTable", "Entry", "TaskHistory", "task_history", "who
 
 NO_WORKER = "no worker"  # the row of the tasks that were never delivered
 MOST_CELLS = 60  # in a row; further tasks are counted
-# Results after which the task may have come to one of these ends.
+# If a task's last delivery has one of these results, the table shows what happened to the task afterwards.
 _NOT_FINAL = ("open", "requeued", "unanswered")
 _FINAL = {Outcome.LOST: "lost", Outcome.HANDED_OVER: "handed over", Outcome.DONE_ELSEWHERE: "elsewhere"}
 _UNDELIVERED = _FINAL | {
@@ -29,35 +30,44 @@ _UNDELIVERED = _FINAL | {
     Outcome.UNPUBLISHED: "never published",
 }
 
-# The result of one delivery: mark, meaning, colour (Okabe-Ito), style of the border.
+# The Okabe-Ito palette, which works for color-blind readers.
+_GREEN = "#009E73"
+_BLUE = "#0072B2"
+_SKY_BLUE = "#56B4E9"
+_PURPLE = "#CC79A7"
+_ORANGE = "#E69F00"
+_RED = "#D55E00"
+_GRAY = "#8A8A8A"
+
+# The result of one delivery: mark, meaning, color, style of the border.
 _STYLES = {
-    "done": ("✔", "done", "#009E73", "solid"),
-    "redone": ("↻", "redelivered and done", "#0072B2", "solid"),
-    "done twice": ("✔✔", "done a second time", "#CC79A7", "double"),
-    "not acked": ("✔↩", "done, but requeued because it was never acknowledged", "#CC79A7", "dotted"),
-    "requeued": ("↩", "requeued", "#E69F00", "dotted"),
-    "lost": ("✘", "lost", "#D55E00", "dashed"),
-    "handed over": ("⇥", "handed over, outcome unknown", "#8A8A8A", "dotted"),
-    "elsewhere": ("✔⇥", "done elsewhere", "#56B4E9", "solid"),
-    "open": ("…", "not done yet", "#8A8A8A", "dotted"),
-    "failed": ("!", "failed", "#8A8A8A", "dashed"),
+    "done": ("✔", "done", _GREEN, "solid"),
+    "redone": ("↻", "redelivered and done", _BLUE, "solid"),
+    "done twice": ("✔✔", "done a second time", _PURPLE, "double"),
+    "not acked": ("✔↩", "done, but requeued because it was never acknowledged", _PURPLE, "dotted"),
+    "requeued": ("↩", "requeued", _ORANGE, "dotted"),
+    "lost": ("✘", "lost", _RED, "dashed"),
+    "handed over": ("⇥", "handed over, outcome unknown", _GRAY, "dotted"),
+    "elsewhere": ("✔⇥", "done elsewhere", _SKY_BLUE, "solid"),
+    "open": ("…", "not done yet", _GRAY, "dotted"),
+    "failed": ("!", "failed", _GRAY, "dashed"),
     # Never delivered:
-    "returned": ("✕", "returned as unroutable", "#D55E00", "dashed"),
-    "dead-lettered": ("⚑", "dead-lettered", "#8A8A8A", "dashed"),
-    "unknown": ("?", "unaccounted for", "#8A8A8A", "dotted"),
-    "never published": ("∅", "never published", "#D55E00", "dotted"),
+    "returned": ("✕", "returned as unroutable", _RED, "dashed"),
+    "dead-lettered": ("⚑", "dead-lettered", _GRAY, "dashed"),
+    "unknown": ("?", "unaccounted for", _GRAY, "dotted"),
+    "never published": ("∅", "never published", _RED, "dotted"),
     # Of a foreign worker:
-    "acked": ("✔", "acknowledged", "#009E73", "solid"),
-    "reacked": ("↻", "redelivered and acknowledged", "#0072B2", "solid"),
-    "acked twice": ("✔✔", "acknowledged a second time", "#CC79A7", "double"),
-    "held": ("…", "held, not acknowledged yet", "#8A8A8A", "dotted"),
+    "acked": ("✔", "acknowledged", _GREEN, "solid"),
+    "reacked": ("↻", "redelivered and acknowledged", _BLUE, "solid"),
+    "acked twice": ("✔✔", "acknowledged a second time", _PURPLE, "double"),
+    "held": ("…", "held, not acknowledged yet", _GRAY, "dotted"),
     "unanswered": (
         "…↩",
         "requeued because the worker disconnected without acknowledging it",
-        "#E69F00",
+        _ORANGE,
         "dotted",
     ),
-    "rejected": ("!", "rejected", "#8A8A8A", "dashed"),
+    "rejected": ("!", "rejected", _GRAY, "dashed"),
 }
 
 
@@ -101,7 +111,7 @@ class DeliveryTable:
         for result, (mark, meaning, *_) in _STYLES.items():
             if result in used:
                 meanings.setdefault(mark, []).append(meaning)
-        return [f"{mark} {' / '.join(each)}" for mark, each in meanings.items()]
+        return [f"{mark} {' / '.join(texts)}" for mark, texts in meanings.items()]
 
     def _repr_html_(self) -> str:
         entry = '<span style="display:inline-block; margin-right:1.6em">{}</span>'
@@ -126,13 +136,13 @@ def _row_html(cells: tuple[Cell, ...]) -> str:
 
 
 def _cell_html(cell: Cell) -> str:
-    mark, meaning, colour, border = _STYLES[cell.result]
+    mark, meaning, color, border = _STYLES[cell.result]
     line_through = "text-decoration:line-through;" if cell.result == "lost" else ""
     width = 3 if border == "double" else 2
     return (
         f'<span title="{meaning}" style="display:inline-block; min-width:2.6em; text-align:center; margin:.12em;'
-        f" padding:.12em .35em; border:{width}px {border} {colour}; border-radius:.3em;"
-        f' background:{colour}22"><span style="{line_through}">{html.escape(cell.label)}</span> <b>{mark}</b></span>'
+        f" padding:.12em .35em; border:{width}px {border} {color}; border-radius:.3em;"
+        f' background:{color}22"><span style="{line_through}">{html.escape(cell.label)}</span> <b>{mark}</b></span>'
     )
 
 
@@ -152,56 +162,77 @@ def who_had_what(run: Run | Ledger) -> DeliveryTable:
         raise UsageError(
             f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
-    outcomes, deliveries, workers = ledger.outcomes(), ledger.deliveries(), ledger.workers
+    outcomes = ledger.outcomes()
+    deliveries = ledger.deliveries()
+    workers = ledger.workers
     rows: dict[str, list[Cell]] = {name: [] for name in workers}
-    done = [one for one in deliveries if one.result == Kind.FINISHED or _only_acked(one)]
-    first_done = {one.task: one for one in sorted(done, key=lambda one: one.ended or 0.0, reverse=True)}
+    repeats = _repeats(deliveries)
+    last_deliveries = {delivery.task: delivery for delivery in deliveries}
     undelivered = dict(outcomes)
-    for one in deliveries:
-        task_id = ledger.task_id(one.task)
+    for index, delivery in enumerate(deliveries):
+        task_id = ledger.task_id(delivery.task)
         undelivered.pop(task_id, None)
-        result = _result(one, done_before=first_done.get(one.task, one) is not one)
-        if result in _NOT_FINAL:
+        result = _result(delivery, done_before=index in repeats)
+        if result in _NOT_FINAL and delivery is last_deliveries[delivery.task]:
             result = _FINAL.get(outcomes[task_id], result)
-        rows[workers[one.worker]].append(Cell(ledger.label(task_id), result))
+        rows[workers[delivery.worker]].append(Cell(ledger.label(task_id), result))
     for task_id, outcome in undelivered.items():
         cell = Cell(ledger.label(task_id), _UNDELIVERED.get(outcome, "open"))
         rows.setdefault(NO_WORKER, []).append(cell)
     return DeliveryTable({name: tuple(cells) for name, cells in rows.items()}, _sentence(ledger))
 
 
-def _only_acked(one: Delivery) -> bool:
+def _repeats(deliveries: Sequence[Delivery]) -> set[int]:
+    """Return the indexes of the deliveries that finished a task that had already been finished."""
+    # A duplicate that a worker acknowledges without processing it has no end time, and doesn't count.
+    finishes = [
+        (delivery.ended, index, delivery.task)
+        for index, delivery in enumerate(deliveries)
+        if delivery.ended is not None and (delivery.result == Kind.FINISHED or _only_acked(delivery))
+    ]
+    finished: set[int] = set()
+    repeats = set()
+    for _, index, task in sorted(finishes):
+        if task in finished:
+            repeats.add(index)
+        finished.add(task)
+    return repeats
+
+
+def _only_acked(delivery: Delivery) -> bool:
     """Return True if the worker acknowledged a task and its work is not seen."""
-    return not one.result and one.end == Kind.ACKNOWLEDGED
+    return not delivery.result and delivery.end == Kind.ACKNOWLEDGED
 
 
-def _result(one: Delivery, done_before: bool) -> str:
+def _result(delivery: Delivery, done_before: bool) -> str:
     """Return the result of a delivery as a key of the styles."""
-    if one.result == Kind.FINISHED and (one.acked_early or one.end not in DISCONNECTS):
-        return "done twice" if done_before else "redone" if one.redelivered else "done"
-    if one.end in DISCONNECTS:
-        if one.acked_early:
-            return "failed" if one.result else "lost"
-        if one.mode.evidence is Evidence.ANSWERS:
+    if delivery.result == Kind.FINISHED and (delivery.acked_early or delivery.end not in DISCONNECTS):
+        return "done twice" if done_before else "redone" if delivery.redelivered else "done"
+    if delivery.end in DISCONNECTS:
+        if delivery.acked_early:
+            return "failed" if delivery.result else "lost"
+        if delivery.mode.evidence is Evidence.ANSWERS:
             return "unanswered"
-        return "not acked" if one.result == Kind.FINISHED else "requeued"
-    if one.end == Kind.REQUEUED:
+        return "not acked" if delivery.result == Kind.FINISHED else "requeued"
+    if delivery.end == Kind.REQUEUED:
         return "requeued"
-    if one.result:
+    if delivery.result:
         return "failed"
-    if one.end == Kind.HANDED_OVER:
+    if delivery.end == Kind.HANDED_OVER:
         return "handed over"
-    if _only_acked(one):
-        return "acked twice" if done_before else "reacked" if one.redelivered else "acked"
-    if one.end in (Kind.REJECTED, Kind.DEAD_LETTERED):
+    if _only_acked(delivery):
+        return "acked twice" if done_before else "reacked" if delivery.redelivered else "acked"
+    if delivery.end in (Kind.REJECTED, Kind.DEAD_LETTERED):
         return "rejected"
-    return "held" if one.mode.evidence is Evidence.ANSWERS else "open"
+    return "held" if delivery.mode.evidence is Evidence.ANSWERS else "open"
 
 
 def _sentence(ledger: Ledger) -> str:
     """Return how many tasks have each outcome, and which of them are worth a look."""
-    counts, done = ledger.counts(), done_or_acknowledged(ledger.worker_records().values())
-    parts = [f"{counts.done:,} {'known to be ' * bool(counts.handed_over)}{done}", *other_outcomes(counts)]
+    counts = ledger.counts()
+    done = done_or_acknowledged(ledger.worker_records().values())
+    known = f"known to be {done}" if counts.handed_over else done
+    parts = [f"{counts.done:,} {known}", *other_outcomes(counts)]
     text = f"{plural(counts.total, 'task')}: {', '.join(parts)}."
     named = [(outcome.value, ledger.task_ids(outcome)) for outcome in _FINAL]
     for what, task_ids in (*named, (f"{done} more than once", ledger.done_twice())):
