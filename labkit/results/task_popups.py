@@ -52,7 +52,7 @@ def task_popups(pictured: Sequence[tuple[Ledger, Mapping[str, Sequence[Spot]]]])
 def _popups(ledger: Ledger, spots: Mapping[str, Sequence[Spot]]) -> Iterator[str]:
     """Yield the HTML of every task's history, folded."""
     for task_id, history in task_histories(ledger, ledger.task_ids()).items():
-        label = html.escape(ledger.label(task_id), quote=True)
+        label = html.escape(ledger.label(task_id))
         places = "".join(
             f'<i style="left:{x:.2f}cqw;top:{y:.2f}cqw;width:{width:.2f}cqw;height:{height:.2f}cqw"></i>'
             for x, y, width, height in spots.get(task_id, ())

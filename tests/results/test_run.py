@@ -1,0 +1,116 @@
+"""A run sums itself up in one line, and is the same run after it has been saved and loaded."""
+
+import json
+
+import pytest
+from support import tapped_runs
+from support.error_messages import explains
+
+from labkit.errors import SavedRunError
+from labkit.ledger import Ledger
+from labkit.loads import Load, Loads
+from labkit.results.run import Run
+
+pytestmark = pytest.mark.quick
+
+
+def done(at, number, delivery="to"):
+    """Return the events of a task that Ada processes for one second."""
+    steps = {delivery: at, "start": at, "finish": at + 1, "ack": at + 1}
+    return [(time, "Ada", step, number) for step, time in steps.items()]
+
+
+def run_of(*events, published):
+    return Run("emails", tapped_runs.ledger((0, "Ada", "on", "manual"), *events, published=published))
+
+
+def test_the_summary_counts_every_outcome_and_the_tasks_that_were_done_twice():
+    rejected = [(4, "Ada", "to", 3), (4, "Ada", "reject", 3)]
+    run = run_of(*done(0, 1), *done(1, 2), *done(2.5, 1, "again"), *rejected, published=4)
+    assert run.makespan == 3.5
+    assert run.summary() == "2 of 4 tasks done, 1 waiting, 1 lost, 1 done twice; 1 worker, 3.5 s"
+
+
+def test_an_empty_run_has_a_summary():
+    assert Run("nothing", Ledger()).summary() == "0 of 0 tasks done; 0 workers, 0.0 s"
+
+
+def test_a_run_with_handed_over_tasks_has_a_total_time_if_another_task_finished():
+    handed_over = [(0, "auto.py", "on", "handed over"), (0, "auto.py", "to", 2)]
+    run = run_of(*handed_over, *done(0, 1), published=2)
+    assert run.summary() == "1 of 2 tasks known to be done, 1 handed over (outcome unknown); 2 workers, 1.0 s"
+
+
+def test_a_worker_that_left_before_the_first_task_did_not_take_part():
+    earlier = [(0, "Ben", "on", "manual"), (1, "Ben", "stop")]
+    assert run_of(*earlier, (2, None, "publish", 1), *done(2, 1), published=0).workers == ["Ada"]
+
+
+@pytest.mark.parametrize(
+    ("problems", "shown"),
+    [
+        (["a"], "a"),
+        (["a", "b", "c"], "a; b; c"),
+        (["a", "b", "c", "d"], "a; b; c; and 1 more problem"),
+        (["a", "b", "c", "d", "e"], "a; b; c; and 2 more problems"),
+    ],
+)
+def test_the_summary_warns_about_the_first_three_problems_and_counts_the_others(problems, shown):
+    run = run_of(*done(0, 1), published=1)
+    run.ledger.gaps = tuple(problems)
+    assert run.summary() == f"1 of 1 task done; 1 worker, 1.0 s. Warning: {shown}."
+
+
+def test_a_warning_cannot_send_escape_sequences_to_the_terminal():
+    run = run_of(published=1)
+    run.ledger.gaps = ("\x1b[2J was not recorded",)
+    assert "\x1b" not in run.summary()
+
+
+def test_a_loaded_run_has_the_name_events_counts_and_metadata_that_were_saved(tmp_path):
+    run = run_of(*done(0, 1), published=2)
+    run.about["seed"] = 7
+    run.loads = Loads({"Ada": Load("Ada", 1, 1)})
+    path = run.save(str(tmp_path / "run.jsonl"))
+    loaded = Run.load(path)
+    assert path == tmp_path / "run.jsonl"
+    assert (loaded.name, loaded.about, loaded.loads) == ("emails", {"seed": 7}, run.loads)
+    assert list(loaded.ledger.events()) == list(run.ledger.events())
+
+
+def test_a_run_needs_only_a_name_and_a_ledger_to_be_saved(tmp_path):
+    loaded = Run.load(Run("nothing", Ledger()).save(tmp_path / "run.jsonl"))
+    assert (loaded.about, loaded.loads) == ({}, Loads())
+
+
+def test_metadata_that_json_does_not_support_is_refused_and_the_older_file_is_kept(tmp_path):
+    path = tmp_path / "run.jsonl"
+    path.write_text("older")
+    with pytest.raises(SavedRunError, match="set is not JSON serializable") as error:
+        Run("emails", Ledger(), about={"seeds": {1, 2}}).save(path)
+    assert explains(error.value) and "run.about" in error.value.do
+    assert path.read_text() == "older"
+
+
+@pytest.mark.parametrize("content", ["", '["run"]', '{"cells": []}'])
+def test_another_kind_of_file_is_not_a_saved_run(tmp_path, content):
+    path = tmp_path / "other.json"
+    path.write_text(content)
+    with pytest.raises(SavedRunError, match="other.json is not a saved run") as error:
+        Run.load(path)
+    assert explains(error.value) and "Run.save()" in error.value.do
+
+
+def test_the_error_for_a_missing_file_names_it_and_keeps_the_cause(tmp_path):
+    with pytest.raises(SavedRunError, match="missing.jsonl cannot be read") as error:
+        Run.load(tmp_path / "missing.jsonl")
+    assert explains(error.value) and isinstance(error.value.__cause__, FileNotFoundError)
+
+
+def test_the_error_for_a_damaged_event_names_the_file(tmp_path):
+    path = run_of(*done(0, 1), published=1).save(tmp_path / "damaged.jsonl")
+    lines = path.read_text().splitlines()
+    lines[-2] = json.dumps([1.0, "NO SUCH KIND"])
+    path.write_text("\n".join(lines))
+    with pytest.raises(SavedRunError, match="damaged.jsonl"):
+        Run.load(path)
