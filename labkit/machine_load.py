@@ -19,6 +19,9 @@ MAX_DELAY = 0.05  # seconds by which a sleeping thread may wake up late
 MAX_STRAINED_SECONDS = 0.5
 MAX_STRAINED_SHARE = 0.25
 MIN_WATCHED_SECONDS = 1.0
+MIN_OWN_SHARE = (
+    1 / 3
+)  # of the processor time in use, if an experiment and its broker cause the strain themselves
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,7 @@ class Sample:
     processors: float = 0.0
     idle: float = 0.0
     writing: float = 0.0
+    own: float = 0.0
 
     @classmethod
     def take(cls) -> Sample:
@@ -42,7 +46,7 @@ class Sample:
             processors = sum(times)
             idle = times.idle
             writing = getattr(psutil.disk_io_counters(), "write_time", 0) / 1000
-        return cls(time.monotonic(), processors, idle, writing)
+        return cls(time.monotonic(), processors, idle, writing, time.process_time())
 
     def is_strained_since(self, earlier: Sample) -> bool:
         """Return True if the processors or the disk had no capacity to spare, or if this sample came late."""
@@ -60,6 +64,7 @@ class LoadWatch:
     def __init__(self) -> None:
         self.seconds = 0.0
         self._strained_seconds = 0.0
+        self._foreign_seconds = 0.0  # those of the strained seconds that other programs are to blame for
         self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._sample, name="machine load", daemon=True)
 
@@ -86,6 +91,9 @@ class LoadWatch:
         self.seconds += seconds
         if later.is_strained_since(earlier):
             self._strained_seconds += seconds
+            used = (later.processors - later.idle) - (earlier.processors - earlier.idle)
+            if later.own - earlier.own < MIN_OWN_SHARE * used:
+                self._foreign_seconds += seconds
 
     @property
     def busy(self) -> bool:
@@ -94,8 +102,8 @@ class LoadWatch:
 
     @property
     def busy_with_other_programs(self) -> bool:
-        """Whether the computer was busy, and not just because of the experiment itself."""
-        return self.busy
+        """Whether other programs, rather than this one, strained the computer for a good part of the time."""
+        return self._foreign_seconds > MAX_STRAINED_SHARE * self.seconds
 
     def _sample(self) -> None:
         earlier = Sample.take()

@@ -8,7 +8,7 @@ from labkit.ledger.evidence import Evidence
 from labkit.results.doubts import faults_with_victims
 from labkit.results.fault_records import OUTAGE
 from labkit.results.focus import Group, requested_focus
-from labkit.results.measures import NOISE_SECONDS
+from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME
 from labkit.results.phrases import capitalized, factor_text, time_range, time_text
 from labkit.results.phrases import quoted as quoted
 from labkit.results.run import warning
@@ -21,11 +21,11 @@ MAX_CUSTOMERS_NAMED = 4
 MAX_STRATEGIES_NAMED = 9
 # Each focus as a goal, in which {} stands for the favored group, and why the lab would assume that goal
 _GOALS = {
-    "time": ("finishing the work quickly", ""),
-    "safety": ("finishing every task exactly once", ", because a worker or the broker went down"),
-    "class": ("short waits for {}", ", because the tasks have classes"),
-    "key": ("short waits for {}", ", because most of the load comes from {}"),
-    "order": ("keeping tasks with the same key in order", ", because several tasks share a key"),
+    "time": ("to finish the work quickly", ""),
+    "safety": ("to finish every task exactly once", ", because a worker or the broker went down"),
+    "class": ("to start {} promptly", ", because the tasks have classes"),
+    "key": ("to serve {} promptly", ", because most of the load comes from {}"),
+    "order": ("to keep tasks with the same key in order", ", because several tasks share a key"),
 }
 
 
@@ -109,9 +109,10 @@ def _goal(verdict: Verdict) -> Iterator[str]:
     elif requested in _GOALS:
         reason = f", because the focus “{requested}” doesn't apply to these tasks"
     baseline = names(verdict.baseline_first(verdict.results)[:1])
-    yield f"The baseline is {baseline}, and the lab assumed that the goal is {goal}{reason}."
-    other = "safety" if verdict.focus == "time" else "time"
-    yield f'To choose another goal, set the focus, as in --focus {other} or focus="{other}".'
+    yield f"The baseline is {baseline}."
+    how = "--focus or the focus argument" if verdict.focus == "time" else '--focus time or focus="time"'
+    instead = "choose another goal" if verdict.focus == "time" else "judge by time instead"
+    yield f"The lab assumed that the goal is {goal}{reason}; to {instead}, use {how}."
 
 
 def _caveats(verdict: Verdict) -> Iterator[str]:
@@ -133,5 +134,6 @@ def _caveats(verdict: Verdict) -> Iterator[str]:
     if sentence := speed_up_sentence(results):
         yield sentence
     is_explained = verdict.doubt is not None and verdict.doubt.reason == "busy"
-    if not is_explained and any(result.facts.was_busy for result in results):
+    slowed = [result for result in verdict.complete if not TOTAL_TIME.is_noise(*TOTAL_TIME.bounds(result))]
+    if not is_explained and any(result.facts.was_busy for result in slowed):
         yield "This computer was busy, so the times may be longer than usual."

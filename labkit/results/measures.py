@@ -16,6 +16,7 @@ from labkit.words import plural
 
 NOISE_SECONDS = 0.05
 TOTAL_TIME_NOISE = 0.05  # share of the shorter time
+MIN_TASKS_FOR_P95 = 20  # with fewer, the 95th percentile is just the longest time
 WAIT_NOISE = 0.10  # a percentile depends on a few tasks, so it varies more than a total
 
 Quantity = Literal["total", "burst", "wait", "finish", "count"]
@@ -193,10 +194,9 @@ DUPLICATES = Count(
 )
 
 
-def group_measures(results: Sequence[Result], group: Group) -> list[Measure]:
-    """Return the median and the 95th percentile of a group's waits, or of its times to finish if those are unknown."""
-    quantity: Literal["wait", "finish"] = "wait" if _waits_are_known(results) else "finish"
-    return [task_measure("median", quantity, group), task_measure("p95", quantity, group)]
+def group_measure(statistic: Statistic, results: Sequence[Result], group: Group) -> Measure:
+    """Return a statistic of a group's waits, or of its times to finish if the waits are unknown."""
+    return task_measure(statistic, "wait" if _waits_are_known(results) else "finish", group)
 
 
 def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) -> list[Measure]:
@@ -205,7 +205,10 @@ def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) 
     if focus == "safety" or any(result.done_twice for result in results):
         measures.append(DUPLICATES)
     if groups:
-        return [*measures, *group_measures(results, groups[0]), TOTAL_TIME]
+        measures.append(group_measure("median", results, groups[0]))
+        if any(len(groups[0].task_ids(result)) >= MIN_TASKS_FOR_P95 for result in results):
+            measures.append(group_measure("p95", results, groups[0]))
+        return [*measures, TOTAL_TIME]
     if focus == "order":
         return [*measures, OUT_OF_ORDER, TOTAL_TIME]
     measures.append(TOTAL_TIME)

@@ -171,7 +171,12 @@ def _wait(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
     task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
     name = f"task {one_line(task.label)}"
     if group is not None and group.label_of(task):
-        name += f", one of the {_described(group, [task], 'tasks')},"
+        is_class = group.label_of is class_of
+        name = (
+            f"{name}, one of the {_described(group, [task], 'tasks')},"
+            if is_class
+            else _described(group, [task], name)
+        )
     return f"{name} waited {facts.time_text(wait.seconds)} {reason}"
 
 

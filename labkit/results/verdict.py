@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty
 from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import Measure, measures_of, tie_breakers_of
+from labkit.results.measures import DUPLICATES, Measure, measures_of, tie_breakers_of
 from labkit.results.strategy_result import Result
 
 
@@ -81,6 +81,8 @@ class Verdict:
         winners, trade_off = self._rank_on(self.measures, self.complete)
         if len(winners) > 1:
             winners, trade_off = self._rank_on(self.tie_breakers, winners)
+        if trade_off := trade_off or self._price_in_duplicates(winners):
+            winners = []
         leaders = [trade_off.leader] if trade_off else winners
         self.doubt = uncertainty(winners, self.complete, self.all_measures) or inconsistency(
             leaders, self.complete, self.all_measures
@@ -88,6 +90,14 @@ class Verdict:
         if self.doubt is None:
             self.winners = winners
             self.trade_off = trade_off
+
+    def _price_in_duplicates(self, winners: Sequence[Result]) -> TradeOff | None:
+        """Return a trade-off if a winner did more tasks twice than a loser, even if the difference is small."""
+        for loser, winner in product(sorted(self.complete, key=DUPLICATES.value), winners):
+            cost = self.advantage(winner, loser)
+            if cost and loser.done_twice < winner.done_twice and not loser.is_among(winners):
+                return TradeOff(loser, winner, DUPLICATES, cost)
+        return None
 
     def _rank_on(
         self, measures: Sequence[Measure], results: Sequence[Result]

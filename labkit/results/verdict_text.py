@@ -11,7 +11,7 @@ from itertools import product
 from labkit.results import circumstances, failure_causes, timing_causes
 from labkit.results.circumstances import names
 from labkit.results.doubts import Doubt
-from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measures
+from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measure
 from labkit.results.phrases import capitalized, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
@@ -256,6 +256,8 @@ def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Re
     def difference(result: Result) -> str:
         weakness = verdict.advantage(best, result)
         strength = verdict.advantage(result, best)
+        if weakness and strength and strength.breaks_ties and not weakness.breaks_ties:
+            strength = None
         if weakness is None and strength is None:
             return f"didn't clearly differ from {quoted(best.name)}"
         # The verdict begins with the number of duplicates.
@@ -272,12 +274,21 @@ def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Re
 
 
 def _side_effect(verdict: Verdict, best: Result, reference: Result) -> Iterator[str]:
-    """Yield how much longer the remaining tasks waited, because serving one group sooner delays another."""
-    for group in verdict.groups[1:]:
-        measure = group_measures(verdict.results, group)[0]
-        if measure.beats(reference, best):
-            times = f"{measure.text(best)} instead of {measure.text(reference)}"
-            yield f"With {quoted(best.name)}, {measure.noun} was longer: {times}"
+    """Yield who pays for a shorter typical wait: the other group, or an unlucky task of the favored one."""
+    if not verdict.groups:
+        return
+    favored, other = verdict.groups
+    measures = [
+        group_measure("median", verdict.results, other),
+        group_measure("longest", verdict.results, favored),
+    ]
+    increases = [
+        f"{measure.noun} rose from {measure.text(reference)} to {measure.text(best)}"
+        for measure in measures
+        if measure.beats(reference, best)
+    ]
+    if increases:
+        yield f"Going from {quoted(reference.name)} to {quoted(best.name)}, {', and '.join(increases)}"
 
 
 def _all_tie(measure: Measure, results: Sequence[Result]) -> bool:
