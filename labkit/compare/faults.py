@@ -11,9 +11,10 @@ from labkit.errors import UsageError
 from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
 from labkit.faults import JOIN as JOIN
 from labkit.results.run import Run
-from labkit.words import some
+from labkit.words import listed, some
 
 MAX_AFTER = 3600.0  # seconds
+ENDED_BY = {"pause": ("resume", "stop", "crash"), "silence": ("release", "cut", "disconnect")}
 
 
 @dataclass(frozen=True)
@@ -62,12 +63,10 @@ class Fault:
         return f"{phrase} after {self.after:g} s"
 
 
-def is_endless_pause(fault: Fault, faults: Sequence[Fault]) -> bool:
-    """Return True if this fault pauses a worker that none of the ``faults`` resumes, stops or crashes later."""
-    return fault.what == "pause" and not any(
-        other.what in ("resume", "stop", "crash")
-        and other.worker == fault.worker
-        and other.after > fault.after
+def never_ends(fault: Fault, faults: Sequence[Fault]) -> bool:
+    """Return True if this fault makes a worker hold its tasks, and none of the ``faults`` ends that later."""
+    return fault.what in ENDED_BY and not any(
+        other.what in ENDED_BY[fault.what] and other.worker == fault.worker and other.after > fault.after
         for other in faults
     )
 
@@ -87,10 +86,12 @@ def checked_schedule(
         if problem := fault.problem():
             raise checks.refused("A fault", fault, problem)
     for fault in given:
-        if is_endless_pause(fault, given):
+        if never_ends(fault, given):
+            stuck = "pause and never resume" if fault.what == "pause" else "lose its network for good"
+            endings = listed([f'"{name}"' for name in ENDED_BY[fault.what]], "or")
             raise UsageError(
-                f"{fault.worker} would pause and never resume, so the tasks it holds would never finish.",
-                do=f'Schedule a later "resume", "stop" or "crash" for {fault.worker}.',
+                f"{fault.worker} would {stuck}, so the tasks it holds would never finish.",
+                do=f"Schedule a later {endings} for {fault.worker}.",
                 field="faults",
             )
     joined = 0

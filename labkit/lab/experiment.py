@@ -346,6 +346,9 @@ class Experiment:
             if thread.ident is not None:  # an interrupt may have come before it was started
                 thread.join(max(deadline - time.monotonic(), 0.01))
         for worker in self.workers:
+            # An idle worker on a slow network is only waiting for the broker's goodbye, so it hasn't crashed.
+            if worker.is_alive() and worker.current is None and worker.cut():
+                worker.join(STOP_TIMEOUT)
             if worker.is_alive():
                 worker.crash()
                 worker.join(STOP_TIMEOUT)

@@ -9,7 +9,7 @@ from typing import Any
 from labkit import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.catalog import RoundRobin
-from labkit.compare.faults import is_endless_pause
+from labkit.compare.faults import never_ends
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.scenarios import scenario_of
@@ -135,10 +135,14 @@ class Settings:
     def faults_for_happen(self) -> list[ScheduledFault]:
         """Return the faults that need ``happen`` because ``compare`` can't inject them.
 
-        These are faults that target a single strategy, and pauses that you have to end manually.
+        These are faults that target a single strategy, and those that you have to end with a button.
         """
+        # Threads have no button that ends a silence.
+        manual = ("pause",) if self.worker_kind == "threads" else ("pause", "silence")
         return [
-            fault for fault in self.faults if fault.which is not None or is_endless_pause(fault, self.faults)
+            fault
+            for fault in self.faults
+            if fault.which is not None or (fault.what in manual and never_ends(fault, self.faults))
         ]
 
     def arguments(self) -> dict[str, Any]:

@@ -194,6 +194,17 @@ def test_a_run_waits_until_a_silent_network_is_back(lab):
     assert faults_of(result) == [("silence", "worker-1"), ("release", "worker-1")]
 
 
+def test_a_worker_whose_network_is_still_silent_at_the_end_has_not_crashed(lab, referee):
+    faults = [Fault("silence", "worker-1", after=FOREVER / 2), Fault("release", "worker-1", after=FOREVER)]
+    referee.start(lab, ["round-robin"], tasks.equal(1), speeds=[STUCK], faults=faults)
+    referee.until_stuck()
+    referee.race.inject("silence", "worker-1")
+    lab.active[0].speed = 1.0
+    (result,) = referee.results()
+    assert faults_of(result) == [("silence", "worker-1")]
+    assert (result.done, workers_with(result, Kind.CRASHED)) == (1, [])
+
+
 def test_a_scheduled_fault_whose_worker_is_gone_is_not_recorded(lab):
     faults = [Fault("kill", "worker-1", 0), Fault("slow_down", "worker-1", 0), Fault("join", after=1)]
     (result,) = lab.compare(["prefetch"], tasks.equal(2), speeds=[STUCK], faults=faults, loads=False)

@@ -97,6 +97,7 @@ def test_plain_faults_can_be_scheduled():
             "speeds",
         ),
         ({"worker_kind": "command", "command": "w"}, "strategies"),
+        ({"scheduled_faults": (ScheduledFault("silence", "worker-1"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("swallow_confirm", "worker-1"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("crash", "worker-5"),)}, "scheduled_faults"),
         ({"scheduled_faults": (ScheduledFault("crash", "worker-1", which=3),)}, "scheduled_faults"),
