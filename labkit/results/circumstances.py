@@ -94,7 +94,7 @@ def _downtime(results: Sequence[Result]) -> Iterator[str]:
 
 
 def _members(group: Group) -> str:
-    customers = [quoted(label) if label else "the tasks without a key" for label in sorted(group.labels)]
+    customers = [quoted(label) if label else "an unnamed one" for label in sorted(group.labels)]
     return f"{group.name} {'is' if len(customers) == 1 else 'are'} {some(customers, MAX_CUSTOMERS_NAMED)}"
 
 
@@ -104,15 +104,18 @@ def _goal(verdict: Verdict) -> Iterator[str]:
         goal = goal.format(verdict.groups[0].name)
         reason = reason.format(verdict.groups[1].name)
     requested = requested_focus(verdict.results)
-    if requested == verdict.focus:
-        reason = ""
-    elif requested in _GOALS:
+    if requested in _GOALS:
         reason = f", because the focus “{requested}” doesn't apply to these tasks"
+    statement = (
+        f"The goal is {goal}"
+        if requested == verdict.focus
+        else f"The lab assumed that the goal is {goal}{reason}"
+    )
     baseline = names(verdict.baseline_first(verdict.results)[:1])
     yield f"The baseline is {baseline}."
     how = "--focus or the focus argument" if verdict.focus == "time" else '--focus time or focus="time"'
     instead = "choose another goal" if verdict.focus == "time" else "judge by time instead"
-    yield f"The lab assumed that the goal is {goal}{reason}; to {instead}, use {how}."
+    yield f"{statement}; to {instead}, use {how}."
 
 
 def _caveats(verdict: Verdict) -> Iterator[str]:

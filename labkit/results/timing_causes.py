@@ -118,7 +118,7 @@ def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> str:
     if count <= fewer:
         return ""
     return (
-        f"{worker_names(workers)} got {count:,} of the {worse.total:,} tasks despite being slower;"
+        f"{worker_names(workers)} got {plural(count, 'task')} despite being slower;"
         f" {quoted(better.name)} gave {'it' if len(workers) == 1 else 'them'} {f'{fewer:,}' if fewer else 'none'}"
     )
 

@@ -74,6 +74,55 @@ def simulated(
     )
 
 
+def scripted(name, tasks, attempts, events=(), *, modes=None, late=None, **about):
+    """Return the result of these attempts, each a tuple of task number, worker, delivery, start and end.
+
+    An attempt is finished and acknowledged, unless it has a sixth item with the kinds of events that end it. A second
+    attempt is a redelivery. ``events`` are tuples of time, kind, task number and worker. Workers connect at 0 in the
+    mode "manual", unless ``late`` or ``modes`` says otherwise.
+    """
+    late = late or {}
+    modes = modes or {}
+    workers = dict.fromkeys([*(attempt[1] for attempt in attempts), *modes, *late])
+    rows = [
+        (late.get(worker, 0.0), Kind.CONNECTED, None, worker, modes.get(worker, "manual"))
+        for worker in workers
+    ]
+    for task, time in zip(tasks, accumulate(task.delay for task in tasks), strict=True):
+        rows.append((time, Kind.PUBLISHED, task.id, None, None))
+    delivered_before = set()
+    for number, worker, delivered, started, ended, *ending in attempts:
+        steps = [(delivered, Kind.REDELIVERED if number in delivered_before else Kind.DELIVERED)]
+        delivered_before.add(number)
+        if started is not None:
+            steps.append((started, Kind.STARTED))
+        steps += [(ended, kind) for kind in (ending[0] if ending else (Kind.FINISHED, Kind.ACKNOWLEDGED))]
+        rows += [(time, kind, tasks[number - 1].id, worker, None) for time, kind in steps]
+    for time, kind, number, worker in events:
+        rows.append(
+            (
+                time,
+                kind,
+                number and tasks[number - 1].id,
+                worker,
+                "manual" if kind is Kind.CONNECTED else None,
+            )
+        )
+    ledger = Ledger.from_events(sorted(rows, key=lambda row: row[0]))
+    ledger.add(tasks)
+    return Result.from_run(Run(name, ledger, about=about))
+
+
+def in_turns(count):
+    """Return an ``assign`` function that deals the tasks out to this many workers in turn."""
+    return lambda index, task: index % count
+
+
+def fault(what, worker=None, after=1.0):
+    """Return a fault as a run's ``about`` lists it."""
+    return {"what": what, "worker": worker, "after": after}
+
+
 def _sampled(names, holdings, end):
     """Return what the management API would have reported every half second."""
     samples = []

@@ -1,0 +1,298 @@
+"""Seeded, random comparisons: each measure agrees with a naive calculation, and each number in a verdict is true."""
+
+import os
+import random
+import re
+from functools import cache
+
+import pytest
+from support.naive_measures import NaiveRun, statistic
+from support.simulated_runs import in_turns, simulated, workload
+
+from labkit.results import Comparison, Result, Run
+
+pytestmark = pytest.mark.quick
+
+SEEDS = range(int(os.environ.get("LABKIT_TEST_SEEDS", "150")))
+WORKERS = ["Ada", "Ben", "Cy", "Di"]
+UNITS = {"ms": 0.001, "s": 1, "min": 60, "h": 3600, "days": 86_400}
+TIME = r"([\d,.]+) (ms|s|min|h|days)\b"
+STATISTIC = r"(median|95th-percentile|longest|average) (wait|time from publishing to finishing)"
+
+
+def dispatch(dice, workers):
+    """Return the options for first come first served, round-robin, hashing, or one of two kinds of priority."""
+    return dice.choice(
+        [
+            {},
+            {"assign": in_turns(workers)},
+            {"assign": lambda index, task: sum(task.key.encode()) % workers},
+            {"prefer": lambda task: -task.cost},
+            {"prefer": lambda task: sum(task.key.encode())},
+        ]
+    )
+
+
+@cache
+def comparison_for(seed):
+    dice = random.Random(seed)
+    delays = dice.choice([[0], [0], [0.3], [0, 0.1, 1.0], [0, 0, 0, 0, 20.0]])
+    keys = dice.choice([[""], "ab", "aaaaabc", ["a", "a", ""]])
+    classes = dice.choice([[""], [""], "xy", "xyz"])
+    costs = dice.choice([[1.0], [0.2, 1.0], [0.02, 0.3, 0.3, 5.0]])
+    tasks = workload(
+        *(
+            {
+                "cost": dice.choice(costs),
+                "key": dice.choice(keys),
+                "task_class": dice.choice(classes),
+                "delay": dice.choice(delays),
+            }
+            for _ in range(dice.choice([1, 2, 5, 12, 12, 45]))
+        )
+    )
+    about = {
+        "focus": dice.choice(["", "", "time", "time", "class", "key", "order", "safety"]),
+        "speed_up": dice.choice([1, 1, 1, 1, 4, 5000]),
+        "busy": dice.random() < 0.15,
+    }
+    team = [dice.choice([1, 1, 1, 0.25]) for _ in WORKERS[: dice.randint(1, 4)]]
+    baseline = dice.choice("aab")
+    results = []
+    for name in "abcde"[: dice.choice([1, 2, 2, 3, 5])]:
+        speeds = team if dice.random() < 0.9 else team[:1]
+        options = dispatch(dice, len(speeds))
+        options |= dice.choices([{}, {"lost": 1}, {"stranded": 1}, {"head_start": 0.7}], [20, 1, 1, 1])[0]
+        results.append(
+            simulated(
+                name,
+                tasks,
+                WORKERS[: len(speeds)],
+                speeds=speeds,
+                fetch=dice.choice([0, 0.001, 0.001, 0.08]),
+                about={**about, "baseline": name == baseline},
+                **options,
+            )
+        )
+    return Comparison(tuple(results))
+
+
+def test_each_measure_agrees_with_a_naive_calculation():
+    for seed in SEEDS:
+        for result in comparison_for(seed):
+            naive = NaiveRun(result.run)
+            if not naive.done:
+                continue
+            waits = [naive.wait(task) for task in naive.done]
+            times = [naive.time_to_finish(task) for task in naive.done]
+            busy = [naive.busy(worker) for worker in naive.workers]
+            finish = result.times_to_finish
+            actual_and_expected = [
+                (result.makespan, naive.total()),
+                (result.waiting_median, statistic("median", waits)),
+                (result.waiting_95, statistic("95th-percentile", waits)),
+                (result.longest_wait, statistic("longest", waits)),
+                (finish.median, statistic("median", times)),
+                (finish.p95, statistic("95th-percentile", times)),
+                (finish.mean, statistic("average", times)),
+                (finish.longest, statistic("longest", times)),
+                (result.throughput, len(naive.done) / naive.total()),
+                (result.spread, sum(busy) ** 2 / len(busy) / sum(time * time for time in busy)),
+                (result.out_of_order, naive.out_of_order()),
+                (result.missing, len(naive.tasks) - len(naive.done)),
+                (result.facts.busy_shares["Ada"], naive.busy("Ada") / naive.total()),
+            ]
+            for key, key_waits in result.waits_by_key.items():
+                if own := [naive.wait(task) for task in naive.done if task.key == key]:
+                    actual_and_expected.append((key_waits.median, statistic("median", own)))
+            actual, expected = zip(*actual_and_expected, strict=True)
+            assert actual == pytest.approx(expected, abs=1e-6), seed
+            assert result.tasks_per_worker == {name: len(naive.finished_by(name)) for name in naive.workers}
+
+
+def test_without_overhead_each_worker_processes_its_tasks_back_to_back():
+    for seed in SEEDS:
+        for result in comparison_for(seed):
+            naive = NaiveRun(result.run)
+            expected = {}
+            for worker, speed in result.run.about["speeds"].items():
+                free = naive.start
+                for task in sorted(
+                    naive.finished_by(worker), key=lambda task: naive.ready(task) + naive.wait(task)
+                ):
+                    free = max(free, naive.ready(task)) + task.cost / speed
+                    expected[task.id] = free - naive.start
+            assert result.facts.times_without_overhead.finished == pytest.approx(expected), seed
+
+
+def is_shown_as(number, unit, seconds):
+    """Return True if these seconds round to the number in the text."""
+    decimals = len(number.partition(".")[2])
+    if (number, unit) == ("0", "s"):
+        return seconds < 0.00051
+    return abs(float(number.replace(",", "")) - seconds / UNITS[unit]) <= 0.5001 * 10**-decimals
+
+
+def times_meant(sentence, run, comparison):
+    """Return the true values, for one run, of every time that the sentence is about."""
+    times = []
+    if re.search(r"took|total time|finished first|tied for first|tasks? in \d", sentence):
+        times.append(run.total())
+    for name, quantity in re.findall(STATISTIC, sentence):
+        time_of = run.wait if quantity == "wait" else run.time_to_finish
+        groups = [group for group in comparison.verdict.groups if f"for {group.name}" in sentence]
+        members = [[task for task in run.done if group.label_of(task) in group.labels] for group in groups]
+        if not groups or len(re.findall(STATISTIC, sentence)) > sentence.count(" for "):
+            members.append(run.done)
+        times += [statistic(name, map(time_of, tasks)) for tasks in members if tasks]
+    return [time * run.speed_up for time in times]
+
+
+def unchecked_numbers(sentence, comparison, runs):
+    """Check the numbers in a sentence against the naive runs, and return those that no check applies to."""
+    named = [runs[name] for name in re.findall(r"“(\w)”", sentence) if name in runs]
+    run = named[0] if named else None
+
+    def check(pattern, is_true):
+        nonlocal sentence
+        for match in re.finditer(pattern, sentence):
+            assert is_true(*match.groups()), match[0]
+        sentence = re.sub(pattern, "…", sentence)
+
+    def shows(number, unit, seconds):
+        return is_shown_as(number, unit, seconds * run.speed_up)
+
+    def task(label):
+        return run.tasks[int(label) - 1]
+
+    def is_idle_share(workers, percent):
+        shares = [1 - run.busy(name) / run.total() for name in re.findall("|".join(WORKERS), workers)]
+        return abs(100 * sum(shares) / len(shares) - int(percent)) <= 0.501
+
+    def went_to(count, workers):
+        longest = sorted(run.tasks, key=lambda task: -task.cost)[: int(count)]
+        return {run.worker(task) for task in longest} == set(re.findall("|".join(WORKERS), workers))
+
+    def slow_share(workers, count, other, fewer):
+        names = re.findall("|".join(WORKERS), workers)
+        counts = [sum(len(naive.finished_by(name)) for name in names) for naive in (run, runs[other])]
+        return [int(count), int(fewer.replace("none", "0"))] == counts
+
+    def were_running(waiting, count):
+        begin = run.ready(task(waiting))
+        end = begin + run.wait(task(waiting))
+        running = [
+            other
+            for other in run.done
+            if run.ready(other) + run.wait(other) < end + 1e-9
+            and run.ready(other) + run.time_to_finish(other) > begin
+        ]
+        return 0 < int(count) <= len(running)
+
+    def went_first(waiting, count):
+        start = run.ready(task(waiting)) + run.wait(task(waiting))
+        later = run.tasks[int(waiting) :]
+        return int(count) == sum(run.ready(other) + run.wait(other) < start - 1e-9 for other in later)
+
+    def overtook(first, second):
+        ends = [run.ready(task(label)) + run.time_to_finish(task(label)) for label in (first, second)]
+        return int(first) > int(second) and ends[0] < ends[1] and task(first).key == task(second).key
+
+    waiting = re.search(r"task (\d+)\b[^.]*? waited", sentence)
+    check(r"mostly busy with (\d+)", lambda count: were_running(waiting[1], count))
+    check(r"while (\d+) tasks? that had been published after", lambda count: went_first(waiting[1], count))
+    check(rf"task (\d+)\b[^.]*? waited {TIME}", lambda label, *time: shows(*time, run.wait(task(label))))
+    check(r"task (\d+) before [\w ]*task (\d+)", overtook)
+    check(r"the (\d+) longest tasks all went to ([\w, ]+?)(?=, so)", went_to)
+    check(r"(?:so|while) ([\w, ]+) (?:was|were) idle (\d+)% of the time", is_idle_share)
+    check(rf"(\w+) got {TIME} of work", lambda worker, *time: shows(*time, run.busy(worker)))
+    check(r", ([\w, ]+) got (\d+) tasks? despite being slower; “(\w)” gave \w+ (\w+)", slow_share)
+    check(rf"an average of {TIME} waiting", lambda *time: shows(*time, 0.08) or shows(*time, 0.001))
+    check(
+        r"had only (\d) workers?, while “(\w)” had (\d)",
+        lambda few, other, many: (int(few), int(many)) == (len(run.workers), len(runs[other].workers)),
+    )
+    check(
+        rf"arriving for {TIME}",
+        lambda *time: shows(*time, min(0.7, sum(task.delay for task in run.tasks[1:]))),
+    )
+    check(
+        r"(?:lost|left) (\d+) of (\d+) tasks?",
+        lambda missing, total: (int(missing), int(total)) == (1, comparison[0].total),
+    )
+    check(
+        r"finished (\d+) tasks? out of order",
+        lambda count: int(count) in [naive.out_of_order() for naive in named],
+    )
+    check(
+        r"finished about (\d+) tasks? out",
+        lambda count: int(count) in [naive.out_of_order() for naive in runs.values()],
+    )
+    check(r"(?<=finished )(\d+)(?= tasks? in)", lambda count: int(count) == len(run.done))
+    check(
+        r"Only (\d) of the (\d) strat",
+        lambda *counts: [*map(int, counts)] == [sum(result.complete for result in comparison), len(runs)],
+    )
+    check(r"[Aa]ll (\d) strategies", lambda count: int(count) == len(runs))
+    check(r"(\d) strategies", lambda count: int(count) == len(comparison.winners))
+    check(r"ran at ([\d,]+)× speed", lambda factor: int(factor.replace(",", "")) == comparison.speed_up)
+    check(
+        rf"off by up to {TIME}",
+        lambda *time: float(time[0].replace(",", "")) * UNITS[time[1]] >= 0.049 * comparison.speed_up,
+    )
+    return sentence, named
+
+
+def test_each_number_in_a_verdict_is_true():
+    for seed in SEEDS:
+        comparison = comparison_for(seed)
+        runs = {result.name: NaiveRun(result.run) for result in comparison}
+        for sentence in re.split(r"(?<=\.) (?=[A-Z“\d])", comparison.text):
+            rest, named = unchecked_numbers(sentence, comparison, runs)
+            # A sentence may also speak for a group of strategies, or go on about the one in the headline.
+            speaks_for_others = not named or re.search(r"\d strategies|instead of", sentence)
+            candidates = list(runs) if speaks_for_others else re.findall(r"“(\w)”", sentence)
+
+            def values(name, sentence=sentence, runs=runs, comparison=comparison):
+                times = times_meant(sentence, runs[name], comparison) if runs[name].done else []
+                if "per burst" in sentence and comparison[name].bursts:
+                    times.append(statistic("median", comparison[name].bursts) * comparison.speed_up)
+                return times
+
+            for number, unit, name in re.findall(rf"{TIME}(?: with “(\w)”(?! and “|, “))?", rest):
+                true_times = [time for owner in ([name] if name else candidates) for time in values(owner)]
+                assert any(is_shown_as(number, unit, time) for time in true_times), (seed, sentence, number)
+            assert not re.search(r"\d", re.sub(f"{TIME}|95th", "", rest)), (seed, sentence)
+
+
+def test_any_verdict_is_consistent_and_readable():
+    outcomes = set()
+    for seed in SEEDS:
+        comparison = comparison_for(seed)
+        verdict = comparison.verdict
+        text = comparison.text
+        reasons = [
+            bool(comparison.winners),
+            bool(verdict.trade_off),
+            bool(verdict.doubt),
+            not verdict.complete,
+        ]
+        assert sum(reasons) == 1, seed
+        assert all(result.complete for result in comparison.winners), seed
+        assert bool(verdict.doubt) == bool(re.search("can't tell|too close to tell", text)), seed
+        assert bool(verdict.trade_off) == ("trade-off" in text), seed
+        assert text.startswith(f"{comparison.headline}."), seed
+        assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|\{|\[", text), (seed, text)
+        for name in re.findall(r"cut .+? with “(\w)”", text):
+            assert name == comparison.baseline.name, seed
+        reversed_order = Comparison(comparison.results[::-1])
+        assert reversed_order.winners == comparison.winners[::-1], seed
+        outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
+    assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"}
+
+
+def test_a_saved_comparison_gives_the_same_table_and_verdict(tmp_path):
+    for seed in SEEDS[:20]:
+        comparison = comparison_for(seed)
+        runs = [Run.load(result.run.save(tmp_path / "run.jsonl")) for result in comparison]
+        assert str(Comparison(tuple(map(Result.from_run, runs)))) == str(comparison), seed
