@@ -210,7 +210,7 @@ def _result(delivery: Delivery, done_before: bool) -> str:
         return "done twice" if done_before else "redone" if delivery.redelivered else "done"
     if delivery.end in DISCONNECTS:
         if delivery.acked_early:
-            return "failed" if delivery.result else "lost"
+            return "lost"
         if delivery.mode.evidence is Evidence.ANSWERS:
             return "unanswered"
         return "not acked" if delivery.result == Kind.FINISHED else "requeued"
