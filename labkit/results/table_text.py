@@ -33,10 +33,13 @@ def html_table(
     """
 
     def line(tag: str, cells: Sequence[str]) -> str:
-        styles = [cell_css[min(column, len(cell_css) - 1)] for column in range(len(cells))]
-        opening = [f'<{tag} style="{style}">' if style else f"<{tag}>" for style in styles]
-        return "".join(f"{start}{cell}</{tag}>" for start, cell in zip(opening, cells, strict=True))
+        markup = ""
+        for column, cell in enumerate(cells):
+            style = cell_css[min(column, len(cell_css) - 1)]
+            opening = f'<{tag} style="{style}">' if style else f"<{tag}>"
+            markup += f"{opening}{cell}</{tag}>"
+        return markup
 
-    head = f"<thead><tr>{line('th', [html.escape(each) for each in heads])}</tr></thead>" if heads else ""
+    head = f"<thead><tr>{line('th', [html.escape(text) for text in heads])}</tr></thead>" if heads else ""
     body = "".join(f'<tr style="background:transparent">{line("td", row)}</tr>' for row in rows)
     return f'<table style="{css}">{head}<tbody>{body}</tbody></table>'

@@ -7,7 +7,7 @@ from support import tapped_runs
 from support.error_messages import explains
 
 from labkit.errors import SavedRunError
-from labkit.ledger import Ledger
+from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads
 from labkit.results.run import Run
 
@@ -114,3 +114,17 @@ def test_the_error_for_a_damaged_event_names_the_file(tmp_path):
     path.write_text("\n".join(lines))
     with pytest.raises(SavedRunError, match="damaged.jsonl"):
         Run.load(path)
+
+
+def test_the_facts_are_computed_once_and_again_only_after_the_run_has_changed():
+    run = run_of(*done(0, 1), published=1)
+    run.about["faults"] = []
+    first = run.facts
+    assert run.facts is first
+
+    run.about["faults"].append({"what": "crash", "worker": "Ada", "after": 1.0})
+    second = run.facts
+    assert second is not first
+
+    run.ledger.record(Kind.PUBLISHED, "message#2")
+    assert run.facts is not second

@@ -339,3 +339,10 @@ def test_a_file_name_in_place_of_a_run_is_refused(show):
 
 def test_every_exported_name_exists():
     assert [name for name in tables.__all__ if not hasattr(tables, name)] == []
+
+
+def test_names_and_tasks_are_left_aligned_and_a_long_row_wraps():
+    # JupyterLab's own style sheet aligns table cells to the right.
+    name, row = parse(tables.who_had_what(tapped_runs.ledger(published=1))._repr_html_()).iter("td")
+    assert style_of(name)["text-align"] == style_of(row)["text-align"] == "left"
+    assert style_of(row)["white-space"] == "normal"

@@ -43,3 +43,10 @@ def test_only_a_picture_of_1_to_60_tasks_gets_histories(counts, popups):
     markup = task_popups([(numbered(count), {}) for count in counts])
     assert len(parse(markup).findall("div/details")) == popups
     assert bool(markup) == bool(popups)
+
+
+def test_the_histories_bring_their_own_style_sheet_so_that_they_work_in_an_exported_page():
+    page = parse(task_popups([(published("pay"), {})]))
+    classes = {element.get("class") for element in page.iterfind(".//*[@class]")}
+    assert len(classes) == 2
+    assert all(f".{name} {{" in page.find("div/style").text for name in classes)
