@@ -13,7 +13,9 @@ from labkit.results import Comparison, Result, Run
 
 pytestmark = pytest.mark.quick
 
-SEEDS = range(int(os.environ.get("LABKIT_TEST_SEEDS", "150")))
+# Enough for every kind of outcome. Set the variable to search further, or to speed up a mutation run.
+USUAL_SEEDS = 150
+SEEDS = range(int(os.environ.get("LABKIT_TEST_SEEDS", USUAL_SEEDS)))
 WORKERS = ["Ada", "Ben", "Cy", "Di"]
 UNITS = {"ms": 0.001, "s": 1, "min": 60, "h": 3600, "days": 86_400}
 TIME = r"([\d,.]+) (ms|s|min|h|days)\b"
@@ -288,7 +290,7 @@ def test_any_verdict_is_consistent_and_readable():
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
-    assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"}
+    assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"} or len(SEEDS) < USUAL_SEEDS
 
 
 def test_a_saved_comparison_gives_the_same_table_and_verdict(tmp_path):

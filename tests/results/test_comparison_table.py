@@ -4,9 +4,12 @@ import csv
 from dataclasses import replace
 
 import pytest
+from bs4 import BeautifulSoup
 from support import simulated_runs
-from support.simulated_runs import took
+from support.releases import ROOT
+from support.simulated_runs import scripted, simulated, took, workload
 
+from labkit.ledger import Kind
 from labkit.results.comparison import Comparison
 
 pytestmark = pytest.mark.quick
@@ -96,6 +99,155 @@ def test_the_csv_file_keeps_its_columns_and_adds_the_new_measures(tmp_path):
     assert float(csv_rows(simulated_runs.flood(), tmp_path)[1]["other_keys_waiting_median_seconds"]) < 0.1
 
 
-def test_a_name_in_the_csv_file_is_never_a_formula(tmp_path):
-    comparison = Comparison((replace(took(2.0)[0], name="=1+1"),))
-    assert csv_rows(comparison, tmp_path)[0]["strategy"] == "'=1+1"
+@pytest.mark.parametrize("start", "=+-@\t\r")
+def test_a_name_in_the_csv_file_is_never_a_formula(start, tmp_path):
+    comparison = Comparison((replace(took(2.0)[0], name=f"{start}1+1"),))
+    assert csv_rows(comparison, tmp_path)[0]["strategy"] == f"'{start}1+1"
+
+
+def test_every_row_of_the_table_has_its_number_and_its_meaning():
+    comparison = simulated_runs.uneven()
+    assert {row.heading: (row.texts[0], round(row.values[0], 3)) for row in comparison.rows} == {
+        "Done": ("16 of 16", 16),
+        "Lost": ("0", 0),
+        "Total time": ("8.00 s", 8),
+        "Median wait": ("1.0 s", 1),
+        "p95 wait": ("6.0 s", 6),
+        "Longest wait": ("6.0 s", 6),
+        "Average time to finish": ("3.0 s", 3),
+        "p95 time to finish": ("8.0 s", 8),
+        "Tasks per worker": ("4/4/4/4", 4),
+        "Load balance": ("0.69", 0.692),
+        "Redelivered": ("0", 0),
+        "Done twice": ("0", 0),
+        "Throughput": ("2.0/s", 2),
+    }
+    assert cells(comparison).keys() - comparison.meanings.keys() == {"Lost", "Redelivered"}
+
+
+def test_the_meanings_are_those_in_the_manual():
+    manual = " ".join((ROOT / "docs" / "verdicts.md").read_text("utf-8").lower().split())
+    burst = workload(1.0, 1.0, {"cost": 1.0, "delay": 20.0}, 1.0)
+    handed_over = scripted("a", workload(1.0), [], [(0, Kind.HANDED_OVER, 1, None)])
+    comparisons = [simulated_runs.crash(), simulated_runs.order(), Comparison((handed_over,))]
+    comparisons.append(Comparison((simulated("a", burst, 1, speeds=[1]),)))
+    meanings = {
+        heading: meaning for comparison in comparisons for heading, meaning in comparison.meanings.items()
+    }
+    assert meanings.keys() > {"Stranded", "Unknown", "Out of order", "Time per burst", "Over the ideal"}
+    for heading, meaning in meanings.items():
+        assert f"| {heading} | {meaning}.".lower() in manual
+
+
+@pytest.mark.parametrize(
+    ("tasks", "workers", "text"), [(11, 5, "3/2/2/2/2"), (12, 6, "2 each"), (13, 6, "2 to 3")]
+)
+def test_large_teams_are_summarized(tasks, workers, text):
+    costs = workload(*[1.0] * tasks)
+    table = cells(Comparison((simulated("a", costs, workers), simulated("b", costs, 1))))
+    assert table["Tasks per worker"][0] == text
+    assert table["Workers"] == (str(workers), "1")
+
+
+@pytest.mark.parametrize(
+    ("seconds", "speed_up", "total", "throughput"),
+    [
+        (0.06, 1, "0.06 s", "100/s"),
+        (60, 1, "60.00 s", "0.1/s"),
+        (3, 2, "6.00 s", "1.0/s"),
+        (6, 2, "12.00 s", "30.0/min"),
+        (6, 100, "10.0 min", "36.0/h"),
+    ],
+)
+def test_totals_and_rates_use_units_that_suit_the_workload(seconds, speed_up, total, throughput):
+    table = cells(took(seconds, about={"speed_up": speed_up}))
+    assert table["Total time"] == (total,)
+    assert table["Throughput"] == (throughput,)
+
+
+@pytest.mark.parametrize(("classes", "shown"), [("abcd", ["a", "b", "c", "d"]), ("abcde", ["a", "other"])])
+def test_many_classes_are_contrasted_with_the_favored_one(classes, shown):
+    tasks = workload(*({"cost": cost, "task_class": label} for cost, label in enumerate(classes, 1)))
+    headings = [
+        heading for heading in cells(Comparison((simulated("a", tasks),))) if heading.startswith("Median")
+    ]
+    assert headings == [f"Median wait, {label} tasks" for label in shown]
+
+
+def test_every_column_of_the_csv_file_has_its_number(tmp_path):
+    specs = [(2.0, "a", 0), (1.0, "a", 0), (1.0, "b", 20), (4.0, "a", 0)]
+    tasks = workload(
+        *({"cost": cost, "key": key, "task_class": "x", "delay": delay} for cost, key, delay in specs)
+    )
+    result = simulated("one", tasks, 2, speeds=[1, 1], assign=lambda index, task: int(index == 1))
+    assert csv_rows(Comparison((result,)), tmp_path) == [
+        {
+            "strategy": "one",
+            "done": "4",
+            "published": "4",
+            "workers": "2",
+            "makespan_seconds": "25.0",
+            "ratio_to_greedy": "1.041667",
+            "ratio_to_lower_bound": "1.041667",
+            "burst_median_seconds": "3.5",
+            "waiting_median_seconds": "0.0",
+            "waiting_95_percent_seconds": "1.0",
+            "spread_jain": "0.64",
+            "redelivered": "0",
+            "done_twice": "0",
+            "lost": "0",
+            "throughput_tasks_per_second": "0.16",
+            "stranded": "0",
+            "out_of_order": "1",
+            "winner": "1",
+            "class_x_waiting_median_seconds": "0.0",
+            "class_x_waiting_95_percent_seconds": "1.0",
+            "other_keys_waiting_median_seconds": "0.0",
+            "other_keys_waiting_95_percent_seconds": "0.0",
+            "busiest_key_waiting_median_seconds": "0.0",
+            "busiest_key_waiting_95_percent_seconds": "1.0",
+            "workload": "4 tasks",
+            "waiting_longest_seconds": "1.0",
+            "finish_95_percent_seconds": "5.0",
+            "finish_mean_seconds": "2.25",
+            "finish_longest_seconds": "5.0",
+            "speed_up": "1.0",
+        }
+    ]
+    plain = csv_rows(took(2.0), tmp_path)[0]
+    assert (plain["out_of_order"], plain["burst_median_seconds"], plain["ratio_to_greedy"]) == ("", "", "")
+
+
+def test_a_table_lists_strategies_side_by_side_while_they_fit():
+    comparison = took(2.0, 3.0, 4.0)
+    whole = comparison.table(200)
+    header, rule, done = whole.splitlines()[:3]
+    assert header.split() == ["Strategy", "a", "b", "c"]
+    assert done.startswith("Done ")
+    assert header.endswith("c") and len(header) == len(rule)
+    assert comparison.table(len(rule)) == whole == str(comparison)
+    *tables, verdict = comparison.table(len(rule) - 1).split("\n\n")
+    assert [table.splitlines()[0].split()[1:] for table in tables] == [["a", "b"], ["c"]]
+    assert comparison.table(1).count("Strategy") == 3
+    assert verdict == comparison.text
+
+
+def test_a_notebook_shows_the_same_table_verdict_and_meanings():
+    comparison = took(2.0, 3.0)
+    page = BeautifulSoup(comparison._repr_html_(), "html.parser")
+    rows = [[cell.text for cell in row.find_all(["th", "td"])] for row in page.find_all("tr")]
+    assert rows == [["Strategy", "a", "b"], *([row.heading, *row.texts] for row in comparison.rows)]
+    assert page.table.find_next_sibling().text == comparison.text
+    meanings = [f"{heading}: {meaning}" for heading, meaning in comparison.meanings.items()]
+    assert page.details.text == page.summary.text + "".join(meanings)
+
+
+def test_an_empty_comparison_has_no_baseline():
+    empty = Comparison(())
+    assert (empty.baseline, empty.speed_up, empty.title, empty.focus, empty.winners) == (
+        None,
+        1,
+        "0 tasks",
+        "time",
+        [],
+    )
