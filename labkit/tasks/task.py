@@ -89,13 +89,19 @@ class Task:
 
 # ---------------------------------------------------------------- single tasks
 
-_RUN = token_hex(3)
-_numbers = _count_from(1)
+_numbering = (token_hex(3), _count_from(1))  # one object, so that another thread never sees half of a restart
 
 
 def fresh_id() -> str:
     """Return a new task ID that is unique within this process."""
-    return f"{_RUN}-{next(_numbers)}"
+    prefix, numbers = _numbering
+    return f"{prefix}-{next(numbers)}"
+
+
+def restart_numbering() -> None:
+    """Number the next tasks from 1 again. Their IDs get a new prefix, so they stay unique."""
+    global _numbering
+    _numbering = (token_hex(3), _count_from(1))
 
 
 def dots(cost: int, text: str = "task") -> Task:

@@ -9,7 +9,16 @@ from secrets import token_hex
 from statistics import median_low
 
 from labkit import checks
-from labkit.tasks.task import MAX_COST, MAX_COUNT, Task, checked_group, checked_priority, dots, timed
+from labkit.tasks.task import (
+    MAX_COST,
+    MAX_COUNT,
+    Task,
+    checked_group,
+    checked_priority,
+    dots,
+    restart_numbering,
+    timed,
+)
 from labkit.tasks.typed_costs import looks_like_costs, parse_costs
 
 BURST_GAP = 10  # times the usual gap between two tasks: a longer one separates bursts
@@ -40,6 +49,8 @@ def workload(items: Iterable[Task | float]) -> list[Task]:
     for number, item in enumerate(items, start=1):
         task = _checked(item) if isinstance(item, Task) else _task_costing(item, number)
         tasks.append(replace(task, id=f"{run}-{number}"))
+    # Tasks that are created from now on belong to another workload, whose first label should be 1.
+    restart_numbering()
     return tasks
 
 

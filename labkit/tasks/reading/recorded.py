@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from secrets import token_hex
 from typing import Any
 
 import numpy as np
@@ -101,8 +102,9 @@ class RecordedWorkload(Sequence[Task]):
         Raises:
             UsageError: If a task would cost more than ``MAX_COST`` dots.
         """
+        prefix = token_hex(3)  # new for each pass, so that no ID ever repeats
         for index in range(len(self)):
-            yield self._task(index, seconds_per_dot)
+            yield replace(self._task(index, seconds_per_dot), id=f"{prefix}-{index + 1}")
 
     def _task(self, index: int, seconds_per_dot: float) -> Task:
         seconds = self.seconds.item(index)
