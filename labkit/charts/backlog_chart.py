@@ -8,11 +8,12 @@ from typing import Any
 from matplotlib.ticker import MaxNLocator
 
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
-from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
+from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM, BLUE, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, ORANGE, PAPER, VERMILLION
 from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import width_of
-from labkit.words import plural, seconds
+from labkit.charts.time_scale import TimeScale
+from labkit.words import plural
 
 READY = Style("ready", BLUE)
 UNACKED = Style("unacknowledged", ORANGE, "//")
@@ -24,7 +25,7 @@ MOST_EVENT_LINES = 4
 LABEL_DISTANCE = 0.27  # inches between two labels
 
 
-def backlog(runs: Any) -> Chart:
+def backlog(runs: Runs) -> Chart:
     """Draw the number of ready and unacknowledged messages over time. Each dot is one sample from the broker.
 
     Args:
@@ -120,7 +121,7 @@ class _Course:
         if not peak:
             return "stayed at 0"
         peak_time = self.times[values.index(peak)]
-        when = f"after {seconds(peak_time)}" if peak_time else "at the start"
+        when = f"after {self.history.facts.time_text(peak_time)}" if peak_time else "at the start"
         return f"peaked at {peak:,} {when} and ended at {values[-1]:,}"
 
 
@@ -128,12 +129,15 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Ch
     end = max((course.times[-1] for course in courses if course.drawable), default=1.0) or 1.0
     most = max((value for course in courses for value in course.ready + course.unacked), default=0) or 1
     chart = Chart(title, text)
+    time_scale = TimeScale(course.history.facts for course in courses)
+    chart.caveat(time_scale.note)
     for panel, course, head in zip(chart.panels(len(courses)), courses, heads, strict=True):
         panel.set(xlim=(0, end), ylim=(0, most * HEADROOM))
         panel.yaxis.set_major_locator(MaxNLocator(nbins=4, integer=True))
         panel.yaxis.set_major_formatter("{x:,.0f}")
         panel.grid(axis="y", color=FAINT)
-        panel.foot("Seconds since the first task was published")
+        time_scale.set_ticks(panel, end)
+        panel.foot("Time since the first task was published")
         for start, stop in course.history.downtimes:
             panel.axvspan(start, stop, **BROKER_DOWN)
         if course.drawable:
@@ -146,11 +150,13 @@ def _draw(courses: list[_Course], title: str, text: str, heads: list[str]) -> Ch
 
 def _draw_events(panel: Panel, course: _Course, end: float) -> int:
     """Write above the panel what happened, and return in how many lines."""
+    history = course.history
     down = [
-        (start, f"broker down for {seconds(stop - start)}", "") for start, stop in course.history.downtimes
+        (start, f"broker down for {history.facts.time_text(stop - start)}", "")
+        for start, stop in history.downtimes
     ]
     line_ends: list[float] = []  # inches
-    for at, words, _ in sorted([*course.history.disconnects(), *down]):
+    for at, words, _ in sorted([*history.disconnects(), *down]):
         share = at / end
         side = "left" if share < 0.25 else "right" if share > 0.75 else "center"
         width = width_of(words, bold=True)

@@ -215,6 +215,12 @@ class Chart(Figure):
             self.text(PAD, self._footer_height, line, transform=self.dpi_scale_trans, va="bottom", **style)
             self._footer_height += FOOTER_LINE
 
+    def caveat(self, text: str, colour: str = INK) -> None:
+        """Add a footnote that is also part of the description. An empty text adds nothing."""
+        if text:
+            self.footnote(text, colour)
+            self.sentence += f" {text}"
+
     def key(self, entries: Iterable[Style | Artist]) -> None:
         """Add a legend below the panels, using as few lines as possible.
 

@@ -2,24 +2,38 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol, TypeAlias
 
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.loads import Loads
+from labkit.results.run import Run
 from labkit.words import called, natural
 
 
-@dataclass
-class ChartInput:
-    """One run of a chart."""
+class HasLedger(Protocol):
+    """Anything that keeps a record of tasks, such as a run, a lab or a tap."""
 
-    name: str
-    ledger: Ledger
-    loads: Loads = field(default_factory=Loads)
-    about: dict[str, Any] = field(default_factory=dict)
+    @property
+    def ledger(self) -> Ledger: ...
+
+
+OneRun: TypeAlias = Ledger | Loads | HasLedger
+# A dictionary's keys are turned into names, so they can be of any type.
+Runs: TypeAlias = OneRun | Sequence[OneRun] | Mapping[Any, OneRun]
+
+
+class ChartInput:
+    """One run of a chart, under the ``name`` that it has there."""
+
+    def __init__(self, name: str, run: Run) -> None:
+        self.name = name
+        self.run = run
+        self.ledger = run.ledger
+        self.loads = run.loads
+        self.about = run.about
+        self.facts = run.facts
 
     def in_order(self, workers: Iterable[str]) -> list[str]:
         """Return the workers in the order in which they were set up, and then the others by name."""
@@ -28,31 +42,42 @@ class ChartInput:
         return sorted(workers, key=lambda name: (order.get(name, len(order)), natural(name)))
 
 
-def chart_inputs(runs: Any) -> list[ChartInput]:
+def chart_inputs(runs: object) -> list[ChartInput]:
     """Return one run, or several, as a list; UsageError for anything else."""
-    if isinstance(runs, dict):
+    if isinstance(runs, Mapping):
         return [_chart_input(run, str(name)) for name, run in runs.items()]
-    if not isinstance(runs, list | tuple):
-        runs = [runs]
+    if not isinstance(runs, Sequence) or isinstance(runs, str | bytes):
+        return [_chart_input(runs, "")]
     if not runs:
         raise UsageError("There is no run to draw.", do="Pass a run or a list of runs.")
     return [_chart_input(run, "") for run in runs]
 
 
-def _chart_input(run: Any, name: str) -> ChartInput:
-    if isinstance(run, Ledger):
-        return ChartInput(name, run)
-    if isinstance(run, Loads):
-        return ChartInput(name, Ledger(), run)
-    if isinstance(getattr(run, "ledger", None), Ledger):
-        return ChartInput(
-            name or str(getattr(run, "name", "")),
-            run.ledger,
-            getattr(run, "loads", None) or Loads(),
-            getattr(run, "about", None) or {},
+def _chart_input(source: object, name: str) -> ChartInput:
+    run = _as_run(source)
+    return ChartInput(name or run.name, run)
+
+
+def _as_run(source: object) -> Run:
+    if isinstance(source, Run):
+        return source
+    if isinstance(source, Ledger):
+        return Run("", source)
+    if isinstance(source, Loads):
+        return Run("", Ledger(), source)
+    if isinstance(ledger := getattr(source, "ledger", None), Ledger):
+        name = getattr(source, "name", None)
+        loads = getattr(source, "loads", None)
+        about = getattr(source, "about", None)
+        # Such an object may use these names for something else, such as a method.
+        return Run(
+            name if isinstance(name, str) else "",
+            ledger,
+            loads if isinstance(loads, Loads) else Loads(),
+            about if isinstance(about, dict) else {},
         )
     raise UsageError(
-        f"Expected a run to draw, got {type(run).__name__}.",
+        f"Expected a run to draw, got {type(source).__name__}.",
         do="Pass the run that lab.finish() or lab.run() returned.",
     )
 

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import NamedTuple
+from dataclasses import dataclass, replace
+from typing import Literal, NamedTuple
 
 from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
@@ -21,22 +21,13 @@ from labkit.charts.colours import (
     VERMILLION,
 )
 from labkit.ledger.evidence import Evidence
-from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.focus import Group
-from labkit.results.measures import (
-    BURST_TIME,
-    OUT_OF_ORDER,
-    TOTAL_TIME,
-    WAIT_95,
-    Measure,
-    task_measure,
-)
-from labkit.results.phrases import time_text
+from labkit.results.measures import DUPLICATES, OUT_OF_ORDER, TOTAL_TIME, Measure, task_measure
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 from labkit.words import natural
 
-MEDIAN = Style("median wait", BLUE)
+MEDIAN = Style("median", BLUE)
 P95 = Style("95th percentile", LIGHT_BLUE, edge=BLUE)
 TIME = Style("", BLUE)
 SECONDARY_TIME = Style("", STONE)
@@ -48,11 +39,11 @@ LOST = Style("lost", VERMILLION, "xx")
 STRANDED = Style("stranded", ORANGE, "//")
 UNACCOUNTED = Style("not done", FAINT, "..", MIDDLE)
 NEVER_FINISHED = Style("", FAINT, "//", SHADE)
-MAX_COLUMNS = 3  # beyond this, the column that merely adds detail is left out
-_HEADINGS = {TOTAL_TIME: "Total time", BURST_TIME: "Time per burst", WAIT_95: "95th-percentile wait"}
+MAX_COLUMNS = 3  # columns that merely add detail are only shown up to this number
+UNKNOWN = "unknown"
 
 
-class Cell(NamedTuple):
+class ColumnEntry(NamedTuple):
     """What a column shows of one strategy. The ``bars`` all start at zero, and later ones cover earlier ones."""
 
     label: str
@@ -70,7 +61,7 @@ class Column:
     """One measure for all strategies. ``weight`` is its share of the chart's width."""
 
     heading: str
-    cells: Sequence[Cell]
+    entries: Sequence[ColumnEntry]
     weight: float = 1.0
     min_scale: float = 0.0  # a value that must fit even if no bar reaches it
     shared: bool = False  # all such columns have one scale, so that their bars can be compared
@@ -79,90 +70,135 @@ class Column:
     def scale(self) -> float:
         """The largest value that must fit."""
         values = [self.min_scale]
-        for cell in self.cells:
-            values += [length for length, _ in cell.bars]
-            values += [*cell.per_worker, cell.ideal or 0.0]
-        return max(values) or 1.0
+        for entry in self.entries:
+            values += [length for length, _ in entry.bars]
+            values += [*entry.per_worker, entry.ideal or 0.0]
+        return max(values)
 
 
 def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]:
-    """Return the columns from left to right: missing tasks, what the focus is about, and the total time."""
+    """Return the columns from left to right: missing tasks, duplicates, what the ranking rests on, and details."""
     results = verdict.results
-    leading = [_outcomes(results)] if verdict.incomplete or verdict.focus == "safety" else []
-    if verdict.focus == "safety" or any(result.done_twice for result in results):
-        leading.append(_duplicates(results))
-    has_room = len(leading) + 3 <= MAX_COLUMNS
+    leading = _safety_columns(verdict)
+    decisive = _decisive_measures(verdict)
+    tie_breakers = [_times(verdict, measure, TIME) for measure in verdict.tie_breakers if measure in decisive]
     total_time = _times(verdict, TOTAL_TIME, SECONDARY_TIME, weight=0.7)
     if verdict.groups:
-        groups = verdict.groups if has_room else verdict.groups[:1]
-        longest = max(group.waits(result).p95 for group in groups for result in results)
-        return [*leading, *(_waits(verdict, group, longest) for group in groups), total_time]
+        room = MAX_COLUMNS - len([*leading, total_time, *tie_breakers])
+        return [*leading, *_group_columns(verdict, room), total_time, *tie_breakers]
     if verdict.focus == "order":
-        detail = [_tasks_per_worker(results)] if has_room else []
-        return [*leading, _out_of_order(verdict), total_time, *detail]
-    timings = [measure for measure in verdict.measures[1:] if measure is not TOTAL_TIME]
-    weight = 1.0 if leading or timings else 2.0
-    columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals)]
-    columns += [_times(verdict, measure, TIME, 1.3) for measure in timings if len(leading) < 2]
+        columns = [*leading, _out_of_order(verdict), total_time, *tie_breakers]
+        return [*columns, _tasks_per_worker(results)] if len(columns) < MAX_COLUMNS else columns
+    has_room = len(leading) + len(tie_breakers) + 1 < MAX_COLUMNS
+    timings = [
+        _times(verdict, measure, TIME, 1.3)
+        for measure in verdict.measures
+        if measure not in (DUPLICATES, TOTAL_TIME) and (has_room or measure in decisive)
+    ]
+    weight = 1.0 if leading or timings or tie_breakers else 2.0
+    columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals), *timings, *tie_breakers]
     return [*columns, _busy(results)] if len(columns) < MAX_COLUMNS else columns
 
 
+def _safety_columns(verdict: Verdict) -> list[Column]:
+    """Return the columns for missing tasks and for duplicates, in the order in which the verdict names them."""
+    results = verdict.results
+    duplicates = [_duplicates(verdict)] if DUPLICATES in verdict.measures else []
+    if not verdict.incomplete and any(result.done_twice for result in results):
+        return [*duplicates, _outcomes(results)] if verdict.focus == "safety" else duplicates
+    return [_outcomes(results), *duplicates] if verdict.incomplete or verdict.focus == "safety" else []
+
+
+def _decisive_measures(verdict: Verdict) -> list[Measure | None]:
+    """Return the measures that the verdict rests on, or that its doubt is about."""
+    if verdict.doubt is not None:
+        return [verdict.doubt.measure]
+    if verdict.trade_off is not None:
+        return [verdict.trade_off.gain, verdict.trade_off.cost]
+    return [verdict.advantage(winner, other) for winner in verdict.winners for other in verdict.complete]
+
+
 def _is_best(verdict: Verdict, measure: Measure, result: Result) -> bool:
-    """Return True if the result leads on this measure, and at least one other result doesn't."""
-    if not verdict.complete or verdict.unfair:
+    """Return True if the result leads on this measure, at least one other result doesn't, and the lab is sure."""
+    if not verdict.complete or verdict.doubt is not None:
         return False
     leaders = measure.leaders(verdict.complete)
     return len(leaders) < len(verdict.results) and result.is_among(leaders)
 
 
-def _unfinished(result: Result) -> Cell:
-    counts = result.run.counts
-    label = "unknown" if counts.done + counts.handed_over == counts.total else "incomplete"
-    return Cell(label, alarm=True, never_finished=True)
+def _without_value(measure: Measure, result: Result) -> ColumnEntry | None:
+    """Return what to show if a number would be misleading, or None if the result has a value."""
+    if not result.complete:
+        label = UNKNOWN if result.facts.counts.handed_over == result.missing else "incomplete"
+        return ColumnEntry(label, alarm=True, never_finished=True)
+    if measure.quantity == "wait" and not result.facts.waits_are_known:
+        return ColumnEntry(UNKNOWN)
+    return None
+
+
+def _length(result: Result, seconds: float) -> float:
+    """Return the length of a time's bar. Like its label, it is in the workload's own units."""
+    return seconds * result.facts.conditions.speed_up
 
 
 def _times(
     verdict: Verdict, measure: Measure, style: Style, weight: float = 1.0, ideals: Sequence[float | None] = ()
 ) -> Column:
-    cells = []
+    entries = []
     for result, ideal in zip(verdict.results, ideals or [None] * len(verdict.results), strict=True):
-        if result.complete:
-            bars = [(measure.value(result), style)]
-            cells.append(
-                Cell(measure.text(result), bars, best=_is_best(verdict, measure, result), ideal=ideal)
-            )
-        else:
-            cells.append(_unfinished(result))
-    return Column(_HEADINGS.get(measure, measure.heading), cells, weight)
+        entry = _without_value(measure, result) or ColumnEntry(
+            measure.text(result),
+            [(_length(result, measure.value(result)), style)],
+            best=_is_best(verdict, measure, result),
+            ideal=ideal and _length(result, ideal),
+        )
+        entries.append(entry)
+    return Column(measure.heading, entries, weight)
 
 
-def _waits(verdict: Verdict, group: Group, longest: float) -> Column:
-    cells = []
+def _group_columns(verdict: Verdict, room: int) -> list[Column]:
+    """Return the times of the favored group, and a second column if there is ``room`` for two."""
+    favored, others = verdict.groups
+    if all(result.facts.waits_are_known for result in verdict.complete):
+        columns = [_percentiles(verdict, favored, "wait"), _percentiles(verdict, others, "wait")]
+    else:
+        columns = [_percentiles(verdict, favored, "finish"), _percentiles(verdict, favored, "wait")]
+    columns = columns[: max(1, room)]
+    longest = max(column.scale for column in columns)
+    return [replace(column, min_scale=longest) for column in columns]
+
+
+def _percentiles(verdict: Verdict, group: Group, quantity: Literal["wait", "finish"]) -> Column:
+    median = task_measure("median", quantity, group)
+    p95 = task_measure("p95", quantity, group)
+    entries = []
     for result in verdict.results:
-        waits = group.waits(result)
-        if result.complete:
-            bars = [(waits.p95, P95), (waits.median, MEDIAN)]
-            best = _is_best(verdict, task_measure("median", "wait", group), result)
-            cells.append(Cell(time_text(waits.median), bars, f"/ {time_text(waits.p95)}", best))
-        else:
-            cells.append(_unfinished(result))
-    return Column(f"Wait: {group.name.removeprefix('the ')}", cells, 1.15, longest, shared=True)
+        entry = _without_value(median, result) or ColumnEntry(
+            median.text(result),
+            [(_length(result, p95.value(result)), P95), (_length(result, median.value(result)), MEDIAN)],
+            f"/ {p95.text(result)}",
+            _is_best(verdict, median, result),
+        )
+        entries.append(entry)
+    heading = "Wait" if quantity == "wait" else "Time to finish"
+    return Column(f"{heading}: {group.name.removeprefix('the ')}", entries, 1.15, shared=True)
 
 
 def _out_of_order(verdict: Verdict) -> Column:
-    cells = []
+    entries = []
     for result in verdict.results:
-        if result.complete:
-            best = _is_best(verdict, OUT_OF_ORDER, result)
-            bars = [(result.out_of_order, OVERTAKEN)]
-            cells.append(Cell(f"{result.out_of_order:,}", bars, f"of {result.total:,}", best))
-        else:
-            cells.append(_unfinished(result))
-    return Column("Out of order", cells, 0.8)
+        entry = _without_value(OUT_OF_ORDER, result) or ColumnEntry(
+            OUT_OF_ORDER.text(result),
+            [(result.out_of_order, OVERTAKEN)],
+            f"of {result.total:,}",
+            _is_best(verdict, OUT_OF_ORDER, result),
+        )
+        entries.append(entry)
+    return Column(OUT_OF_ORDER.heading, entries, 0.8)
 
 
 def _outcomes(results: Sequence[Result]) -> Column:
-    cells = []
+    entries = []
     for result in results:
         bars = (
             [(result.total, UNACCOUNTED)]
@@ -174,7 +210,7 @@ def _outcomes(results: Sequence[Result]) -> Column:
         if result.stranded:
             bars.append((result.done + result.stranded, STRANDED))
         bars.append((result.done, DONE))
-        missing = result.total - result.done
+        missing = result.missing
         if not missing:
             label = f"all {result.total:,}"
         elif result.lost == missing:
@@ -183,43 +219,55 @@ def _outcomes(results: Sequence[Result]) -> Column:
             label = f"{result.done:,} ({missing:,} stranded)"
         else:
             label = f"{result.done:,} of {result.total:,}"
-        cells.append(Cell(label, bars, alarm=missing > 0))
-    return Column(f"Tasks {_done_word(results)}", cells, 1.25)
+        entries.append(ColumnEntry(label, bars, alarm=missing > 0))
+    return Column(f"Tasks {_done_word(results)}", entries, 1.25)
 
 
-def _duplicates(results: Sequence[Result]) -> Column:
-    cells = [Cell(f"{result.done_twice:,}", [(result.done_twice, TWICE)]) for result in results]
-    heading = "Done twice" if _done_word(results) == "done" else "Duplicates"
-    return Column(heading, cells, 0.65, max(result.total for result in results))
+def _duplicates(verdict: Verdict) -> Column:
+    results = verdict.results
+    entries = [
+        ColumnEntry(
+            DUPLICATES.text(result),
+            [(result.done_twice, TWICE)],
+            best=_has_fewest_duplicates(verdict, result),
+        )
+        for result in results
+    ]
+    heading = DUPLICATES.heading if _done_word(results) == "done" else "Duplicates"
+    return Column(heading, entries, 0.65, max(result.total for result in results))
+
+
+def _has_fewest_duplicates(verdict: Verdict, result: Result) -> bool:
+    """Return True if the result beats another complete run. Losing tasks is no way to avoid duplicates."""
+    beats_another = any(DUPLICATES.beats(result, other) for other in verdict.complete)
+    return beats_another and _is_best(verdict, DUPLICATES, result)
 
 
 def _done_word(results: Sequence[Result]) -> str:
     """Return "done", or "acked" if that is all the lab can see of some workers."""
-    records = [record for result in results for record in result.run.ledger.worker_records().values()]
-    return {"done": "done", "acknowledged": "acked"}.get(done_or_acknowledged(records), "done or acked")
+    words = {result.facts.done_word for result in results if result.done} or {results[0].facts.done_word}
+    return words.pop().replace("acknowledged", "acked") if len(words) == 1 else "done or acked"
 
 
 def _tasks_per_worker(results: Sequence[Result]) -> Column:
-    cells = []
+    entries = []
     for result in results:
         by_worker = result.tasks_per_worker
         counts = [by_worker[name] for name in sorted(by_worker, key=natural)]
-        cells.append(Cell(value_range(counts) if counts else "none", per_worker=counts))
-    return Column("Tasks per worker", cells, 0.95)
+        entries.append(ColumnEntry(value_range(counts) if counts else "none", per_worker=counts))
+    return Column("Tasks per worker", entries, 0.95)
 
 
 def _busy(results: Sequence[Result]) -> Column:
-    cells = []
+    entries = []
     holding = False
     for result in results:
-        ledger = result.run.ledger
-        records = ledger.worker_records()
-        busy = ledger.busy_seconds()
-        seen = [name for name in result.run.workers if records[name].evidence is not Evidence.DELIVERIES]
-        holding = holding or any(records[name].foreign for name in seen)
-        if seen and result.makespan:
-            shares = [min(1.0, busy[name] / result.makespan) for name in sorted(seen, key=natural)]
-            cells.append(Cell(value_range(shares, ".0%"), per_worker=shares))
+        facts = result.facts
+        seen = [name for name in facts.busy_shares if facts.records[name].evidence is not Evidence.DELIVERIES]
+        holding = holding or any(facts.records[name].foreign for name in seen)
+        if seen:
+            shares = [facts.busy_shares[name] for name in sorted(seen, key=natural)]
+            entries.append(ColumnEntry(value_range(shares, ".0%"), per_worker=shares))
         else:
-            cells.append(Cell("unknown"))
-    return Column("Holding tasks" if holding else "Workers busy", cells, 1.0, 1.0)
+            entries.append(ColumnEntry(UNKNOWN))
+    return Column("Holding tasks" if holding else "Workers busy", entries, 1.0, 1.0)

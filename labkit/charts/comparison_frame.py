@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from dataclasses import replace
+from typing import TypeAlias
 
 from labkit.charts.chart import Chart, empty_chart
-from labkit.charts.chart_input import ChartInput, chart_inputs, value_range
+from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, value_range
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
+from labkit.charts.time_scale import TimeScale
 from labkit.results.circumstances import about_text
 from labkit.results.comparison import Comparison, Result
 from labkit.results.phrases import one_line
-from labkit.results.run import Run
 from labkit.words import plural
 
 COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
@@ -26,8 +27,10 @@ NAME_WIDTH = 2.6
 WORKLOAD_WIDTH = 4.2
 FOOTNOTE_MARGIN = 0.4
 
+ComparedRuns: TypeAlias = Comparison | Sequence[Result] | Runs
 
-def as_comparison(runs: Any) -> Comparison:
+
+def as_comparison(runs: ComparedRuns) -> Comparison:
     """Return a comparison, results, or one or more runs as a comparison; UsageError for anything else."""
     if isinstance(runs, Comparison):
         return runs
@@ -35,18 +38,15 @@ def as_comparison(runs: Any) -> Comparison:
         return Comparison(tuple(runs))
     return Comparison(
         tuple(
-            Result.from_run(Run(run.name or f"run {number}", run.ledger, run.loads, run.about))
-            for number, run in enumerate(chart_inputs(runs), start=1)
+            replace(Result.from_run(given.run), name=given.name or f"run {number}")
+            for number, given in enumerate(chart_inputs(runs), start=1)
         )
     )
 
 
 def inputs_of(comparison: Comparison) -> list[ChartInput]:
     """Return the runs under their strategies' names."""
-    return [
-        ChartInput(one_line(result.name), result.run.ledger, result.run.loads, result.run.about)
-        for result in comparison
-    ]
+    return [ChartInput(one_line(result.name), result.run) for result in comparison]
 
 
 def nothing_to_compare() -> Chart:
@@ -55,7 +55,7 @@ def nothing_to_compare() -> Chart:
 
 
 def framed(comparison: Comparison, title: str, sentence: str, source: str, compact: bool) -> Chart:
-    """Return a chart whose last line names the workload and the source of the numbers."""
+    """Return a chart whose last line names the workload and the source of the numbers, below any speed-up."""
     chart = Chart(
         title, f"{sentence} Workload: {comparison.title}.", compact=compact, compact_size=COMPACT_SIZE
     )
@@ -69,13 +69,19 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, compa
     notes = [f"{workload} · Source: {source}" for workload in workloads]
     room = chart.get_figwidth() - FOOTNOTE_MARGIN
     chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))
+    chart.caveat(time_scale(comparison).note)
     return chart
+
+
+def time_scale(comparison: Comparison) -> TimeScale:
+    """Return the time axis that the runs share."""
+    return TimeScale(result.facts for result in comparison)
 
 
 def missing_label(result: Result) -> str:
     """Return how many tasks an incomplete run is missing, and why: "7 lost"."""
-    missing = result.total - result.done
-    reasons = {"lost": result.lost, "stranded": result.stranded, "unknown": result.run.counts.handed_over}
+    missing = result.missing
+    reasons = {"lost": result.lost, "stranded": result.stranded, "unknown": result.facts.counts.handed_over}
     reason = next((word for word, count in reasons.items() if count == missing), "not done")
     return f"{missing:,} {reason}"
 

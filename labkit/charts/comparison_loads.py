@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
-from matplotlib.ticker import MaxNLocator
 
 from labkit.charts import loads_findings, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
@@ -23,6 +22,7 @@ from labkit.charts.comparison_frame import (
     missing_label,
     nothing_to_compare,
     one_line_footnote,
+    time_scale,
     wrapped_names,
 )
 from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline
@@ -35,9 +35,10 @@ from labkit.words import listed, plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
-LAG = "The API's numbers change once per second and lag by 1 to 2 s."
+LAG = "The API's numbers change once per second and lag by 1 to 2 s{real_time}."
 MIN_RUN = 3.5  # seconds; the API's lag hides half or more of a shorter run
 MAX_IN_ROW = 5  # strategies side by side
+MAX_NUMBERED_LANES = 17  # a full-size chart grows until this many lanes have room for a number each
 EVEN_SPREAD = 0.1  # of a worker's fair share: counts that differ by no more are called even
 
 # All in inches
@@ -46,6 +47,7 @@ MIN_LANES_HEIGHT = 1.1  # of one strategy, however many workers it has
 NAME_WIDTH = 1.2
 COLUMN_GAP = 0.3
 TICK_GAP = 0.8
+CONVERTED_TICK_GAP = 1.1  # for longer labels, such as "100 min"
 
 
 class _Grid(NamedTuple):
@@ -72,12 +74,13 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     descriptions = map(loads_findings.description, runs, series)
     sentence = " ".join(with_names(runs, descriptions))
     chart = framed(comparison, _load_title(runs, series), sentence, FROM_API, compact)
-    caveat = _load_caveat(runs, series)
+    scale = time_scale(comparison)
+    caveat = _load_caveat(runs, series, scale.real_time)
     chart.sentence = f"{chart.sentence} {caveat}".rstrip()
     _note_incomplete(chart, comparison)
-    # A compact chart has room for only one note.
-    if not compact or not comparison.verdict.incomplete:
-        chart.footnote(caveat or LAG, ALARM if caveat else GREY)
+    # A compact chart has room for only one note, unless the curves would mislead without a second one.
+    if not compact or not comparison.verdict.incomplete or any(run.facts.outages for run in runs):
+        chart.footnote(caveat or LAG.format(real_time=scale.real_time), ALARM if caveat else GREY)
     entries: list[Style | Artist] = [
         QUEUED,
         HELD,
@@ -92,47 +95,66 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     duration = max(course.duration for course in series)
     held_top = max(1, *map(_peak, series))
     ready_top = max(1, *(course.ready.peak for course in series))
-    label_width = width_of(f"{max(held_top, ready_top):,}", bold=True) + LABEL_GAP if grid.has_text else 0.0
+    widest = f"{max(held_top, ready_top):,}" if grid.has_text else _highest_label(max(held_top, ready_top))
+    label_width = width_of(widest, bold=True) + LABEL_GAP
+    tick_gap = TICK_GAP if scale.factor == 1 else CONVERTED_TICK_GAP
     for panel, course in zip(grid.panels, series, strict=True):
         width = panel.inches[0]
         panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
         panel.spines["bottom"].set_bounds(0, duration)
-        locator = MaxNLocator(max(2, int(width / TICK_GAP)), steps=[1, 2, 5, 10])
-        ticks = [tick for tick in locator.tick_values(0, duration) if 0 < tick <= duration]
-        panel.set_xticks([0, *ticks], ["0", *(f"{tick:,g} s" for tick in ticks)])
-        _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, grid.has_text)
+        scale.set_ticks(panel, duration, max(2, int(width / tick_gap)), zero="0")
+        _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, has_text=True)
         for lane, worker in enumerate(workers, start=1):
             if worker in course.workers:
                 _draw_curve(panel, course.workers[worker], lane, HELD, held_top, duration, grid.has_text)
+        if not grid.has_text:
+            label = (
+                _highest_label(_peak(course)) if _peak(course) or loads_findings.is_drawable(course) else "?"
+            )
+            panel.label(duration, (1 + len(grid.lanes)) / 2, label, weight="bold")
     return chart
 
 
 def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: str = "") -> Chart:
-    """Draw how many tasks were delivered to each worker, by the management API's count if it has one."""
+    """Draw how many tasks were delivered to each worker, by the management API's count if that is complete."""
     runs = inputs_of(comparison)
-    from_api = all(run.loads.final for run in runs)
+    incomplete = next(filter(None, map(loads_text.incomplete_counters, runs)), "")
+    has_records = all(run.facts.workers for run in runs)
+    from_api = all(run.loads.final for run in runs) and not (incomplete and has_records)
     counts = [_delivered(run, from_api) for run in runs]
     workers = _workers(runs, [list(by_worker) for by_worker in counts])
     if not workers:
         return nothing_to_compare()
-    sentence = " ".join([*with_names(runs, map(_totals_sentence, counts)), caveat]).strip()
+    sentence = " ".join(with_names(runs, map(_totals_sentence, counts)))
     source = FROM_API if from_api else FROM_WORKERS
-    chart = framed(comparison, _totals_title(runs, counts), sentence, source, compact)
-    if caveat:
-        chart.footnote(caveat, ALARM)
+    title = incomplete if incomplete and from_api else _totals_title(runs, counts)
+    chart = framed(comparison, title, sentence, source, compact)
+    if incomplete:
+        consequence = "they may be too low" if from_api else "they aren't used"
+        chart.caveat(f"{incomplete}, so {consequence}.", ALARM)
+    chart.caveat(caveat, ALARM)
     _note_incomplete(chart, comparison)
     chart.key([Style("tasks delivered to the worker, including redeliveries", BLUE)])
     grid = _grid(chart, runs, workers, time_axis=False)
     top = max([1, *(count or 0 for by_worker in counts for count in by_worker.values())])
-    label_width = width_of(f"{top:,}") + LABEL_GAP if grid.has_text else 0.0
+    label_width = width_of(f"{top:,}" if grid.has_text else _highest_label(top)) + LABEL_GAP
     for panel, by_worker in zip(grid.panels, counts, strict=True):
         width = panel.inches[0]
         panel.set_xlim(0, top * width / max(width - label_width, width / 2))
         lanes = {lane + 0.5: by_worker[name] for lane, name in enumerate(workers) if name in by_worker}
         panel.barh(list(lanes), [count or 0 for count in lanes.values()], 0.72, facecolor=BLUE, linewidth=0)
-        for middle, count in lanes.items() if grid.has_text else ():
-            panel.label(count or 0, middle, "?" if count is None else f"{count:,}")
+        if grid.has_text:
+            for middle, count in lanes.items():
+                panel.label(count or 0, middle, "?" if count is None else f"{count:,}")
+        else:
+            highest = max((count or 0 for count in lanes.values()), default=0)
+            panel.label(highest, len(workers) / 2, _highest_label(highest))
     return chart
+
+
+def _highest_label(count: int) -> str:
+    """Return the one label that stands for all workers if their lanes are too thin for a number each."""
+    return f"max {count:,}"
 
 
 def _totals_sentence(counts: dict[str, int | None]) -> str:
@@ -153,9 +175,7 @@ def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:
     if from_api:
         loads = loads_text.loads_of(run)
         return {load.worker: None if loads_text.is_unknown(run, load) else load.delivered for load in loads}
-    records = run.ledger.worker_records()
-    workers = set(records) - run.ledger.left_before_first_task()
-    return {name: records[name].delivered for name in run.in_order(workers)}
+    return {name: run.facts.records[name].delivered for name in run.in_order(run.facts.workers)}
 
 
 def _workers(runs: Sequence[ChartInput], names: Sequence[list[str]]) -> list[str]:
@@ -196,6 +216,8 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str], time_axis:
             panel.set_xticks([0], ["0"])
             panel.tick_params(axis="x", pad=3, labelbottom=number // columns == rows - 1)
     min_height = min(MIN_LANES_HEIGHT, TEXT_LINE * len(lanes))
+    if not chart.compact and len(lanes) * rows <= MAX_NUMBERED_LANES:
+        min_height = TEXT_LINE * len(lanes)
     chart.arrange(LANE_HEIGHT * len(lanes) * rows, min_height * rows)
     grid = _Grid(panels, lanes)
     if not grid.has_text:
@@ -293,15 +315,17 @@ def _why_no_curves(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> 
     return "The runs were too short for the API's one-second statistics, so this chart shows totals."
 
 
-def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
+def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries], real_time: str) -> str:
     """Return why some of the curves show little; "" if the API could follow every run."""
-    if any(run.ledger.downtime() for run in runs):
-        return "The API has no data for the period when the broker was down."
+    if any(run.facts.outages for run in runs):
+        return "The API's data is incomplete, because the broker was down for part of the time."
+    if any(run.facts.reconnected for run in runs):
+        return "The API's data is incomplete around the time when a worker reconnected."
     if any(run.loads.problem for run in runs):
         return "The management API stopped responding before the runs ended."
     if any(course.slow_statistics for course in series):
         return "This broker refreshes its statistics only every 5 s, so short peaks are missed."
-    shortest = min(run.ledger.makespan() or course.duration for run, course in zip(runs, series, strict=True))
+    shortest = min(run.facts.times.total or course.duration for run, course in zip(runs, series, strict=True))
     if shortest < MIN_RUN:
-        return f"A run of {time_text(shortest)} is too short for the API's one-second statistics."
+        return f"A run of {time_text(shortest)}{real_time} is too short for the API's one-second statistics."
     return ""

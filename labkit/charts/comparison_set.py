@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
 
 from labkit.charts.chart import Chart
 from labkit.charts.comparison_chart import comparison
-from labkit.charts.comparison_frame import as_comparison
+from labkit.charts.comparison_frame import ComparedRuns, as_comparison
 from labkit.charts.comparison_loads import comparison_loads, comparison_totals
 from labkit.charts.comparison_timeline import comparison_timeline
 
 
-def comparison_charts(results: Any, compact: bool = False) -> dict[str, Callable[[], Chart]]:
+def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str, Callable[[], Chart]]:
     """Return the four charts of a comparison as functions, so that you draw only the ones you need.
 
     Args:

@@ -9,7 +9,6 @@ import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.collections import PolyCollection
 from matplotlib.lines import Line2D
-from matplotlib.ticker import MaxNLocator
 
 from labkit.charts import timeline_text
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
@@ -25,6 +24,7 @@ from labkit.charts.comparison_frame import (
     missing_label,
     nothing_to_compare,
     row_names,
+    time_scale,
 )
 from labkit.charts.run_history import RunHistory, style_of
 from labkit.charts.text_metrics import names_in, shorten, width_of
@@ -34,7 +34,7 @@ from labkit.ledger import Span
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import FaultRecord
 from labkit.results.focus import class_name, class_of, key_of
-from labkit.results.phrases import one_line, time_text
+from labkit.results.phrases import one_line
 from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
@@ -71,15 +71,27 @@ class _Band(NamedTuple):
         return middle - step * ROW_FILL / 2, middle + step * ROW_FILL / 2
 
     @property
+    def fault_lines(self) -> list[float]:
+        """Where the faults without a mark of their own go. A fault's time counts from the first task."""
+        facts = self.result.facts
+        first_task = (facts.ledger.first_task_time() or 0.0) - facts.start
+        return [max(0.0, first_task + fault.after) for fault in facts.faults if _has_line(fault)]
+
+    @property
     def end_label(self) -> str:
         """Its total time, or else how many tasks are missing."""
-        return time_text(self.result.makespan) if self.result.complete else missing_label(self.result)
+        return (
+            self.result.facts.time_text(self.result.makespan)
+            if self.result.complete
+            else missing_label(self.result)
+        )
 
 
 def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Chart:
     """Draw which worker processed what and when, with bars colored by what the comparison is about."""
     runs = inputs_of(comparison)
-    histories = [RunHistory(run) for run in runs]
+    # The bands start where the total times do, so that each band is as long as its label says.
+    histories = [RunHistory(run, run.facts.start) for run in runs]
     if not any(history.spans for history in histories):
         return nothing_to_compare()
     rows = max(len(history.workers) for history in histories)
@@ -99,7 +111,8 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     panel.set_xticks([0], ["0 s"])
     panel.tick_params(axis="x", pad=4)
     chart.arrange(max(TWO_LINES, ROW_HEIGHT * rows) * len(bands), min_band * len(bands))
-    _draw(panel, bands, bars)
+    end = _draw(panel, bands, bars)
+    time_scale(comparison).set_ticks(panel, end)
     chart.playable_runs = runs
     return chart
 
@@ -109,7 +122,7 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
     if not comparison.verdict.groups:
         return {}
     label_of = comparison.verdict.groups[0].label_of
-    labels = dict.fromkeys(label_of(task) for result in comparison for task in result.task_measures.tasks)
+    labels = dict.fromkeys(label_of(task) for result in comparison for task in result.facts.tasks)
     named = [label for label in labels if label]
     if comparison.focus == "class":
         titles = [class_name(label) for label in named]
@@ -127,9 +140,9 @@ def _palette(comparison: Comparison) -> dict[str, Style]:
 
 
 def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style, list[Span]]:
-    measures = band.result.task_measures
+    facts = band.result.facts
     label_of = class_of if focus == "class" else key_of
-    labels = {task.id: label_of(task) for task in measures.tasks} if palette else {}
+    labels = {task.id: label_of(task) for task in facts.tasks} if palette else {}
     by_style: dict[Style, list[Span]] = {}
     for span in band.history.spans:
         if span.lane is None:
@@ -139,7 +152,7 @@ def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style,
             if palette:
                 style = palette[labels[span.task_id]]
             elif focus == "order":
-                style = OVERTAKEN if span.task_id in measures.out_of_order else IN_ORDER
+                style = OVERTAKEN if span.task_id in facts.out_of_order else IN_ORDER
         by_style.setdefault(style, []).append(span)
     return by_style
 
@@ -167,7 +180,8 @@ def _has_line(fault: FaultRecord) -> bool:
     return fault.kind not in ("crash", "outage")
 
 
-def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]]) -> None:
+def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]]) -> float:
+    """Draw the bands, and return where the longest one ends, in real seconds."""
     width, height = panel.inches
     row_height = height / len(bands) * BAND_FILL / bands[0].rows
     has_text = row_height >= TEXT_LINE
@@ -180,8 +194,6 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
         for band in bands
     )
     panel.set_xlim(-left * per_inch, (width - left) * per_inch)
-    ticks = [tick for tick in MaxNLocator(7, steps=[1, 2, 5, 10]).tick_values(0, end) if 0 <= tick <= end]
-    panel.set_xticks(ticks, [f"{tick:,g} s" for tick in ticks])
     panel.spines["bottom"].set_bounds(0, end)
     for band, by_style in zip(bands, bars, strict=True):
         history = band.history
@@ -197,6 +209,7 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
                 history.workers, names_in(history.workers, WORKER_NAME_WIDTH), strict=True
             ):
                 panel.write(0, sum(band.edges(worker)) / 2, name, right=-LABEL_GAP, ha="right", color=GREY)
+    return end
 
 
 def _draw_end(panel: Panel, band: _Band) -> None:
@@ -231,7 +244,7 @@ def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], p
 
 def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
     ground = {"facecolor": style.colour, "edgecolor": "none", "pad": 0} if style.hatch else None
-    lines = [fault.after for fault in band.result.facts.faults if _has_line(fault)]
+    lines = band.fault_lines
     for span in spans:
         label = band.history.ledger.label(span.task_id)
         x = (span.started + span.ended) / 2
@@ -251,7 +264,7 @@ def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
         if worker in history.workers:
             panel.plot(time, sum(band.edges(worker)) / 2, markersize=size, zorder=5, clip_on=False, **CROSS)
     edges = [band.number - 0.5, band.number + 0.5]
-    for fault in band.result.facts.faults:
-        if _has_line(fault) and fault.after <= history.end:
-            panel.plot([fault.after] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
-            panel.plot([fault.after] * 2, edges, zorder=3.5, **FAULT_LINE)
+    for time in band.fault_lines:
+        if time <= history.end:
+            panel.plot([time] * 2, edges, color=PAPER, linewidth=4, zorder=3, solid_capstyle="butt")
+            panel.plot([time] * 2, edges, zorder=3.5, **FAULT_LINE)

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from labkit.charts import loads_findings, loads_lanes, loads_text, loads_totals
-from labkit.charts.chart import PAD, Chart, empty_chart
-from labkit.charts.chart_input import ChartInput, chart_inputs, run_names, with_names
+from labkit.charts.chart import Chart, empty_chart
+from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM
 from labkit.charts.comparison_loads import comparison_loads
-from labkit.charts.text_metrics import FONT, SMALL, fit
+from labkit.charts.time_scale import TimeScale
 from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 
@@ -21,7 +19,7 @@ NOT_SAMPLED = (
 )
 
 
-def loads(runs: Any, *, compact: bool = False) -> Chart:
+def loads(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     """Draw each worker's load over time, next to its totals and below the number of ready messages.
 
     A worker's load is its number of unacknowledged messages. All numbers come from RabbitMQ's management API, which
@@ -56,19 +54,17 @@ def loads(runs: Any, *, compact: bool = False) -> Chart:
         return empty_chart("There is no load data to show", _why_empty(given))
     series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
     caveat = _caveat(given, series)
-    min_height = None
-    if any(len(run.workers) > MAX_LANES for run in series):
-        caveat = TOO_MANY_WORKERS
-        chart, height = loads_totals.draw(given)
-    elif any(map(loads_findings.is_drawable, series)):
-        chart = _titled_chart(given, series, compact)
-        height = loads_lanes.draw(chart, given, series)
-        min_height = height * loads_lanes.MIN_SCALE
-    else:
-        chart, height = loads_totals.draw(given)
-    if caveat:
-        _add_caveat(chart, caveat)
-    return chart.arrange(height, min_height)
+    is_crowded = any(len(run.workers) > MAX_LANES for run in series)
+    if is_crowded:
+        caveat = f"{TOO_MANY_WORKERS} {caveat}".rstrip()
+    has_lanes = not is_crowded and any(map(loads_findings.is_drawable, series))
+    chart = _titled_chart(given, series, compact) if has_lanes else loads_totals.titled_chart(given)
+    chart.caveat(TimeScale(run.facts for run in given).note)
+    chart.caveat(caveat, ALARM)
+    if not has_lanes:
+        return chart.arrange(loads_totals.draw(chart, given))
+    height = loads_lanes.draw(chart, given, series)
+    return chart.arrange(height, height * loads_lanes.MIN_SCALE)
 
 
 def _why_empty(runs: list[ChartInput]) -> str:
@@ -101,15 +97,3 @@ def _caveat(runs: list[ChartInput], series: list[LoadSeries]) -> str:
         if caveat:
             affected.setdefault(caveat, []).append(name)
     return " ".join(f"{', '.join(names)}: {caveat}" for caveat, names in affected.items())
-
-
-def _add_caveat(chart: Chart, caveat: str) -> None:
-    """Write the caveat into the picture, above the key, and into the chart's sentence."""
-    chart.sentence += f" {caveat}"
-    if chart.legends:
-        legend = chart.legends[0]
-    else:
-        legend = chart.legend(handles=[], loc="outside lower left", frameon=False, borderpad=0.2)
-    legend.set_title("\n".join(fit(caveat, chart.get_figwidth() - 4 * PAD)))
-    legend.set_alignment("left")
-    legend.get_title().set(family=FONT, size=SMALL, color=ALARM, parse_math=False)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit.charts.chart_input import ChartInput, run_names
+from labkit.charts.loads_text import incomplete_counters, interruption
+from labkit.charts.time_scale import TimeScale
 from labkit.loads import Load, total
 from labkit.loads.series import Curve, LoadSeries
-from labkit.words import called, listed, plural, seconds
+from labkit.words import called, listed, plural
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
@@ -28,20 +30,29 @@ def _known_seconds(series: LoadSeries) -> float:
 
 def caveat(run: ChartInput, series: LoadSeries) -> str:
     """Return why the API's statistics cannot do justice to this run, and what to do; "" if they can."""
+    sentences = [_sampling_problem(run, series)]
+    if incomplete := incomplete_counters(run):
+        sentences.append(f"{incomplete}, so the totals may be too low.")
+    return " ".join(filter(None, sentences))
+
+
+def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
     if not run.loads.samples:
         return ""
+    real_time = TimeScale([run.facts]).real_time
     if run.loads.problem:
         return f"The management API stopped responding before the run ended. {run.loads.problem}"
     if series.slow_statistics and series.duration < MIN_RUN_IF_SLOW:
         return (
             "This broker refreshes its statistics only about every 5 s, which is too slow for this run."
-            f" Make the run last at least {MIN_RUN_IF_SLOW:.0f} s."
+            f" Make the run last at least {MIN_RUN_IF_SLOW:.0f} s{real_time}."
         )
     if series.duration < MIN_RUN:
         if is_drawable(series):
             return ""
-        return f"This run was too short to show load over time. Make it last at least {MIN_RUN:.0f} s."
-    if _known_seconds(series) < series.duration / 4:
+        return f"This run was too short to show load over time. Make it last at least {MIN_RUN:.0f} s{real_time}."
+    # The API can't report anything while the broker is down, however fast its statistics are.
+    if _known_seconds(series) < (series.duration - run.facts.downtime) / 4:
         return (
             "This broker refreshed its statistics too slowly, so most of the run has no data on the workers"
             ". Use longer tasks, or check collect_statistics_interval on the broker."
@@ -51,13 +62,10 @@ def caveat(run: ChartInput, series: LoadSeries) -> str:
 
 def finding(run: ChartInput, series: LoadSeries) -> str:
     """Return the most telling thing that the numbers show, as a title."""
-    return (
-        _automatic_acks(run, series)
-        or _redelivery(run, series)
-        or _backlog_in_queue(series)
-        or _imbalance(run, series)
-        or _even_load(series)
-    )
+    # Unlike the curves, these two findings rest on the totals.
+    if not interruption(run) and (title := _automatic_acks(run, series) or _redelivery(run, series)):
+        return title
+    return _backlog_in_queue(series) or _imbalance(run, series) or _even_load(series)
 
 
 def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
@@ -97,15 +105,15 @@ def heading(name: str, series: LoadSeries) -> str:
 
 def description(run: ChartInput, series: LoadSeries) -> str:
     """Return every curve in words, for readers who cannot see the picture."""
-    sentences = [_in_words(series.ready, QUEUE, "ready message")]
+    sentences = [_in_words(run, series.ready, QUEUE, "ready message")]
     for name in run.in_order(series.workers):
-        sentences.append(_in_words(series.workers[name], called(name), "unacknowledged message"))
+        sentences.append(_in_words(run, series.workers[name], called(name), "unacknowledged message"))
     if not series.workers:
         sentences.append("There is no data for any worker.")
     return " ".join(sentences)
 
 
-def _in_words(curve: Curve, holder: str, noun: str) -> str:
+def _in_words(run: ChartInput, curve: Curve, holder: str, noun: str) -> str:
     if not curve.steps:
         return f"There is no data for {holder}."
     if not curve.peak:
@@ -114,7 +122,7 @@ def _in_words(curve: Curve, holder: str, noun: str) -> str:
     subject = "The queue" if holder == QUEUE else holder
     last = f"{curve.steps[-1].value:,}" if curve.steps[-1].value else "none"
     return (
-        f"{subject} peaked at {plural(peak.value, noun)} after {seconds(peak.start)}"
+        f"{subject} peaked at {plural(peak.value, noun)} after {run.facts.time_text(peak.start)}"
         f" and had {last} in the last report."
     )
 
@@ -178,7 +186,7 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
             least = f"{held[idlest]:,}" if held[idlest] else "none"
             title = f"{called(busiest)} held {held[busiest]:,} tasks while {called(idlest)} held {least}"
     totals = {load.delivered for load in run.loads.final.values()}
-    if title and len(totals) == 1:
+    if title and len(totals) == 1 and not interruption(run):
         return f"Despite equal totals, {title}"
     return title
 

@@ -21,8 +21,9 @@ from labkit.charts.colours import (
     PAPER,
     SHADE,
 )
-from labkit.charts.loads_text import is_unknown
+from labkit.charts.loads_text import count_prefix, is_unknown
 from labkit.charts.text_metrics import names_in, width_of
+from labkit.charts.time_scale import TimeScale
 from labkit.loads.series import Curve, LoadSeries, Step
 
 READY = Style("ready in the queue", LIGHT_BLUE, edge=BLUE)
@@ -82,15 +83,18 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
     if not all(_shows_peak(curve, scale) for curve in curves):
         columns = _column_widths(["peak", *headings], tables)
         scale = _scale(chart, series, sum(lane_counts), columns)
+    time_scale = TimeScale(run.facts for run in runs)
     panels = chart.panels(len(runs), height_ratios=lane_counts)
     for panel, run, course, table, name in zip(panels, runs, series, tables, run_names(runs), strict=True):
         _draw_run(panel, run, course, scale)
+        time_scale.set_ticks(panel, scale.duration)
         _draw_table(panel, table, columns, scale)
         panel.tick_params(labelbottom=panel is panels[-1])
         if len(runs) > 1:
             panel.head(loads_findings.heading(name, course), scale.plot_width)
     if not chart.compact:
-        panels[-1].foot(_source(series, scale), chart.get_figwidth() - scale.name_width - 2 * COLUMN_GAP)
+        source = _source(series, scale, time_scale)
+        panels[-1].foot(source, chart.get_figwidth() - scale.name_width - 2 * COLUMN_GAP)
     unacked = replace(UNACKED, label="unacknowledged") if chart.compact else UNACKED
     chart.key([READY, unacked, NO_DATA])
     return scale.lane_height * sum(lane_counts)
@@ -118,10 +122,10 @@ def _shows_peak(curve: Curve, scale: _Scale) -> bool:
     return not curve.peak or any(step.value == curve.peak and scale.has_label(step) for step in curve.steps)
 
 
-def _source(series: Sequence[LoadSeries], scale: _Scale) -> str:
+def _source(series: Sequence[LoadSeries], scale: _Scale, time_scale: TimeScale) -> str:
     """Return the axis label, which also says where the numbers come from."""
     lag = "5–10 s" if any(course.slow_statistics for course in series) else "1–2 s"
-    text = f"Time since the first task. Source: RabbitMQ's management API, which lags by {lag}."
+    text = f"Time since the first task. Source: RabbitMQ's management API, which lags by {lag}{time_scale.real_time}."
     if not all(course.ready_from_api for course in series):
         text += " The ready count was read over AMQP."
     if scale.ready_top != scale.worker_top:
@@ -137,8 +141,6 @@ def _draw_run(panel: Panel, run: ChartInput, series: LoadSeries, scale: _Scale) 
     panel.name_rows(
         [baseline + LANE_FILL / 2 for baseline in baselines], ["Queue", *names_in(workers, NAME_WIDTH)]
     )
-    panel.locator_params(axis="x", nbins=7, steps=[1, 2, 5, 10])
-    panel.xaxis.set_major_formatter("{x:,g} s")
     panel.grid(axis="x", color=FAINT)
     panel.hlines(baselines, 0, scale.duration, PALE, linewidth=1, zorder=1)
     _draw_lane(panel, series.ready, baselines[0], READY, scale.ready_top, scale)
@@ -221,9 +223,10 @@ def _totals(run: ChartInput, name: str, curve: Curve) -> dict[str, str]:
     load = run.loads.final.get(name)
     if load is None or is_unknown(run, load):
         return {"peak": _peak_text(curve), "delivered": "?", "acked": "?", "redelivered": "?"}
+    at_least = count_prefix(run)
     return {
         "peak": _peak_text(curve),
-        "delivered": f"{load.delivered:,}",
-        "acked": "auto" if load.automatic and not load.acknowledged else f"{load.acknowledged:,}",
-        "redelivered": f"{load.redelivered:,}",
+        "delivered": f"{at_least}{load.delivered:,}",
+        "acked": "auto" if load.automatic and not load.acknowledged else f"{at_least}{load.acknowledged:,}",
+        "redelivered": f"{at_least}{load.redelivered:,}",
     }

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from labkit.charts.chart_input import ChartInput, value_range
-from labkit.ledger import Kind
 from labkit.loads import Load, Reconciliation, total
 from labkit.words import called, listed, plural, some
 
@@ -29,12 +28,42 @@ def is_gone(run: ChartInput, load: Load) -> bool:
     return load.stale and not any(last.worker == load.worker and not last.stale for last in last_loads)
 
 
+def interruption(run: ChartInput) -> str:
+    """Return after what the API's counters are incomplete, such as "a broker restart"; "" if nothing happened.
+
+    RabbitMQ counts by channel, so whatever a channel did after its last report vanishes with it.
+    """
+    if run.facts.outages:
+        return "a broker restart"
+    loads = run.loads.final.values()
+    # Without the lab's record, a reconnect still shows as a closed channel of a worker that is there.
+    if run.facts.reconnected or any(load.stale and not is_gone(run, load) for load in loads):
+        return "a reconnect"
+    recorded = {name: record.delivered for name, record in run.facts.records.items()}
+    if any(load.stale and not load.late and load.delivered < recorded.get(load.worker, 0) for load in loads):
+        return "a disconnect"
+    return ""
+
+
+def incomplete_counters(run: ChartInput) -> str:
+    """Return that the API's counters are incomplete, without a final period; "" if they aren't."""
+    cause = interruption(run)
+    return cause and f"The API's counters are incomplete after {cause}"
+
+
+def count_prefix(run: ChartInput) -> str:
+    """Return the sign to put before a count that may be too low, or ""."""
+    return "≥" if interruption(run) else ""
+
+
 def _unknown(run: ChartInput) -> list[str]:
     return [called(load.worker) for load in loads_of(run) if is_unknown(run, load)]
 
 
 def title(run: ChartInput) -> str:
     """Return how many tasks each worker received."""
+    if incomplete := incomplete_counters(run):
+        return incomplete
     if unknown := _unknown(run):
         return f"RabbitMQ reported no totals for {some(unknown, MOST_NAMED)}"
     rows = loads_of(run)
@@ -73,7 +102,8 @@ def sentence(run: ChartInput) -> str:
     rows = [load for load in loads_of(run) if not is_unknown(run, load)]
     if not rows:
         return f"The broker reported no counts. {run.loads.problem}".rstrip()
-    sentences = [f"The broker delivered {_deliveries(rows)}."]
+    verb = "reported delivering" if interruption(run) else "delivered"
+    sentences = [f"The broker {verb} {_deliveries(rows)}."]
     if held := [load for load in rows if load.unacknowledged]:
         first, *rest = held
         clauses = [
@@ -109,7 +139,7 @@ def _deliveries(rows: list[Load]) -> str:
 
 def _reconciliation(run: ChartInput) -> Reconciliation | None:
     """Return the comparison with the ledger; None if no delivery is in it."""
-    if not any(True for _ in run.ledger.events({Kind.DELIVERED, Kind.REDELIVERED})):
+    if not any(record.delivered for record in run.facts.records.values()):
         return None
     return run.loads.reconcile(run.ledger)
 

@@ -10,7 +10,7 @@ from labkit.charts import loads_text
 from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names, with_names
 from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
-from labkit.charts.loads_text import is_gone, is_unknown, loads_of
+from labkit.charts.loads_text import count_prefix, is_gone, is_unknown, loads_of
 from labkit.charts.text_metrics import LARGE, fit
 from labkit.loads import Load
 
@@ -25,12 +25,17 @@ MOST_WITH_ALL_BARS = 8  # workers that get a bar for each count; more of them ge
 MOST_IN_COLUMN = 16  # workers below each other, if they have one bar each
 
 
-def draw(given: list[ChartInput]) -> tuple[Chart, float]:
-    """Return a chart of each worker's totals, all on one scale, and the height that its bars need, in inches."""
-    title, heads, text = loads_text.title(given[0]), [""], loads_text.sentence(given[0])
-    if len(given) > 1:
-        title, heads = _headings(given)
-        text = " ".join(with_names(given, map(loads_text.sentence, given)))
+def titled_chart(given: list[ChartInput]) -> Chart:
+    """Return an empty chart with the totals in its title and its description."""
+    if len(given) == 1:
+        return Chart(loads_text.title(given[0]), loads_text.sentence(given[0]))
+    title, _ = _headings(given)
+    return Chart(title, " ".join(with_names(given, map(loads_text.sentence, given))))
+
+
+def draw(chart: Chart, given: list[ChartInput]) -> float:
+    """Draw each worker's totals, all on one scale, and return the height that the bars need, in inches."""
+    heads = _headings(given)[1] if len(given) > 1 else [""]
     every = [load for run in given for load in loads_of(run)]
     most = max(load.delivered for load in every)
     used = [what for what in STYLES if what == "delivered" or any(getattr(load, what) for load in every)]
@@ -42,7 +47,6 @@ def draw(given: list[ChartInput]) -> tuple[Chart, float]:
         size = -(-len(every) // columns)
         parts = [every[at : at + size] for at in range(0, len(every), size)]
     lines = [max(map(len, parts[at : at + columns])) or 1 for at in range(0, len(parts), columns)]
-    chart = Chart(title, text)
     panels = chart.panels(len(lines), columns, height_ratios=lines)
     width = min(NAME_WIDTH, WIDTH / columns * (0.5 if low else 0.4))
     room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
@@ -52,7 +56,7 @@ def draw(given: list[ChartInput]) -> tuple[Chart, float]:
         panel.rows(names, most, width=width)
         panel.set_ylim(lines[at // columns] - 0.5, -0.5)
         known = {row: load for row, load in enumerate(rows) if not is_unknown(run, load)}
-        (_draw_low if low else _draw_all)(panel, known, used)
+        (_draw_low if low else _draw_all)(panel, known, used, count_prefix(run))
         for row in set(range(len(rows) or 1)) - known.keys():
             panel.label(0, row, "no data", color=GREY)
         if len(given) == len(parts):
@@ -64,12 +68,14 @@ def draw(given: list[ChartInput]) -> tuple[Chart, float]:
         counted = "" if len(given) == len(parts) else loads_text.counted_by(given[0])
         note = Line2D([], [], linestyle="", label=counted)
         chart.key([STYLES["delivered"], Style("/ acknowledged", GREEN, "//"), note])
-    return chart, sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP)
+    return sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP)
 
 
 def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
     """Return the title of several runs, and a heading for each."""
     names, titles = run_names(runs), [loads_text.title(run) for run in runs]
+    if incomplete := next(filter(None, map(loads_text.incomplete_counters, runs)), ""):
+        return incomplete, names
     if len(set(titles)) == 1:
         title = f"{titles[0]} in {'both runs' if len(runs) == 2 else 'every run'}"
     else:
@@ -79,7 +85,7 @@ def _headings(runs: list[ChartInput]) -> tuple[str, list[str]]:
     return f"Deliveries per worker in {len(runs)} runs, on the same scale", with_names(runs, titles)
 
 
-def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> None:
+def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], prefix: str) -> None:
     """Draw a bar for each count of each worker."""
     height = BAR_HEIGHT / (len(used) * BAR_HEIGHT + WORKER_GAP)  # of a row
     for row, load in loads.items():
@@ -87,14 +93,15 @@ def _draw_all(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> N
             y, value = row + (number - (len(used) - 1) / 2) * height, getattr(load, what)
             if value:
                 panel.barh(y, value, height * 0.92, **STYLES[what].patch_style())
-            panel.label(value, y, f"{value:,} {STYLES[what].label}", color=INK if value else GREY)
+            panel.label(value, y, f"{prefix}{value:,} {STYLES[what].label}", color=INK if value else GREY)
 
 
-def _draw_low(panel: Panel, loads: Mapping[int, Load], used: Sequence[str]) -> None:
+def _draw_low(panel: Panel, loads: Mapping[int, Load], used: Sequence[str], prefix: str) -> None:
     """Draw one bar for each worker, with what it acknowledged inside."""
     for row, load in loads.items():
         panel.barh(row, load.delivered, 0.8, **STYLES["delivered"].patch_style())
         panel.barh(row, load.acknowledged, 0.45, **STYLES["acknowledged"].patch_style())
-        panel.label(
-            load.delivered, row, f"{load.delivered:,}" + f" / {load.acknowledged:,}" * (len(used) > 1)
-        )
+        label = f"{prefix}{load.delivered:,}"
+        if len(used) > 1:
+            label += f" / {prefix}{load.acknowledged:,}"
+        panel.label(load.delivered, row, label)

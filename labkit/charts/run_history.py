@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from operator import attrgetter
 from typing import NamedTuple
 
 from labkit.charts.chart_input import ChartInput
-from labkit.ledger import Delivery, Kind, Ledger, Outcome, Span
-from labkit.ledger.connections import ConnectionTimes, Disconnect
+from labkit.ledger import Kind, Ledger, Outcome, Span
+from labkit.ledger.connections import Disconnect
 from labkit.ledger.evidence import Evidence
-from labkit.words import called, seconds, some
+from labkit.results.facts import RunFacts
+from labkit.words import called, some
 
 MOST_NAMED = 6  # events in a sentence
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
@@ -55,38 +56,41 @@ def waited(span: Span) -> bool:
 
 
 class RunHistory:
-    """What happened in one run; times in seconds since its first task was published.
+    """What happened in one run; times in real seconds since ``zero``, a time of its ledger.
+
+    By default, ``zero`` is when the first task was published.
 
     Of a foreign worker only deliveries, answers and the end of its connection are known.
     """
 
-    def __init__(self, run: ChartInput) -> None:
+    def __init__(self, run: ChartInput, zero: float | None = None) -> None:
         ledger = run.ledger
         self.ledger = ledger
-        self.records = ledger.worker_records()
-        deliveries = ledger.deliveries()
-        connections = _connections_in_run(ledger)
-        self.zero = _start_time(run, connections)
-        self.spans = _shifted(ledger.spans(deliveries), self.zero)
+        self.facts = run.facts
+        self.records = self.facts.records
+        self.zero = _start_time(run) if zero is None else zero
+        # The facts' times count from when a worker was there too, which can be later.
+        self._offset = self.facts.start - self.zero
+        self.spans = _delayed(self.facts.attempts, self._offset)
         self.closures = [
             replace(closure, time=max(0.0, closure.time - self.zero)) for closure in ledger.closures()
         ]
         self.downtimes = _downtimes_since(ledger, self.zero)
-        self._departures = _departures(connections, self.zero)
+        self._departures = _departures(self.facts, self._offset)
         self.crashes = self._departed(Kind.CRASHED)
         self.end = self._find_end()
         self.lost_connections = self._find_lost_connections()
-        self.connected = self._connected_periods(connections)
-        self.paused = self._paused_periods(connections)
+        self.connected = self._connected_periods()
+        self.paused = self._paused_periods()
         self.blind_spots = self._find_blind_spots()
         self.workers = run.in_order(
             {span.worker for span in self.spans} | {name for name, *_ in self.connected}
         )
-        self.lost = _last_holders(ledger, deliveries)
+        self.lost = _last_holders(self.facts)
         # By worker that acknowledges before it works: the seconds from delivery to acknowledgement
         self.early_acks: dict[str, float] = {}
         if any(record.foreign for record in self.records.values()):
-            self.early_acks = ledger.early_acks(deliveries)
+            self.early_acks = ledger.early_acks(ledger.deliveries())
 
     def _departed(self, kind: Kind) -> list[tuple[str, float]]:
         """Return the workers whose connection ended in this way, and when."""
@@ -115,23 +119,21 @@ class RunHistory:
     def _is_near_outage(self, at: float) -> bool:
         return any(start - OUTAGE_MARGIN < at < stop + OUTAGE_MARGIN for start, stop in self.downtimes)
 
-    def _connected_periods(
-        self, connections: Mapping[str, ConnectionTimes]
-    ) -> list[tuple[str, float, float]]:
+    def _connected_periods(self) -> list[tuple[str, float, float]]:
         """Return the worker, the start and the end of each connection."""
         return [
-            (name, start - self.zero, self.end if stop == math.inf else stop - self.zero)
-            for name, times in connections.items()
+            (name, start + self._offset, self.end if stop == math.inf else stop + self._offset)
+            for name, times in self.facts.connections.items()
             for start, stop in times.connected
         ]
 
-    def _paused_periods(self, connections: Mapping[str, ConnectionTimes]) -> list[tuple[str, float, float]]:
+    def _paused_periods(self) -> list[tuple[str, float, float]]:
         """Return the worker, the start and the end of each pause that began before the run ended."""
         return [
-            (name, start - self.zero, min(stop - self.zero, self.end))
-            for name, times in connections.items()
+            (name, start + self._offset, min(stop + self._offset, self.end))
+            for name, times in self.facts.connections.items()
             for start, stop in times.paused
-            if start - self.zero < self.end
+            if start + self._offset < self.end
         ]
 
     def _find_blind_spots(self) -> list[BlindSpot]:
@@ -189,9 +191,9 @@ class RunHistory:
         return styles
 
     def busy_shares(self) -> dict[str, float]:
-        """Return by worker the share of the time in which it worked."""
-        busy = self.ledger.busy_seconds(self.zero + self.end)
-        return {name: busy[name] / max(self.end, 1e-9) for name in self.workers}
+        """Return by worker the share of the timeline in which it worked."""
+        busy = self.facts.busy_seconds
+        return {name: min(1.0, busy.get(name, 0.0) / max(self.end, 1e-9)) for name in self.workers}
 
     def is_foreign(self, worker: str) -> bool:
         """Return True if only deliveries and answers are seen of the worker."""
@@ -218,11 +220,15 @@ class RunHistory:
         ]
         return sorted(found)
 
+    def period(self, start: float, end: float) -> str:
+        """Return a period in the workload's own units: "from 1.0 s to 2.5 s"."""
+        return f"from {self.facts.time_text(start)} to {self.facts.time_text(end)}"
+
     def trouble(self) -> Iterator[str]:
         """Yield when the broker was down, and when workers disconnected, in a sentence each."""
         for start, end in self.downtimes:
-            yield f"The broker was down from {seconds(start)} to {seconds(end)}."
-        if found := [f"{what} at {seconds(at)}{why}" for at, what, why in self.disconnects()]:
+            yield f"The broker was down {self.period(start, end)}."
+        if found := [f"{what} at {self.facts.time_text(at)}{why}" for at, what, why in self.disconnects()]:
             yield f"{some(found, MOST_NAMED)}."
 
     def pause_word(self, worker: str) -> str:
@@ -233,33 +239,41 @@ class RunHistory:
         """Return what to note beside the bars of a worker that acknowledges before it works; "" for any other."""
         if (held := self.early_acks.get(worker)) is None:
             return ""
-        after = f"{max(1, round(held * 1000))} ms"
+        after = self.facts.time_text(max(0.001, held))
         return f"acknowledges {after} after delivery, so the bars may not show the actual work"
 
 
-def _connections_in_run(ledger: Ledger) -> dict[str, ConnectionTimes]:
-    """Return the connection times by worker, without the workers that only took part in an earlier run."""
-    earlier = ledger.left_before_first_task()
-    return {name: times for name, times in ledger.connection_times().items() if name not in earlier}
-
-
-def _start_time(run: ChartInput, connections: Mapping[str, ConnectionTimes]) -> float:
+def _start_time(run: ChartInput) -> float:
     """Return the ledger's time of the first task, or else of the first connection or sample."""
     first_task = run.ledger.first_task_time()
     if first_task is not None:
         return first_task
-    starts = [times.connected[0][0] for times in connections.values() if times.connected]
+    starts = [run.facts.start] if run.facts.connections else []
     starts += [sample.time for sample in run.loads.samples]
     return min(starts, default=0.0)
 
 
-def _shifted(spans: list[Span], zero: float) -> list[Span]:
-    """Make the spans' times count from ``zero``, in place, and return the spans."""
-    for span in spans:
-        span.delivered -= zero
-        span.started -= zero
-        span.ended -= zero
-    return spans
+def _delayed(spans: list[Span], offset: float) -> list[Span]:
+    """Return the spans with ``offset`` seconds added to their times."""
+    if not offset:
+        return spans
+    return [
+        replace(
+            span, delivered=span.delivered + offset, started=span.started + offset, ended=span.ended + offset
+        )
+        for span in spans
+    ]
+
+
+def _departures(facts: RunFacts, offset: float) -> list[tuple[str, Disconnect]]:
+    """Return each disconnect with its worker, in order, and with ``offset`` seconds added to its time."""
+    departures = [
+        (name, disconnect._replace(time=disconnect.time + offset))
+        for name, times in facts.connections.items()
+        for disconnect in times.disconnects
+        if disconnect.time + offset >= 0
+    ]
+    return sorted(departures, key=lambda departure: departure[1].time)
 
 
 def _downtimes_since(ledger: Ledger, zero: float) -> list[tuple[float, float]]:
@@ -267,24 +281,14 @@ def _downtimes_since(ledger: Ledger, zero: float) -> list[tuple[float, float]]:
     return [(max(start - zero, 0.0), end - zero) for start, end in ledger.downtimes() if end > zero]
 
 
-def _departures(connections: Mapping[str, ConnectionTimes], zero: float) -> list[tuple[str, Disconnect]]:
-    """Return each disconnect with its worker, in order, and in seconds since ``zero``."""
-    departures = [
-        (name, disconnect._replace(time=disconnect.time - zero))
-        for name, times in connections.items()
-        for disconnect in times.disconnects
-        if disconnect.time >= zero
-    ]
-    return sorted(departures, key=lambda departure: departure[1].time)
-
-
-def _last_holders(ledger: Ledger, deliveries: Sequence[Delivery]) -> dict[str, str | None]:
+def _last_holders(facts: RunFacts) -> dict[str, str | None]:
     """Return the worker that last held each lost task, by task ID; None if the task was never delivered."""
+    if not facts.counts.lost:
+        return {}
+    ledger = facts.ledger
     holders: dict[str, str | None] = dict.fromkeys(ledger.task_ids(Outcome.LOST))
-    if not holders:
-        return holders
     names = ledger.workers
-    for delivery in deliveries:
+    for delivery in ledger.deliveries():
         if (task_id := ledger.task_id(delivery.task)) in holders:
             holders[task_id] = names[delivery.worker]
     return holders

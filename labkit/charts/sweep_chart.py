@@ -6,9 +6,10 @@ from collections.abc import Callable, Sequence
 
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import BLUE, INK, ORANGE
+from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
-from labkit.words import listed, prefetch_limit, seconds
+from labkit.words import listed, prefetch_limit
 
 LONG_TASKS = Style("long tasks", BLUE)
 TINY_TASKS = Style("tiny tasks", ORANGE, "//")
@@ -39,13 +40,14 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
     if best_long == best_tiny == names:
         title = "The prefetch count made no difference"
     chart = Chart(title, _sentence(long, tiny))
+    chart.caveat(TimeScale(result.facts for result in [*long, *tiny]).note)
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
     for panel, style, heading, values, labels, best in (
         (left, LONG_TASKS, "Long, uneven tasks: total time", [one.makespan for one in long],
-         [_time(one.makespan) for one in long], best_long),
+         [_time(one, one.makespan) for one in long], best_long),
         (right, TINY_TASKS, "Tiny tasks: tasks per second", [one.throughput for one in tiny],
-         [f"{one.throughput:,.0f}" for one in tiny], best_tiny),
+         [_rate(one) for one in tiny], best_tiny),
     ):  # fmt: skip
         panel.rows(names, max(*values, ideal if panel is left else 0.0))
         panel.head(heading, WIDTH / 2 - 1.2)
@@ -59,7 +61,7 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
         panel.foot("One bar per prefetch count")
     if ideal:
         left.axvline(ideal, color=INK, linestyle="--", linewidth=1.6)
-        left.foot(f"Dashed line: the ideal, {_time(ideal)}", WIDTH / 2 - 1.2)
+        left.foot(f"Dashed line: the ideal, {_time(long[0], ideal)}", WIDTH / 2 - 1.2)
     return chart.arrange(ROW_HEIGHT * len(names))
 
 
@@ -90,11 +92,19 @@ def _in_words(names: Sequence[str], every: Sequence[str]) -> str:
 
 
 def _sentence(long: Comparison, tiny: Comparison) -> str:
-    times = listed([f"{_time(one.makespan)} with {_setting(one)}" for one in long])
-    rates = listed([f"{one.throughput:,.0f} with {_setting(one)}" for one in tiny])
-    ideal = f"; the ideal is {_time(long[0].bound)}" if long[0].bound else ""
+    times = listed([f"{_time(one, one.makespan)} with {_setting(one)}" for one in long])
+    rates = listed([f"{_rate(one)} with {_setting(one)}" for one in tiny])
+    ideal = f"; the ideal is {_time(long[0], long[0].bound)}" if long[0].bound else ""
     return f"The long, uneven tasks took {times}{ideal}. The number of tiny tasks finished per second was {rates}."
 
 
-def _time(value: float) -> str:
-    return f"{value:.2f} s" if value < 10 else seconds(value)
+def _time(result: Result, seconds: float) -> str:
+    """Format a time in the workload's own units, precisely enough to tell neighboring prefetch counts apart."""
+    own_seconds = seconds * result.facts.conditions.speed_up
+    return f"{own_seconds:.2f} s" if own_seconds < 10 else result.facts.time_text(seconds)
+
+
+def _rate(result: Result) -> str:
+    """Format the tasks per second of the workload's own time."""
+    rate = result.throughput / result.facts.conditions.speed_up
+    return f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}"

@@ -17,7 +17,8 @@ from labkit.words import cut
 SMALL, NORMAL, LARGE = 14, 15, 20  # points: numbers and names, the sentence, the title
 FONT = ["DejaVu Sans"]  # comes with matplotlib, so that a chart is the same everywhere
 
-_WORD = re.compile(r"\S*\d m?s\b\S*|\S+")  # a time stays on one line with its unit
+# A time stays on one line with its unit, and so does the number that ends a name such as “prefetch 2”.
+_WORD = re.compile(r"\S*\d (?:m?s|min|h|days)\b\S*|\S+ \d+”\S*|\S+")
 
 _paths = TextToPath()
 

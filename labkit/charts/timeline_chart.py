@@ -4,23 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Any
 
 from matplotlib.lines import Line2D
 
 from labkit.charts import timeline_text
 from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Style, empty_chart
-from labkit.charts.chart_input import chart_inputs, run_names, with_names
+from labkit.charts.chart_input import Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import GREY
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
+from labkit.charts.time_scale import TimeScale
 from labkit.charts.timeline_rows import LOWEST_ROW, TimelineRows, worker_rows
 from labkit.charts.timeline_styles import CROSS, STYLES
 from labkit.ledger.evidence import Evidence
 from labkit.results.comparison import Comparison
+from labkit.results.phrases import time_text
 from labkit.results.task_popups import task_popups
-from labkit.words import seconds
 
 ALL_ROWS = 6.4  # inches that all rows may take together
 LEAST_SCALE = 0.19  # of a row's height
@@ -29,9 +29,10 @@ LEGIBLE_SCALE = 0.5
 LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
 SHORTEST_AXIS = 0.001  # seconds
+HISTORIES_IN_REAL_TIME = '<div style="margin-left:22px; font-size:14px">The histories show real time.</div>'
 
 
-def timeline(runs: Any, *, compact: bool = False) -> Chart:
+def timeline(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     """Draw a row for each worker and a bar for each task, and mark any crashes, outages and lost tasks.
 
     Args:
@@ -58,6 +59,8 @@ def timeline(runs: Any, *, compact: bool = False) -> Chart:
         heads, sentences = with_names(given, titles), with_names(given, sentences)
         titles = [_title_of_several(run_names(given), histories)]
     chart = Chart(titles[0], " ".join(sentences), compact=compact)
+    time_scale = TimeScale(run.facts for run in given)
+    chart.caveat(time_scale.note)
     squeezed = sum(len(each.rows) for each in histories) > MOST_HIGH_ROWS
     rows, heights = zip(*(worker_rows(each, squeezed) for each in histories), strict=True)
     scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(heights)))
@@ -78,7 +81,7 @@ def timeline(runs: Any, *, compact: bool = False) -> Chart:
             panel.write(
                 middle,
                 0,
-                f"broker down for {seconds(stop - start)}",
+                f"broker down for {each.facts.time_text(stop - start)}",
                 up=0.15,
                 ha=side,
                 weight="bold",
@@ -86,7 +89,7 @@ def timeline(runs: Any, *, compact: bool = False) -> Chart:
             )
         room = chart.get_figwidth() - 0.8 - max(map(width_of, names.values()), default=0.0)
         panel.head(head, room, pad=28 if each.downtimes else 6)
-        panel.xaxis.set_major_formatter("{x:,g} s")
+        time_scale.set_ticks(panel, end)
         panel.tick_params(labelbottom=panel is panels[-1])
     if not compact:
         panels[-1].foot("Time since the first task was published")
@@ -98,20 +101,24 @@ def timeline(runs: Any, *, compact: bool = False) -> Chart:
     for one in drawn:
         one.draw()
     chart.below = task_popups([(one.history.ledger, one.spots()) for one in drawn])
+    if chart.below and time_scale.note:
+        chart.below += HISTORIES_IN_REAL_TIME
     chart.playable_runs = given
     return chart
 
 
 def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> str:
     """Return which run was fastest and which slowest, if that is known and worth a title."""
-    order = sorted(range(len(histories)), key=lambda at: histories[at].end)
-    fast, slow = histories[order[0]], histories[order[-1]]
+    ends = [history.end * history.facts.conditions.speed_up for history in histories]
+    order = sorted(range(len(histories)), key=ends.__getitem__)
+    fast = ends[order[0]]
+    slow = ends[order[-1]]
     records = [record for each in histories for record in each.records.values()]
     times_unknown = any(record.evidence is Evidence.DELIVERIES for record in records)
-    alike = slow.end < fast.end * 1.1 or seconds(slow.end) == seconds(fast.end)
-    if times_unknown or not fast.spans:
+    alike = slow < fast * 1.1 or time_text(slow) == time_text(fast)
+    if times_unknown or not histories[order[0]].spans:
         return f"{len(histories)} runs on the same time axis"
-    counts = [history.ledger.counts() for history in histories]
+    counts = [history.facts.counts for history in histories]
     incomplete = [name for name, count in zip(names, counts, strict=True) if count.done < count.total]
     if len(incomplete) == 1:
         return f"“{incomplete[0]}” didn't finish every task"
@@ -120,11 +127,9 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     if alike:
         runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
         return f"{runs} took about the same time"
-    title = (
-        f"“{names[order[0]]}” took {seconds(fast.end)}, while “{names[order[-1]]}” took {seconds(slow.end)}"
-    )
+    title = f"“{names[order[0]]}” took {time_text(fast)}, while “{names[order[-1]]}” took {time_text(slow)}"
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > 2:
-        return f"The {len(histories)} runs took between {seconds(fast.end)} and {seconds(slow.end)}"
+        return f"The {len(histories)} runs took between {time_text(fast)} and {time_text(slow)}"
     return title
 
 

@@ -8,11 +8,11 @@ from dataclasses import replace
 
 from labkit.charts.chart_input import value_range
 from labkit.charts.run_history import RunHistory
-from labkit.ledger import Kind, Outcome, Span
+from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
-from labkit.ledger.worker_record import done_or_acknowledged
+from labkit.results.phrases import capitalized
 from labkit.results.run import warning
-from labkit.words import called, listed, natural, plural, seconds, some
+from labkit.words import called, listed, natural, plural, some
 
 MOST_NAMED = 4  # workers, or events, that a sentence names one by one
 MOST_TASKS = 12  # task numbers in a sentence
@@ -23,12 +23,12 @@ IDLE_DIFFERENCE = 0.25  # share of the time that a worker must have worked less 
 
 def title(history: RunHistory, *, brief: bool = False) -> str:
     """Return the most important thing that happened; ``brief`` suits a heading above one of several runs."""
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     crashed = list(dict(history.crashes))
     if counts.lost:
         return _loss_title(history, crashed)
     if counts.unpublished:
-        return _capitalized(f"{_share_was(counts.unpublished, counts.total)} never published")
+        return capitalized(f"{_share_was(counts.unpublished, counts.total)} never published")
     if history.downtimes:
         return _outage_title(history)
     if history.closures:
@@ -41,7 +41,8 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
         return _clauses(f"{called(names[0])}'s connection dropped", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
-        if after := _redelivered(span for span in history.spans if span.delivered >= at):
+        later = (span for span in history.spans if span.delivered >= at)
+        if after := _redelivered(Counter(span.task_id for span in later if span.redelivered)):
             return f"{called(name)} stopped, and {after}"
     for task_id, times in Counter(span.task_id for span in history.spans).most_common(1):
         if times >= LOOP_DELIVERIES:
@@ -66,29 +67,26 @@ def _share_was(count: int, total: int) -> str:
     return f"{count:,} of {total:,} tasks {'was' if count == 1 else 'were'}"
 
 
-def _capitalized(text: str) -> str:
-    return text[:1].upper() + text[1:]
-
-
 def _who_crashed(history: RunHistory, crashed: Sequence[str]) -> str:
     who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
     return f"{who} {history.crash_word(crashed[0])}"
 
 
 def _outage(history: RunHistory) -> str:
-    return f"The broker was down for {seconds(sum(end - start for start, end in history.downtimes))}"
+    downtime = sum(end - start for start, end in history.downtimes)
+    return f"The broker was down for {history.facts.time_text(downtime)}"
 
 
 def _loss_title(history: RunHistory, crashed: Sequence[str]) -> str:
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     lost = f"{_share_was(counts.lost, counts.total)} lost"
     if any(map(history.is_foreign, crashed)):  # the disconnect isn't known to be the cause
-        return f"{_capitalized(lost)}, and {_who_crashed(history, crashed)}"
+        return f"{capitalized(lost)}, and {_who_crashed(history, crashed)}"
     if crashed:
         return f"{_who_crashed(history, crashed)}, and {lost}"
     if history.downtimes:
         return f"{_outage(history)}, and {lost}"
-    return _capitalized(lost)
+    return capitalized(lost)
 
 
 def _outage_title(history: RunHistory) -> str:
@@ -105,7 +103,7 @@ def _crash_title(history: RunHistory, crashed: Sequence[str], brief: bool) -> st
         return _clauses(who, _repeats(history), _handed_to(history, crashed))
     if elsewhere := _elsewhere(history):
         return _clauses(who, _repeats(history), elsewhere)
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     # Next to other runs, "nothing was lost" would pass a run that stopped early off as a fast one.
     if brief and (stranded := counts.waiting + counts.in_flight):
         return f"{who}, and {_share_was(stranded, counts.total)} left unfinished"
@@ -117,22 +115,22 @@ def _title_without_trouble(history: RunHistory, brief: bool) -> str:
     elsewhere = _elsewhere(history)
     if not history.spans:
         return _clauses(f"{workers} connected, but no task was started", elsewhere)
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     records = [history.records[name] for name in history.workers]
     if not counts.done and all(record.evidence is Evidence.DELIVERIES for record in records):
         received = plural(sum(record.delivered for record in records), "task")
         return f"{workers} received {received} with auto-ack, so the outcome is unknown"
     headline = _work_done(history, brief)
-    if failed := sum(span.how == "failed" for span in history.spans):
+    if failed := history.facts.failed_attempts:
         return f"{headline}; {plural(failed, 'attempt')} failed"
     return _clauses(headline, elsewhere or _idle(history))
 
 
 def _work_done(history: RunHistory, brief: bool) -> str:
     """Return how many tasks were done in what time, by the workers that received any."""
-    done = history.ledger.counts().done
-    verb = done_or_acknowledged(history.records.values()).replace("done", "processed")
-    time = seconds(history.end)
+    done = history.facts.counts.done
+    verb = history.facts.done_word.replace("done", "processed")
+    time = history.facts.time_text(history.end)
     active = _active_workers(history)
     if not done:
         return f"No task was {verb} in {time}"
@@ -154,9 +152,8 @@ def _active_workers(history: RunHistory) -> list[str]:
     return [name for name in history.workers if history.records[name].delivered]
 
 
-def _redelivered(spans: Iterable[Span]) -> str:
+def _redelivered(times: Counter[str]) -> str:
     """Return how many tasks were redelivered, and how often if some came back repeatedly; "" if none was."""
-    times = Counter(span.task_id for span in spans if span.redelivered)
     if not times:
         return ""
     clause = f"{_tasks_were(len(times))} redelivered"
@@ -168,12 +165,12 @@ def _redelivered(spans: Iterable[Span]) -> str:
 
 def _repeats(history: RunHistory) -> str:
     """Return how many tasks were redelivered, and how many of them were, or may have been, processed twice."""
-    clause = _redelivered(history.spans)
-    redelivered = {span.task_id for span in history.spans if span.redelivered}
+    redelivered = history.facts.times_redelivered
+    clause = _redelivered(redelivered)
     if possible := len(history.possible_repeats()):
         count = possible
         repeated = "may have been processed twice"
-    elif not history.any_foreign and (certain := len(redelivered.intersection(history.ledger.done_twice()))):
+    elif not history.any_foreign and (certain := len(redelivered.keys() & history.facts.done_twice)):
         count = certain
         repeated = "processed twice"
         if count < len(redelivered):
@@ -191,7 +188,7 @@ def _closures_title(history: RunHistory) -> str:
     count = len(history.closures)
     if len({closure.code_and_reason for closure in history.closures}) > 1:
         return f"The broker closed {count:,} channels or connections"
-    text = _capitalized(replace(first, name=called(first.name)).sentence)
+    text = capitalized(replace(first, name=called(first.name)).sentence)
     if count == 1:
         return text
     event = text.removesuffix(f": {first.code_and_reason}")
@@ -203,7 +200,7 @@ def _handed_to(history: RunHistory, crashed: Sequence[str]) -> str:
     """Return how many of the tasks with an unknown outcome had been delivered to these workers, if not all."""
     records = [history.records[name] for name in crashed]
     count = sum(record.delivered for record in records)
-    total = history.ledger.counts().handed_over
+    total = history.facts.counts.handed_over
     if count >= total or any(record.evidence is not Evidence.DELIVERIES for record in records):
         return _elsewhere(history)
     whom = called(crashed[0]) if len(crashed) == 1 else "they"
@@ -212,7 +209,7 @@ def _handed_to(history: RunHistory, crashed: Sequence[str]) -> str:
 
 def _elsewhere(history: RunHistory) -> str:
     """Return how many tasks went to clients whose work is not seen; "" if none did."""
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     clauses = []
     if counts.done_elsewhere:
         clauses.append(f"other consumers acknowledged {plural(counts.done_elsewhere, 'task')}")
@@ -247,14 +244,14 @@ def sentence(history: RunHistory) -> str:
     if not history.workers:
         parts = ["No worker was connected.", *history.trouble(), *_closures(history), *_outcomes(history)]
         return " ".join([*parts, *warnings(history)])
-    parts = [f"In {seconds(history.end)}, {'; '.join(_work(history))}."]
+    parts = [f"In {history.facts.time_text(history.end)}, {'; '.join(_work(history))}."]
     parts += [*_parallel_tasks(history), *_trouble(history), *_outcomes(history), *warnings(history)]
     return " ".join(parts)
 
 
 def warnings(history: RunHistory) -> Iterator[str]:
     """Yield why the record is not the whole story, if it isn't."""
-    if text := warning(history.ledger.counts()):
+    if text := warning(history.facts.counts):
         yield text
 
 
@@ -262,14 +259,13 @@ def _work(history: RunHistory) -> Iterator[str]:
     """Yield which workers did how much, and for how much of the time."""
     records = [history.records[name] for name in history.workers]
     shares = history.busy_shares()
-    finished = Counter(span.worker for span in history.spans if span.how == "finished")
     for evidence in (Evidence.WORK, Evidence.ANSWERS, Evidence.DELIVERIES):
         names = [record.name for record in records if record.evidence is evidence]
         counts = {}
         for name in names:
             record = history.records[name]
             seen = record.delivered if evidence is Evidence.DELIVERIES else record.done
-            counts[name] = finished[name] if evidence is Evidence.WORK else seen
+            counts[name] = history.facts.tasks_per_worker.get(name, 0) if evidence is Evidence.WORK else seen
         busy = [shares[name] for name in names]
         alike = len(set(counts.values())) == 1 and max(busy) - min(busy) < EQUAL_SHARES
         groups = [names] if alike or len(names) > MOST_NAMED else [[name] for name in names]
@@ -321,12 +317,12 @@ def _trouble(history: RunHistory) -> Iterator[str]:
     yield from history.trouble()
     for gap in history.blind_spots[:MOST_NAMED]:
         yield (
-            f"{called(gap.worker)} was disconnected from {seconds(gap.start)} to {seconds(gap.end)} while holding"
+            f"{called(gap.worker)} was disconnected {history.period(gap.start, gap.end)} while holding"
             f" {plural(len(gap.task_ids), 'task')}, and may have kept working."
         )
     if history.paused:
         pauses = [
-            f"{called(name)} was {history.pause_word(name)} from {seconds(start)} to {seconds(end)}"
+            f"{called(name)} was {history.pause_word(name)} {history.period(start, end)}"
             for name, start, end in history.paused
         ]
         yield f"{some(pauses, MOST_NAMED)}."
@@ -338,7 +334,8 @@ def _trouble(history: RunHistory) -> Iterator[str]:
 def _closures(history: RunHistory) -> Iterator[str]:
     """Yield what the broker closed, with its reason."""
     for closure in history.closures[:MOST_NAMED]:
-        yield f"At {seconds(closure.time)}, {replace(closure, name=called(closure.name)).sentence}."
+        event = replace(closure, name=called(closure.name)).sentence
+        yield f"At {history.facts.time_text(closure.time)}, {event}."
     if (more := len(history.closures) - MOST_NAMED) > 0:
         yield f"It closed {plural(more, 'more channel or connection', 'more channels or connections')}."
 
@@ -346,7 +343,7 @@ def _closures(history: RunHistory) -> Iterator[str]:
 def _outcomes(history: RunHistory) -> Iterator[str]:
     """Yield what happened to the tasks that weren't simply done once, and whether a failure lost any."""
     spans = history.spans
-    counts = history.ledger.counts()
+    counts = history.facts.counts
     if redelivered := {span.task_id: span.delivered for span in spans if span.redelivered}:
         unsure = any(
             span.how in ("back", "unanswered") and span.delivered < redelivered.get(span.task_id, 0.0)
@@ -360,7 +357,7 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
         yield f"{_nothing_lost(history).capitalize()}."
     yield from unobserved(history)
     yield from _done_twice(history)
-    if failed := sum(span.how == "failed" for span in spans):
+    if failed := history.facts.failed_attempts:
         yield f"{plural(failed, 'attempt')} failed."
     answers = history.ledger.events({Kind.REJECTED, Kind.DEAD_LETTERED}) if history.any_foreign else ()
     if rejected := sum(event.worker is not None and history.is_foreign(event.worker) for event in answers):
@@ -372,8 +369,8 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
 
 def _done_twice(history: RunHistory) -> Iterator[str]:
     """Yield how many tasks were processed twice. Two acknowledgements alone don't prove that."""
-    finished = Counter(span.task_id for span in history.spans if span.how == "finished")
-    twice = history.ledger.done_twice() if history.ledger.counts().done_twice else []
+    finished = history.facts.times_processed
+    twice = history.facts.done_twice
     certain = sum(finished[task_id] > 1 or not history.any_foreign for task_id in twice)
     if certain:
         yield f"{_tasks_were(certain)} processed twice."

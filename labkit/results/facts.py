@@ -15,7 +15,7 @@ from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
 from labkit.results.fault_records import FaultRecord, faults_of
 from labkit.results.overhead import COMPLETED, Plan, without_overhead
-from labkit.results.phrases import time_text
+from labkit.results.phrases import factor_text, time_text
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
@@ -72,15 +72,33 @@ class RunFacts:
     @cached_property
     def attempts(self) -> list[Span]:
         """Every attempt at a task, in the order in which the attempts started."""
-        return [
-            replace(
-                span,
-                delivered=span.delivered - self.start,
-                started=span.started - self.start,
-                ended=span.ended - self.start,
-            )
-            for span in self.ledger.spans()
-        ]
+        attempts = self.ledger.spans()
+        # The ledger makes new spans for every call, and copying those of a large run would take seconds.
+        for attempt in attempts:
+            attempt.delivered -= self.start
+            attempt.started -= self.start
+            attempt.ended -= self.start
+        return attempts
+
+    @cached_property
+    def times_processed(self) -> Counter[str]:
+        """How often the lab saw a worker finish each task, by task ID. An acknowledgement alone doesn't count."""
+        return Counter(attempt.task_id for attempt in self.attempts if attempt.how == "finished")
+
+    @cached_property
+    def times_redelivered(self) -> Counter[str]:
+        """How many attempts at each task followed a redelivery, by task ID."""
+        return Counter(attempt.task_id for attempt in self.attempts if attempt.redelivered)
+
+    @cached_property
+    def failed_attempts(self) -> int:
+        """The number of attempts that ended with an error."""
+        return sum(attempt.how == "failed" for attempt in self.attempts)
+
+    @cached_property
+    def done_twice(self) -> list[str]:
+        """The IDs of the tasks that were finished or acknowledged more than once."""
+        return self.ledger.done_twice() if self.counts.done_twice else []
 
     @cached_property
     def first_attempts(self) -> dict[str, Span]:
@@ -195,6 +213,13 @@ class RunFacts:
         return {name: times[name] for name in self.workers if name in times}
 
     @cached_property
+    def reconnected(self) -> list[str]:
+        """The names of the workers that had more than one connection during the run."""
+        return [
+            name for name, times in self.connections.items() if sum(end > 0 for _, end in times.connected) > 1
+        ]
+
+    @cached_property
     def done_word(self) -> str:
         """What is known of the finished tasks: "done", "acknowledged", or "done or acknowledged"."""
         return done_or_acknowledged(self.records.values())
@@ -287,6 +312,14 @@ class RunFacts:
     def is_distorted(self) -> bool:
         """True if overhead weighs more than it normally would, because of a busy computer or a speed-up."""
         return self.conditions.speed_up > 1 or self.was_busy
+
+
+def speed_up_note(speed_up: float) -> str:
+    """Return what a chart or a picture says about a speed-up, or "" if there was none."""
+    if speed_up == 1:
+        return ""
+    change = "Sped up" if speed_up > 1 else "Slowed down"
+    return f"{change} to {factor_text(speed_up)} speed; times are in the workload's own units."
 
 
 def _first_times(events: Iterable[Event]) -> dict[str, float]:

@@ -623,8 +623,9 @@ def back_to_back(count):
 def test_a_large_timeline_merges_its_bars_and_its_work_grows_linearly():
     small = back_to_back(4_000)
     large = back_to_back(12_000)
-    chart = charts.timeline(small)
-    chart.png()  # The first drawing also loads fonts, which must not count.
+    # The first drawing also loads fonts, which must not count. It gets its own run, since a run keeps its facts.
+    chart = charts.timeline(back_to_back(4_000))
+    chart.png()
     bars = [path for boxes in chart.findobj(PolyCollection) for path in boxes.get_paths()]
     assert len(bars) == 8
     assert steps(lambda: charts.timeline(large).png()) <= 3 * steps(lambda: charts.timeline(small).png())
@@ -666,7 +667,7 @@ def test_the_curve_has_the_values_of_the_samples():
     assert ready_line == [(0, 0), (0.5, 5), (1, 2), (2, 0)]
     assert held_line == [(0, 0), (0.5, 3), (1, 4), (2, 0)]
     assert chart.sentence == (
-        "The ready count peaked at 5 after 0.5 s and ended at 0."
+        "The ready count peaked at 5 after 0.50 s and ended at 0."
         " The unacknowledged count peaked at 4 after 1.0 s and ended at 0."
     )
 

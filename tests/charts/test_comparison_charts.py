@@ -141,9 +141,9 @@ def test_a_title_never_separates_a_time_from_its_unit():
 
 
 def test_plain_runs_are_compared_with_an_ideal_unless_they_beat_it():
-    runs = {"slow": simulated("", workload(3.0), 1).run, "fast": simulated("", workload(2.0), 1).run}
+    runs = dict(zip(["slow", "fast"], took(3.0, 2.0).runs, strict=True))
     chart = charts.comparison(runs, ideal={"slow": 2.5, "fast": 2.5})
-    assert chart.title == "“fast” finished first, in 2.0 s; “slow” took 3.0 s"
+    assert [text for text in words(chart) if "★" in text] == ["★ fast"]
     assert "ideal: 2.5 s (calculated)" in words(chart)
     assert {round(y) for line in chart.axes[0].lines for y in line.get_ydata()} == {0}, (
         "only in the first row"
@@ -234,3 +234,9 @@ def test_saving_writes_the_runs_the_table_and_every_chart(tmp_path):
     assert [ElementTree.parse(path).getroot().tag[-3:] for path in folder.glob("*.svg")] == ["svg"] * len(
         TABS
     )
+
+
+def test_the_load_chart_of_16_workers_has_its_peaks():
+    result = simulated("round-robin", workload(*[2.0] * 48), 16, assign=lambda index, task: index % 16)
+    assert words(charts.loads(Comparison((result,)))).count("3") == 16
+    assert "max 3" in words(charts.loads(Comparison((result,)), compact=True))

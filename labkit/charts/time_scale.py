@@ -1,0 +1,72 @@
+"""Label a time axis in the workload's own units, which differ from real time after a speed-up."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from matplotlib.axes import Axes
+from matplotlib.ticker import MaxNLocator
+
+from labkit.results.facts import RunFacts, speed_up_note
+from labkit.results.phrases import MAX_SECONDS_SHOWN
+
+MAX_TICKS = 7
+MINUTE = 60  # seconds
+HOUR = 60 * MINUTE
+DAY = 24 * HOUR
+
+
+class TimeUnit(NamedTuple):
+    """A unit of ``seconds`` for an axis of at least ``min_length`` seconds. Ticks are multiples of its ``steps``."""
+
+    name: str
+    seconds: int
+    min_length: float
+    steps: tuple[float, ...]
+
+
+# The limits are those at which sentences change their unit.
+UNITS = (
+    TimeUnit("days", DAY, 2 * DAY, (1, 2, 5, 10)),
+    TimeUnit("h", HOUR, 2 * HOUR, (1, 2, 3, 6, 10)),
+    TimeUnit("min", MINUTE, MAX_SECONDS_SHOWN, (1, 2, 3, 5, 10)),
+    TimeUnit("s", 1, 0, (1, 2, 5, 10)),
+)
+
+
+class TimeScale:
+    """The time axis that some runs share. Charts draw in real seconds, and only the labels are converted.
+
+    Attributes:
+        factor: The workload's seconds per real second. It is 1 if the runs had different speed-ups.
+        note: A sentence that tells the reader about the speed-up, or "" if there was none.
+        real_time: Words to put after a time that isn't converted, or "" if there was no speed-up.
+    """
+
+    def __init__(self, runs: Iterable[RunFacts]) -> None:
+        speed_ups = {facts.conditions.speed_up for facts in runs} or {1.0}
+        self.factor = 1.0
+        self.note = ""
+        self.real_time = "" if speed_ups == {1} else " of real time"
+        if len(speed_ups) > 1:
+            self.note = "The speed-ups differ: a time axis shows real time, and text the workload's own."
+        else:
+            (self.factor,) = speed_ups
+            self.note = speed_up_note(self.factor)
+
+    def set_ticks(self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "") -> None:
+        """Put round ticks on an axis of ``end`` real seconds. ``zero`` replaces the first tick's label."""
+        length = end * self.factor
+        unit = next(unit for unit in UNITS if length >= unit.min_length)
+        locator = MaxNLocator(max_ticks, steps=unit.steps, integer=unit.seconds > 1)
+        last = length / unit.seconds
+        values = [value for value in locator.tick_values(0, last) if 0 < value <= last]
+        labels = [zero or f"0 {unit.name}", *(_label(value, unit) for value in values)]
+        panel.set_xticks([0, *(value * unit.seconds / self.factor for value in values)], labels)
+
+
+def _label(value: float, unit: TimeUnit) -> str:
+    if value == 1 and unit.seconds == DAY:
+        return "1 day"
+    return f"{value:,g} {unit.name}"

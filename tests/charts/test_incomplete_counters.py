@@ -1,0 +1,54 @@
+"""Charts draw no conclusion from counters that the management API lost along with a channel."""
+
+from dataclasses import replace
+
+import pytest
+from support.chart_text import words
+from support.simulated_runs import simulated, workload
+
+from labkit import charts
+from labkit.ledger import Kind, Ledger
+from labkit.loads import Load, Loads
+from labkit.results.comparison import Comparison, Result
+from labkit.results.run import Run
+
+pytestmark = pytest.mark.quick
+
+RESTART = [(2.5, Kind.BROKER_DOWN, None, None, None), (2.6, Kind.BROKER_UP, None, None, None)]
+RECONNECT = [(2.0, Kind.DISCONNECTED, None, "Ben", None), (2.0, Kind.CONNECTED, None, "Ben", "manual")]
+
+
+def undercounted(trouble):
+    """Return a run in which each worker received 6 tasks, while the API counted 5 and 2."""
+    run = simulated("run", workload(*[1.0] * 12), ["Ada", "Ben"]).run
+    events = [
+        (event.time, event.kind, event.task_id, event.worker, event.note) for event in run.ledger.events()
+    ]
+    # Ben is between two tasks at this point.
+    position = events.index((2.0, Kind.DELIVERED, "t-6", "Ben", None))
+    events[position:position] = trouble
+    ledger = Ledger.from_events(sorted(events, key=lambda event: event[0]))
+    return Run("run", ledger, replace(run.loads, final={"Ada": Load("Ada", 5, 5), "Ben": Load("Ben", 2, 2)}))
+
+
+def totals_chart(run):
+    return charts.comparison_charts(Comparison((Result.from_run(run),)))["Tasks per worker"]()
+
+
+@pytest.mark.parametrize("trouble", [RESTART, RECONNECT], ids=["restart", "reconnect"])
+def test_incomplete_counters_are_replaced_or_marked(trouble):
+    run = undercounted(trouble)
+    totals = totals_chart(run)
+    assert [bar.get_width() for bar in totals.axes[0].patches] == [6, 6]
+    over_time = charts.loads(run)
+    assert {"≥5", "≥2"} <= set(words(over_time))
+    bars = charts.loads(replace(run, loads=Loads(run.loads.final)))
+    assert "5" not in bars.title
+    for chart in (totals, over_time, bars):
+        assert "incomplete" in " ".join(words(chart))
+
+
+def test_an_undisturbed_run_shows_what_the_api_counted():
+    run = undercounted([])
+    assert [bar.get_width() for bar in totals_chart(run).axes[0].patches] == [5, 2]
+    assert {"5", "2"} <= set(words(charts.loads(run)))
