@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
 from labkit.live.scene import WorkerRow
-from labkit.live.whereabouts import REJECTED, RETRYING, Whereabouts
-from labkit.words import called, listed, plural, seconds, some
+from labkit.live.task_locations import REJECTED, RETRYING, TaskLocations
+from labkit.results.phrases import capitalized, time_text
+from labkit.words import called, listed, plural, some
 
 MAX_NAMED = 4  # workers or tasks in a sentence
 # Places other than the queue, the workers and "done"
@@ -33,7 +34,7 @@ TROUBLE = {
 }
 
 
-def totals(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow]) -> str:
+def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) -> str:
     """Return where the tasks are right now, and what is wrong with the broker or the workers."""
     sentences = ["No tasks have been published yet."]
     if where.places:
@@ -55,8 +56,8 @@ def totals(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow]) ->
     return " ".join(sentences)
 
 
-def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], duration: float) -> str:
-    """Return one sentence that says how the run ended; ``duration`` is in seconds."""
+def result(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow], duration: float) -> str:
+    """Return one sentence that says how the run ended; ``duration`` is in the workload's own seconds."""
     total = len(where.places)
     if not total:
         return "No tasks were published."
@@ -80,13 +81,13 @@ def result(state: RunState, where: Whereabouts, workers: Sequence[WorkerRow], du
         parts += [f"{count:,} {_agree(verb, count)} {words}" for count, verb, words in others]
         sentence = listed(parts)
     if where.count(states.DONE) == total:
-        sentence += f" in {seconds(duration)}"
+        sentence += f" in {time_text(duration)}"
         if total > 1 and not cause:
             sentence += _shares(workers)
     elif where.count(states.HANDED_OVER) == total:
         sentence += ", so the outcome is unknown"
     sentence = f"{cause}{sentence}{_remarks(state, where)}."
-    return sentence[0].upper() + sentence[1:]
+    return capitalized(sentence)
 
 
 def _agree(verb: str, count: int) -> str:
@@ -111,7 +112,7 @@ def _shares(workers: Sequence[WorkerRow]) -> str:
     )
 
 
-def _remarks(state: RunState, where: Whereabouts) -> str:
+def _remarks(state: RunState, where: TaskLocations) -> str:
     remarks = ""
     if twice := where.done_twice():
         how_often = "twice" if all(where.times_done(task) == 2 for task in twice) else "more than once"

@@ -8,6 +8,7 @@ from typing import Any
 
 from labkit.lab.lanes import SEPARATOR
 from labkit.ledger import Ledger
+from labkit.results.conditions import Conditions
 from labkit.tasks import Task
 
 MAX_COLORS = 6  # further groups share one color, as in the charts
@@ -21,21 +22,23 @@ class Dispatch:
 
     single_active: bool = False  # its queues have a single active consumer
     speeds: Mapping[str, float] = field(default_factory=dict)  # by worker
+    speed_up: float = 1.0  # the workload's seconds per real second
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Dispatch:
         """Return what a run's description says; a file may have anything there."""
         arguments = about.get("queue_arguments")
         single_active = isinstance(arguments, dict) and has_single_active_consumer(arguments.values())
+        speed_up = Conditions.from_about(about).speed_up
         # A description has only the last speed of each worker.
         if any(fault.get("what") in ("slow down", "speed up") for fault in _records(about, "faults")):
-            return cls(single_active)
+            return cls(single_active, speed_up=speed_up)
         speeds = {
             str(worker.get("name")): worker["speed"]
             for worker in _records(about, "workers")
             if isinstance(worker.get("speed"), int | float)
         }
-        return cls(single_active, speeds)
+        return cls(single_active, speeds, speed_up)
 
 
 def has_single_active_consumer(queue_arguments: Iterable[object]) -> bool:
@@ -61,6 +64,8 @@ class Workload:
     """All tasks of a race, including those that haven't been published yet, grouped by what its ``focus`` is about."""
 
     def __init__(self, tasks: Sequence[Task], focus: str | None) -> None:
+        self.focus = focus or ""
+        self.has_groups = any(task.key or task.task_class for task in tasks)
         self.total = len(tasks)
         self.max_cost = max((task.cost for task in tasks), default=0.0) or 1.0
         self.numbered = self.total <= MAX_NUMBERED and all(

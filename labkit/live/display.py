@@ -16,7 +16,7 @@ from typing import Any
 
 from labkit.ledger import Ledger
 from labkit.live import front_end
-from labkit.live.film import Film, Reel
+from labkit.live.film import Film, SceneStore
 from labkit.live.histories import history
 from labkit.live.html_player import player_html, reel_html, scenes_of
 from labkit.live.picture import Picture
@@ -74,7 +74,7 @@ class EmbeddedView:
         self.ledger = Ledger()
         self.lane_ledgers: Sequence[Ledger] = ()
         self.press: Callable[[str, str], object] = lambda fault, name: None
-        self._reel = Reel()
+        self._reel = SceneStore()
         self._cue: dict[str, Any] | None = None
         empty = Picture(RunState(self.ledger), now=0.0).scene()
         self.widget.scene = self._reel.add(Film().stamp({**empty, "caption": caption or empty["caption"]}))

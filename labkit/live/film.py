@@ -81,7 +81,7 @@ def _progress(scene: Scene) -> object:
     return scene["say"], [worker["acks"] + worker["nacks"] for worker in scene.get("workers", ())]
 
 
-class Reel:
+class SceneStore:
     """The scenes of the latest film, as JSON."""
 
     def __init__(self) -> None:

@@ -2,18 +2,32 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from labkit.results.focus import focus_of, groups_of
+from labkit.results.measures import group_measure
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
 
-def finding(run: Run) -> str:
-    """Return a phrase such as "short tasks waited 0.55 s" (the median); "" if the race is about time or safety."""
+class Finding(NamedTuple):
+    """A phrase such as "short tasks waited 0.55 s" (the median). ``is_flaw`` is True if the run missed its goal."""
+
+    text: str = ""
+    is_flaw: bool = False
+
+
+def finding(run: Run) -> Finding:
+    """Return how a run did that finished every task. The text is empty if its race is about time or safety."""
     result = Result.from_run(run)
     focus = focus_of([result])
+    if focus == "order" and result.out_of_order:
+        return Finding(f"{result.out_of_order:,} out of order", is_flaw=True)
     if focus == "order":
-        return f"{result.out_of_order:,} out of order" if result.out_of_order else "all in order"
+        return Finding("all in order")
     groups = groups_of([result], focus)
-    if not groups or not (waits := groups[0].waits(result)).count:
-        return ""
-    return f"{groups[0].name.removeprefix('the ')} waited {result.facts.time_text(waits.median)}"
+    if not groups or not groups[0].waits(result).count:
+        return Finding()
+    median = group_measure("median", [result], groups[0])
+    verb = "waited" if median.quantity == "wait" else "finished after"
+    return Finding(f"{groups[0].name.removeprefix('the ')} {verb} {median.text(result)}")

@@ -21,9 +21,16 @@ def all_histories(state: RunState) -> list[tuple[str, str]]:
         return []
     histories = task_histories(state.ledger, state.ledger.task_ids()[: len(state.state)])
     return [
-        (state.label(number), replace(found, title=f"Task {state.label(number)}").markup())
+        (state.label(number), replace(found, title=_title(state, number)).markup())
         for number, found in enumerate(histories.values())
     ]
+
+
+def _title(state: RunState, number: int) -> str:
+    dispatch = state.observations.dispatch
+    # The picture's clock is converted after a speed-up, but a history lists the times as they were recorded.
+    clock = " (in real time)" if dispatch is not None and dispatch.speed_up != 1 else ""
+    return f"Task {state.label(number)}{clock}"
 
 
 def history(ledger: Ledger, task: int | str) -> str:
@@ -41,8 +48,6 @@ def history(ledger: Ledger, task: int | str) -> str:
     try:
         if number is None:
             return task_history(ledger, wanted).markup()
-        return replace(
-            task_history(ledger, ledger.task_id(number)), title=f"Task {state.label(number)}"
-        ).markup()
+        return replace(task_history(ledger, ledger.task_id(number)), title=_title(state, number)).markup()
     except UsageError as error:
         return html.escape(str(error))

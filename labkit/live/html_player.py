@@ -13,7 +13,7 @@ from pathlib import Path
 from labkit import checks
 from labkit.errors import SetupError
 from labkit.live import front_end
-from labkit.live.film import Film, Reel, ticks
+from labkit.live.film import Film, SceneStore, ticks
 from labkit.live.histories import all_histories
 from labkit.live.played_run import PlayedRun
 from labkit.live.race_film import Runs, as_runs, lane_film, recorded_race
@@ -34,9 +34,9 @@ def _pack(text: str) -> str:
     return base64.b64encode(gzip.compress(text.encode(), compresslevel=6)).decode()
 
 
-def reel_html(reel: Reel, last: Scene, height: int | None = None) -> str:
-    """Return HTML that rests on the ``last`` scene of the reel and can replay it; a race may have a ``height``."""
-    packed = _pack(reel.to_json())
+def reel_html(store: SceneStore, last: Scene, height: int | None = None) -> str:
+    """Return HTML that rests on the ``last`` scene of the store and can replay it; a race may have a ``height``."""
+    packed = _pack(store.to_json())
     sized = "" if height is None else f' data-height="{height}"'
     name = f"film-{secrets.token_hex(4)}"
     return (
@@ -47,10 +47,10 @@ def reel_html(reel: Reel, last: Scene, height: int | None = None) -> str:
 
 def player_html(scenes: Sequence[Scene]) -> str:
     """Return HTML that plays the scenes of ``scenes_of``."""
-    reel = Reel()
+    store = SceneStore()
     for scene in scenes:
-        reel.add(scene)
-    return reel_html(reel, scenes[-1])
+        store.add(scene)
+    return reel_html(store, scenes[-1])
 
 
 def race_html(runs: Runs, height: int | None = None) -> str:
@@ -66,9 +66,9 @@ def race_html(runs: Runs, height: int | None = None) -> str:
     """
     height = valid_height(height)
     scene = Film().replace_take(*recorded_race(runs))
-    reel = Reel()
-    reel.add(scene)
-    return reel_html(reel, scene, height)
+    store = SceneStore()
+    store.add(scene)
+    return reel_html(store, scene, height)
 
 
 def race_films(runs: Runs) -> list[str]:

@@ -8,13 +8,16 @@ from collections.abc import Iterable, Sequence
 from labkit.ledger import WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live.dispatch import Workload
+from labkit.live.findings import Finding, finding
 from labkit.live.picture import Pace, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
-from labkit.live.whereabouts import REJECTED, RETRYING, Desk
+from labkit.live.task_locations import REJECTED, RETRYING, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load
-from labkit.words import plural, seconds
+from labkit.results.phrases import time_text
+from labkit.results.run import Run
+from labkit.words import plural
 
 MAX_LANE_WORKERS = 16
 MAX_STRIPES = 240  # in a strip; a longer line of tasks is sampled
@@ -30,7 +33,10 @@ SETBACKS = {
 
 
 class LanePicture(Picture):
-    """The lane of a strategy at ``now``, in seconds of the ledger; ``stopped`` if the race was canceled."""
+    """The lane of a strategy at ``now``, in seconds of the ledger; ``stopped`` if the race was canceled.
+
+    ``run`` is the finished run, unless the lane is live.
+    """
 
     max_tokens = 14
     max_workers = MAX_LANE_WORKERS
@@ -45,31 +51,47 @@ class LanePicture(Picture):
         pace: Pace = lambda worker: None,
         final: bool = False,
         stopped: bool = False,
+        run: Run | None = None,
     ) -> None:
         super().__init__(state, now=now, pace=pace, title=title, final=final)
         self._workload = workload
         self._stopped = stopped
+        self._run = run
         self._total = max(workload.total, len(state.state))
         self._done = self._where.count(states.DONE) + self._where.count(states.HANDED_OVER)
         self._over = final or (len(state.state) == self._total and state.all_finished)
 
     def lane(self) -> Scene:
-        """Return the lane as plain data. ``phase`` is "running", "done", "trouble" or "stopped"."""
+        """Return the lane as plain data.
+
+        ``phase`` is "running", "done", "trouble" or "stopped", or "flawed" if every task is done, but some of them
+        twice or out of order.
+        """
         state = self.state
         workers = self._workers()
         start = state.race_start
         last_done = max((worker.last_done or 0.0 for worker in state.workers), default=0.0)
         end = last_done if self._over else self.now
         clock = 0.0 if start is None else max(0.0, end - start)
-        phase, status = self._progress_report(clock)
-        hidden = max(0, len(workers) - self.max_workers)
+        if self._final and self._run is not None:
+            clock = self._run.facts.times.total
+        outcome = self._finding()
+        flaws = [outcome.text] if outcome.is_flaw else []
+        if twice := len(self._where.done_twice()):
+            flaws.insert(0, f"{twice:,} done twice")
+        phase, status = self._progress_report(time_text(clock * self._dispatch.speed_up), flaws)
+        remarks = [outcome.text] if outcome.text and not outcome.is_flaw else []
+        say = "; ".join([f"{self.title}: {status}", *remarks])
+        if hidden := max(0, len(workers) - self.max_workers):
+            remarks.append(f"{plural(hidden, 'worker')} not shown")
         return {
             "title": self.title,
             "phase": phase,
             "status": status,
-            "finding": f"{plural(hidden, 'worker')} not shown" if hidden else "",
-            "say": f"{self.title}: {status}.",
+            "finding": "; ".join(remarks),
+            "say": f"{say}.",
             "now": round(clock, 4),
+            "speedUp": self._dispatch.speed_up,
             "running": start is not None and not self._over,
             "final": self._final,
             "down": state.broker_down,
@@ -83,7 +105,17 @@ class LanePicture(Picture):
             "workers": workers[: self.max_workers],
         }
 
-    def _progress_report(self, clock: float) -> tuple[str, str]:
+    def _finding(self) -> Finding:
+        """Return how the run did, as soon as its last task is done."""
+        if not (self._over and self._done == self._total and self._workload.has_groups):
+            return Finding()
+        if self._run is not None:
+            return finding(self._run)
+        # A live lane gets its run only after the broker's statistics have settled, which takes seconds.
+        about = {"focus": self._workload.focus, "speed_up": self._dispatch.speed_up}
+        return finding(Run(self.title, self.state.ledger, about=about))
+
+    def _progress_report(self, time: str, flaws: Sequence[str]) -> tuple[str, str]:
         """Return the lane's phase, and the words for its header."""
         where = self._where
         if self._final and not self.state.state:
@@ -94,22 +126,19 @@ class LanePicture(Picture):
             for words, places in SETBACKS.items()
             if (count := sum(map(where.count, places))) and (self._over or words != "stranded")
         ]
-        if twice := len(where.done_twice()):
-            setbacks.append(f"{twice:,} done twice")
+        setbacks += flaws
         progress = f"{done:,} of {self._total:,} done"
         if not self._over:
             return "running", ", ".join([progress, *setbacks])
         if self._stopped and done < self._total:
             return "stopped", f"Stopped with {progress}"
         if done == self._total:
-            return "done", ", ".join([f"Done in {seconds(clock)}", *setbacks])
-        return "trouble", ", ".join(
-            [f"Ended at {seconds(clock)}" if done else "Ended", *(setbacks or [progress])]
-        )
+            return "flawed" if flaws else "done", ", ".join([f"Done in {time}", *setbacks])
+        return "trouble", ", ".join([f"Ended at {time}" if done else "Ended", *(setbacks or [progress])])
 
     def _token(self, task: int, look: str) -> Token:
         token = super()._token(task, look)
-        # The lab numbers all tasks of a process consecutively, and only the last digits fit.
+        # Only the last digits of a long number fit.
         label = token.label[-2:] if token.label.isdecimal() and len(token.label) > 3 else token.label
         return token._replace(label=label, group=self._workload.group(self.state.ledger.task_id(task)))
 
@@ -126,14 +155,16 @@ class LanePicture(Picture):
     def _tray_size(self) -> int:
         return self._total if self._workload.numbered else LATEST_FINISHED
 
-    def _worker(self, worker: WorkerRecord, log: WorkerLog, desk: Desk, load: Load | None) -> LaneWorker:
-        row = super()._worker(worker, log, desk._replace(buffer=desk.buffer[:MAX_BUFFER_TOKENS]), load)
-        row["waiting"] = len(desk.buffer)
+    def _worker(
+        self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks, load: Load | None
+    ) -> LaneWorker:
+        row = super()._worker(worker, log, tasks._replace(buffer=tasks.buffer[:MAX_BUFFER_TOKENS]), load)
+        row["waiting"] = len(tasks.buffer)
         if self._over and row["status"] == "stopped":
             row["status"] = ""
         return {
             **row,
-            "bufferStrip": self._strip([delivery.task for delivery in desk.buffer]),
+            "bufferStrip": self._strip([delivery.task for delivery in tasks.buffer]),
             "trayStrip": self._strip(log.finished_tasks),
             "note": self._note(worker),
         }

@@ -12,7 +12,7 @@ from labkit.live import captions
 from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
-from labkit.live.whereabouts import REJECTED, RETRYING, Desk, Whereabouts
+from labkit.live.task_locations import REJECTED, RETRYING, TaskLocations, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
 from labkit.words import listed, prefetch_limit
@@ -72,7 +72,7 @@ class Picture:
         self._seen = state.observations
         self._dispatch = self._seen.dispatch or Dispatch()
         self._routing = state.ledger.routing
-        self._where = Whereabouts(state, now, final=final)
+        self._where = TaskLocations(state, now, final=final)
         self._settings = dict(self._seen.queues)
         self._dead_letter_queues = sorted(
             {
@@ -102,13 +102,15 @@ class Picture:
         running = bool(busy and speed) and not (self._final or ended)
         # Like the charts, the clock counts from the first task to the end of the work.
         clock = state.clock(self.now if busy and not self._final else state.end(self.now))
+        speed_up = self._dispatch.speed_up
         totals = captions.totals(state, where, workers)
         return {
             "title": self.title,
             "say": totals,
-            "caption": captions.result(state, where, workers, clock) if self._final else totals,
+            "caption": captions.result(state, where, workers, clock * speed_up) if self._final else totals,
             "at": self.now,
             "now": round(clock, 2),
+            "speedUp": speed_up,
             "running": running,
             "final": self._final,
             "down": state.broker_down,
@@ -238,8 +240,8 @@ class Picture:
         state = self.state
         loads = {load.worker: load for load in (self._sample.loads if self._sample else ())}
         rows = [
-            self._worker(worker, log, desk, loads.get(worker.name))
-            for worker, log, desk in zip(state.workers, state.logs, self._where.desks, strict=True)
+            self._worker(worker, log, tasks, loads.get(worker.name))
+            for worker, log, tasks in zip(state.workers, state.logs, self._where.worker_tasks, strict=True)
             if worker.connections
         ]
         known = {worker.name for worker in state.workers}
@@ -247,7 +249,9 @@ class Picture:
             _unobserved(load) for name, load in loads.items() if name not in known and load.delivered
         ]
 
-    def _worker(self, worker: WorkerRecord, log: WorkerLog, desk: Desk, load: Load | None) -> WorkerRow:
+    def _worker(
+        self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks, load: Load | None
+    ) -> WorkerRow:
         subscription = self._routing.subscriptions.get(worker.name)
         prefetch = subscription.prefetch if subscription else load.prefetch if load else None
         polls = subscription is not None and subscription.polls
@@ -263,23 +267,23 @@ class Picture:
         queues = subscription.queues if subscription else ()
         rows = list(dict.fromkeys(self._rows.get(queue, 0) for queue in queues)) or [0]
         has_row = len(self.state.workers) <= MAX_ROWS
-        buffer = desk.buffer[:MAX_TOKENS] if has_row else []
-        tray = desk.finished[-self._tray_size() :] if has_row else []
-        progress, pace = self._progress(worker, log, desk.current)
+        buffer = tasks.buffer[:MAX_TOKENS] if has_row else []
+        tray = tasks.finished[-self._tray_size() :] if has_row else []
+        progress, pace = self._progress(worker, log, tasks.current)
         return WorkerRow(
             name=worker.name,
-            status=self._status(worker, log, desk),
+            status=self._status(worker, log, tasks),
             queue=rows[0],
             queues=rows,
             polls=polls,
             prefetch=prefetch or 0,
             setting=setting,
-            current=None if desk.current is None else self._token(desk.current.task, "work"),
+            current=None if tasks.current is None else self._token(tasks.current.task, "work"),
             progress=round(progress, 3),
             pace=round(pace, 3),
-            waiting=len(desk.buffer),
+            waiting=len(tasks.buffer),
             buffer=[self._token(delivery.task, _buffer_look(delivery, log)) for delivery in buffer],
-            finished=desk.finished_count,
+            finished=tasks.finished_count,
             word=self._where.done_word(worker),
             tray=[self._finished(delivery, log) for delivery in tray],
             acks=0 if worker.auto_ack else worker.acknowledged,
@@ -311,13 +315,13 @@ class Picture:
             active.get(queue) is not worker for queue in queues
         )
 
-    def _status(self, worker: WorkerRecord, log: WorkerLog, desk: Desk) -> str:
+    def _status(self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks) -> str:
         status = STATUS_WORDS.get(worker.status, worker.status)
         if worker.status == "gone" and worker.name in self._seen.programs:
             return "crashed"
-        if not status and desk.current is not None:
+        if not status and tasks.current is not None:
             status = "working"
-        elif not status and not desk.buffer and (log.reports_work or not worker.auto_ack):
+        elif not status and not tasks.buffer and (log.reports_work or not worker.auto_ack):
             status = "idle"
         is_waiting = status == "idle" or (self._final and status == "stopped")
         if is_waiting and self._is_on_standby(worker):

@@ -83,7 +83,7 @@ def _read_settings(run: Run) -> None:
     seen = observations_of(run.ledger)
     routing = run.ledger.routing
     queues = run.about.get("queues")
-    if "strategy" in run.about:
+    if "strategy" in run.about or run.facts.conditions.speed_up != 1:
         seen.dispatch = Dispatch.from_about(run.about)
     if not seen.queues:
         consumed = [queue for subscription in routing.subscriptions.values() for queue in subscription.queues]

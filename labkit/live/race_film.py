@@ -13,7 +13,6 @@ from typing import Any
 from labkit.errors import UsageError
 from labkit.live.dispatch import Workload
 from labkit.live.film import LEAD_IN, LINGER, ticks
-from labkit.live.findings import finding
 from labkit.live.histories import all_histories
 from labkit.live.lane_picture import LanePicture
 from labkit.live.played_run import PlayedRun
@@ -59,15 +58,15 @@ class _PlayedLane(PlayedRun):
 
     def __init__(self, run: Run, *, stopped: bool = False) -> None:
         super().__init__(run)
-        self.workload = Workload.of(run.ledger, _text(run, "focus"))
+        self.workload = Workload.of(run.ledger, run.facts.conditions.focus)
         self._stopped = stopped
 
     def lane_at(self, moment: float) -> Scene:
-        """Return the lane at this moment, in seconds of the ledger. The last one includes the run's finding."""
+        """Return the lane at this moment, in seconds of the ledger."""
         self.seek(moment)
         final = self.position >= self.length
         title = self.run.name or "Unnamed run"
-        lane = LanePicture(
+        return LanePicture(
             self.state,
             self.workload,
             now=self.position,
@@ -75,11 +74,8 @@ class _PlayedLane(PlayedRun):
             pace=self.pace,
             final=final,
             stopped=self._stopped,
+            run=self.run,
         ).lane()
-        if final and lane["phase"] == "done" and (words := finding(self.run)):
-            lane["finding"] = "; ".join(filter(None, [words, lane["finding"]]))
-            lane["say"] = f"{lane['say'].removesuffix('.')}; {words}."
-        return lane
 
 
 def last_lane(run: Run) -> Scene:
@@ -103,16 +99,11 @@ def lane_film(run: Run, *, stopped: bool = False) -> LaneFilm:
     last["t"] = round(LEAD_IN + length, 3)
     last["histories"] = all_histories(played.state) if workload.numbered else []
     return {
-        "title": _text(run, "title"),
-        "caption": _text(run, "description"),
+        "title": run.facts.conditions.title,
+        "caption": run.facts.conditions.description,
         "legend": workload.legend,
         "scenes": [*scenes, last],
     }
-
-
-def _text(run: Run, name: str) -> str:
-    text = run.about.get(name)
-    return text if isinstance(text, str) else ""
 
 
 def race_scene(lanes: Sequence[Scene], title: str, caption: str, legend: Sequence[str] = ()) -> Scene:
@@ -144,5 +135,5 @@ def finished_race(films: Sequence[LaneFilm], *, in_turn: bool = False) -> tuple[
 def recorded_race(runs: Runs) -> tuple[Scene, float]:
     """Return ``finished_race`` for these runs. Raises the errors of ``as_runs`` and ``lane_film``."""
     loaded = as_runs(runs)
-    in_turn = all(_text(run, "in_turn") for run in loaded)
+    in_turn = all(run.facts.conditions.in_turn for run in loaded)
     return finished_race([lane_film(run) for run in loaded], in_turn=in_turn)

@@ -7,6 +7,7 @@ import textwrap
 from collections.abc import Sequence
 
 from labkit.live.scene import Scene, Token, WorkerRow
+from labkit.results.facts import speed_up_note
 from labkit.words import called, plural
 
 WIDTH = 80  # characters
@@ -33,7 +34,7 @@ def scene_text(scene: Scene) -> str:
         if group["beside"] is not None:
             labels += f" (from {scene['queues'][group['beside']]['name'] or 'the queue'})"
         lines.append(_line(group["title"], str(group["count"]), labels))
-    lines.append(scene["metrics"])
+    lines += [scene["metrics"], *_speed_up_notes([scene])]
     return "\n".join(line[:WIDTH] for line in lines if line)
 
 
@@ -53,7 +54,12 @@ def _race_text(scene: Scene) -> str:
             f"{worker['name']} crashed" for worker in lane["workers"] if worker["status"] == "crashed"
         ]
         lines.append(f"  {'; '.join(filter(None, details))}".rstrip())
+    lines += _speed_up_notes(scene["lanes"])
     return "\n".join(line[:WIDTH] for line in lines if line)
+
+
+def _speed_up_notes(scenes: Sequence[Scene]) -> list[str]:
+    return [speed_up_note(factor) for factor in sorted({scene.get("speedUp", 1) for scene in scenes})]
 
 
 def _bar(filled: int) -> str:

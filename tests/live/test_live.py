@@ -20,7 +20,7 @@ from labkit.charts.run_history import RunHistory
 from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView
-from labkit.live.film import LINGER, MAX_SCENES, Film, Reel
+from labkit.live.film import LINGER, MAX_SCENES, Film, SceneStore
 from labkit.live.html_player import scenes_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
@@ -169,10 +169,10 @@ def test_a_film_runs_in_real_time_but_skips_the_waiting_before_and_after_the_wor
 def test_a_long_film_is_thinned_out_and_keeps_its_beginning_and_its_results():
     scene = scene_of(ledger_of(tasks.equal(1)))
     film = Film()
-    reel = Reel()
+    store = SceneStore()
     for second in range(3 * MAX_SCENES):
-        reel.add(film.stamp({**scene, "at": second, "say": str(second), "final": second == 101}))
-    kept = json.loads(reel.to_json())
+        store.add(film.stamp({**scene, "at": second, "say": str(second), "final": second == 101}))
+    kept = json.loads(store.to_json())
     assert len(kept) <= MAX_SCENES
     assert [scene["at"] for scene in kept if scene["final"]] == [101]
     assert (kept[0]["at"], kept[-1]["at"]) == (0, 3 * MAX_SCENES - 1)

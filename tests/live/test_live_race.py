@@ -11,7 +11,6 @@ from labkit import live, tasks
 from labkit.compare import RaceObserver
 from labkit.errors import CancelledError
 from labkit.live import display
-from labkit.words import seconds
 
 SECONDS_PER_DOT = 0.05
 STRATEGIES = ["prefetch", "single-active-consumer"]
@@ -89,7 +88,7 @@ def test_a_watch_shows_a_race_between_two_experiments_and_replays_it(lab, screen
     assert [before["take"], race["take"], after["take"]] == [0, 1, 2]
     assert race["t"] == before["until"], "the recording replaces the live scenes"
     assert [lane["say"] for lane in race["lanes"]] == [
-        f"{result.name}: Done in {seconds(result.makespan)}." for result in comparison
+        f"{result.name}: Done in {result.facts.time_text(result.makespan)}." for result in comparison
     ]
 
 

@@ -48,6 +48,14 @@ def test_runs_from_different_times_play_on_one_clock_and_keep_their_own_historie
     assert "3.0 s" in page.inner_text(".lk-task-history")
 
 
+def test_the_clock_of_a_sped_up_race_shows_the_workloads_own_time(page):
+    page.emulate_media(reduced_motion="reduce")
+    page.set_content(live.race_html([steady_run(name, 3, speed_up=3600) for name in "ab"]))
+    page.locator(".lk-lane").first.wait_for()
+    scrub(page, 3.8)
+    assert texts(page, ".lk-player time") == ["3.5 h (sped up 3,600×)"]
+
+
 @pytest.mark.parametrize(("lanes", "count"), [(3, 20), (4, 100)])
 def test_lanes_with_five_workers_and_four_queues_fit_a_projector_and_a_phone(page, lanes, count):
     run = steady_run("per customer", 1, count=count, workers=5, queues=4, focus="key")
@@ -80,4 +88,4 @@ def test_a_static_page_can_race_any_of_the_recorded_runs(page):
 
     page.evaluate("() => { holder.addEventListener('lk-end', () => { window.ended = true; }); race.play(); }")
     page.wait_for_function("window.ended")
-    assert texts(page, ".lk-status") == ["Done in 0.2 s", "Done in 0.2 s"]
+    assert texts(page, ".lk-status") == ["Done in 0.20 s", "Done in 0.20 s"]

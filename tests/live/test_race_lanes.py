@@ -13,7 +13,10 @@ from labkit.live import front_end
 from labkit.live.dispatch import MAX_COLORS, Workload
 from labkit.live.film import LEAD_IN
 from labkit.live.html_player import scenes_of
-from labkit.live.race_film import MAX_LANE_SCENES, lane_film, last_lane
+from labkit.live.lane_picture import LanePicture
+from labkit.live.race_film import MAX_LANE_SCENES, lane_film, last_lane, recorded_race
+from labkit.live.run_state import RunState
+from labkit.live.scene_text import scene_text
 from labkit.results.run import Run
 from labkit.tasks import Task
 
@@ -107,6 +110,28 @@ def test_a_lane_with_lost_or_stranded_tasks_is_not_called_done():
     lane = last_lane(strategy_run("unsafe", MIXED, team(1), events, focus="class"))
     assert (lane["phase"], lane["status"]) == ("trouble", "Ended at 2.0 s, 1 lost, 1 stranded")
     assert lane["finding"] == "", "the waits of a few tasks would flatter it"
+
+
+def test_a_lane_that_broke_the_order_says_so_as_soon_as_its_last_task_is_done():
+    tasks = [Task(number, b"", cost=1, key="acme") for number in "12"]
+    run = strategy_run("any", tasks, team(2), work("1", "worker-1", 0, 2) + work("2", "worker-2", 0, 1))
+    state = RunState(run.ledger)
+    state.read()
+    live_lane = LanePicture(state, Workload(tasks, "order"), now=3.0, title="any").lane()
+    for lane in (live_lane, last_lane(run)):
+        assert (lane["phase"], lane["status"]) == ("flawed", "Done in 2.0 s, 1 out of order")
+    assert last_lane(steady_run("in order", 1, focus="order"))["phase"] == "done"
+
+
+def test_a_sped_up_run_is_shown_in_the_workloads_own_units():
+    events = work("1", "worker-1", 0, 5) + work("3", "worker-1", 5, 6) + work("2", "worker-1", 6, 12)
+    run = strategy_run("priority", MIXED, team(1), events, focus="class", speed_up=600)
+    lane = lane_film(run)["scenes"][-1]
+    assert (lane["status"], lane["finding"]) == ("Done in 2.0 h", "short tasks waited 50.0 min")
+    assert (lane["now"], lane["speedUp"]) == (12, 600)
+    assert "real time" in lane["histories"][0][1]
+    assert "2.0 h" in scenes_of(run)[-1]["caption"]
+    assert "600×" in scene_text(recorded_race([run])[0])
 
 
 def test_groups_have_the_colors_of_the_charts():

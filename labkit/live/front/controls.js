@@ -1,4 +1,5 @@
 // The bar below the picture: play and pause, step, the scrubber, the clock, the speed, and one button per experiment.
+import { clockText } from "./clock.js";
 import { add, setAttribute, setText } from "./dom.js";
 
 const SPEEDS = [0.25, 0.5, 1, 2, 5, 10];
@@ -49,7 +50,7 @@ export class Controls {
     });
   }
 
-  // `clock` is the run's time in seconds.
+  // `clock` is the run's time in real seconds.
   show(scene, clock) {
     const { playhead } = this;
     const empty = playhead.end <= 0 || (playhead.scenes.length === 1 && !scene.published);
@@ -59,8 +60,11 @@ export class Controls {
     setAttribute(this.play, "data-action", action);
     setAttribute(this.scrubber, "max", Math.max(playhead.end, playhead.position).toFixed(3));
     this.scrubber.value = empty ? 0 : playhead.position;
-    setAttribute(this.scrubber, "aria-valuetext", `${clock.toFixed(1)} seconds`);
-    setText(this.clock, `${clock.toFixed(1)} s`);
+    const time = clockText(scene, clock);
+    setAttribute(this.scrubber, "aria-valuetext", time.replace(/ s\b/, " seconds"));
+    setText(this.clock, time);
+    // A converted time changes its length, which must not move the scrubber.
+    this.clock.classList.toggle("converted", !time.endsWith(" s"));
     this.live.toggleAttribute("hidden", playhead.newest.final || playhead.mode === "following");
     if (Number(this.speed.value) !== playhead.speed) {
       if (!SPEEDS.includes(playhead.speed)) add(this.speed, "option", { value: playhead.speed }, `${playhead.speed}×`);
@@ -80,7 +84,7 @@ export class Controls {
       for (const result of results.slice(-MAX_TAKE_BUTTONS)) {
         const attributes = { type: "button", title: result.caption, "data-take": result.take };
         const button = add(this.takeButtons, "button", attributes, `Run ${result.take + 1}`);
-        add(button, "span", {}, `: ${result.now.toFixed(1)} s`);
+        add(button, "span", {}, `: ${clockText(result, result.now)}`);
         this.#on(button, "click", () => playhead.pauseAt(result === playhead.newest ? Infinity : result.until - 0.001));
       }
     }

@@ -25,6 +25,12 @@ function gridOf(lanes, narrow) {
   return { columns, rows, height: wraps ? rows * (MIN_LANE_HEIGHT + BOARD_GAP) - BOARD_GAP : BOARD_HEIGHT };
 }
 
+// Return a lane's status. A symbol replaces its first words if a small lane needs the room.
+function statusOf({ phase, status, finding }, small) {
+  if (phase === "flawed") return small ? status.replace("Done in", "⚠") : `⚠ ${status}`;
+  return small && finding ? status.replace("Done in", "✓") : status;
+}
+
 class LaneView {
   #size = "";
   #motion = null;
@@ -62,7 +68,7 @@ class LaneView {
     setAttribute(this.title.parentNode, "title", lane.say);
     setText(this.title, lane.title);
     setText(this.finding, lane.finding);
-    setText(this.status, small && lane.finding ? lane.status.replace("Done in", "✓") : lane.status);
+    setText(this.status, statusOf(lane, small));
   }
 }
 

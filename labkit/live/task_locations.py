@@ -19,7 +19,7 @@ RETRYING = REJECTED + 1
 FIRST_REPORT_TIMEOUT = 0.7  # seconds for a program to print something about its first message
 
 
-class Desk(NamedTuple):
+class WorkerTasks(NamedTuple):
     """What a worker has: the delivery in progress, those in its buffer, and the last of the finished ones."""
 
     current: Delivery | None
@@ -28,7 +28,7 @@ class Desk(NamedTuple):
     finished_count: int
 
 
-class Whereabouts:
+class TaskLocations:
     """The place of every task at ``now``, in seconds of the ledger; ``final`` if the experiment is over."""
 
     def __init__(self, state: RunState, now: float, *, final: bool) -> None:
@@ -49,7 +49,9 @@ class Whereabouts:
         }
         for task in self.lost_in_restart:
             self.places[task] = LOST
-        self.desks = [self._desk(worker, log) for worker, log in zip(state.workers, state.logs, strict=True)]
+        self.worker_tasks = [
+            self._tasks_of(worker, log) for worker, log in zip(state.workers, state.logs, strict=True)
+        ]
 
     def count(self, place: int) -> int:
         """Return the number of tasks in a place."""
@@ -94,13 +96,13 @@ class Whereabouts:
         # While the program runs, an ack can be seen just before the line that was printed with it.
         return unreported <= (0 if self._final else 1)
 
-    def _desk(self, worker: WorkerRecord, log: WorkerLog) -> Desk:
+    def _tasks_of(self, worker: WorkerRecord, log: WorkerLog) -> WorkerTasks:
         held = list(worker.held.values())
         just_began = bool(log.expected) and self._now - log.expected[0].delivered < FIRST_REPORT_TIMEOUT
         may_report = just_began and worker.state == "connected" and not self._final and not log.overflowed
         if not log.reports_work and not may_report:
             buffer = [delivery for delivery in held if delivery is not worker.current]
-            return Desk(worker.current, buffer, list(log.finished), log.finished_count)
+            return WorkerTasks(worker.current, buffer, list(log.finished), log.finished_count)
         finished = []
         for delivery in log.expected:
             if delivery.end == Kind.ACKNOWLEDGED:
@@ -119,7 +121,7 @@ class Whereabouts:
         if current is None and worker.current not in log.sent:
             current = worker.current
         buffer = [delivery for delivery in held if delivery is not current]
-        return Desk(current, buffer, finished, len(finished))
+        return WorkerTasks(current, buffer, finished, len(finished))
 
     def _refine(self, delivery: Delivery, place: int) -> None:
         """Set the place of a task of which the ledger only knows that it was handed over."""
