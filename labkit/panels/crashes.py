@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.lab import Lab
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
 from labkit.results.run import Run
 from labkit.words import listed
 
@@ -14,17 +14,17 @@ TASKS = 6  # in lesson 03
 ORDINALS = {1: "1st", 2: "2nd", 3: "3rd"}
 
 
-def lost_messages(lab: Lab, *, ack: str, crash_in: int | None, tasks: int, workers: int) -> Result:
+def lost_messages(lab: Lab, *, ack: str, crash_in: int | None, tasks: int, workers: int) -> Measurement:
     return _run(lab, tasks, workers, {"ack": ack}, {"crash_in": crash_in})
 
 
-def acknowledgements(lab: Lab, *, ack_when: str, crash_when: str, crash_in: int) -> Result:
+def acknowledgements(lab: Lab, *, ack_when: str, crash_when: str, crash_in: int) -> Measurement:
     acks = {"ack": "forgotten"} if ack_when == "never" else {"ack_when": ack_when}
     crash = {} if crash_when == "never" else {"crash_in": crash_in, "crash_when": crash_when}
     return _run(lab, TASKS, 2, acks, crash)
 
 
-def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[str, Any]) -> Result:
+def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[str, Any]) -> Measurement:
     """Run workers that all acknowledge in the same way; ``crash`` has the settings that only Ada gets."""
     lab.queue(QUEUE)
     (ada,) = lab.workers(1, QUEUE, names=NAMES[:1], loads=False, **acks, **crash)
@@ -39,14 +39,14 @@ def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[s
     return _fates(run, "Nobody crashed. In the end,")
 
 
-def _fates(run: Run, opening: str) -> Result:
+def _fates(run: Run, opening: str) -> Measurement:
     """Return how many tasks were processed, lost, redelivered, processed twice or left in the queue."""
-    counts = run.counts
-    spans = run.ledger.spans()
-    processed = len({span.task_id for span in spans if span.how == "finished"})
+    facts = run.facts
+    counts = facts.counts
+    processed = len(facts.times_processed)
     fates = {
         "lost": counts.lost,
-        "redelivered": len({span.task_id for span in spans if span.redelivered}),
+        "redelivered": len(facts.times_redelivered),
         "processed twice": counts.done_twice,
         "returned to the queue": counts.waiting,
     }
@@ -55,7 +55,7 @@ def _fates(run: Run, opening: str) -> Result:
         clauses = [f"all {processed} tasks were processed"]
     clauses += [f"{count} {_was(count)} {fate}" for fate, count in fates.items() if count]
     summary = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
-    return Result(f"{opening} {listed(clauses)}.", summary or "all processed once", run)
+    return Measurement(f"{opening} {listed(clauses)}.", summary or "all processed once", run)
 
 
 def _was(count: int) -> str:

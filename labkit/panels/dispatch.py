@@ -5,7 +5,8 @@ from __future__ import annotations
 from itertools import cycle, islice
 
 from labkit.lab import Lab
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
+from labkit.results import worker_activity
 from labkit.results.run import Run
 from labkit.words import listed
 
@@ -23,7 +24,7 @@ def _costs(mix: str, count: int) -> list[int]:
     return list(islice(cycle(COSTS[mix]), count))
 
 
-def round_robin(lab: Lab, *, workers: int, mix: str, start_first: bool) -> Result:
+def round_robin(lab: Lab, *, workers: int, mix: str, start_first: bool) -> Measurement:
     lab.queue(QUEUE)
     workload = emails(_costs(mix, ROUND_ROBIN_TASKS))
     if start_first:
@@ -34,7 +35,7 @@ def round_robin(lab: Lab, *, workers: int, mix: str, start_first: bool) -> Resul
     return _shares(lab.finish())
 
 
-def fair_dispatch(lab: Lab, *, prefetch: int, workers: int, mix: str, slow_worker: bool) -> Result:
+def fair_dispatch(lab: Lab, *, prefetch: int, workers: int, mix: str, slow_worker: bool) -> Measurement:
     lab.queue(QUEUE)
     speeds = [1.0] * workers
     if slow_worker:
@@ -43,12 +44,15 @@ def fair_dispatch(lab: Lab, *, prefetch: int, workers: int, mix: str, slow_worke
     return _shares(lab.run(emails(_costs(mix, TASKS_PER_WORKER * workers)), QUEUE))
 
 
-def _shares(run: Run) -> Result:
+def _shares(run: Run) -> Measurement:
     """Return how long the run took, how many tasks each worker processed, and who was idle for much of it."""
-    counts = {name: len(run.ledger.finished_by(name)) for name in run.workers}
-    sentence = f"{run.counts.done} tasks took {run.makespan:.1f} s"
+    facts = run.facts
+    counts = facts.tasks_per_worker
+    # Like the picture's clock and the timeline, this counts from the first task, even if the workers start later.
+    time = facts.time_text(run.makespan)
+    sentence = f"{facts.counts.done} tasks took {time}"
     if len(counts) == 1:
-        return Result(f"{sentence} with one worker.", f"{run.makespan:.1f} s", run)
+        return Measurement(f"{sentence} with one worker.", time, run)
     if len(set(counts.values())) == 1:
         sentence += f". Each worker processed {max(counts.values())}"
     else:
@@ -56,13 +60,12 @@ def _shares(run: Run) -> Result:
         shares = [f"{first} processed {counts[first] or 'none'}"]
         shares += [f"{name} {counts[name] or 'none'}" for name in others]
         sentence += f". {listed(shares)}"
-    busy = run.ledger.busy_seconds()
-    idlest = min(counts, key=lambda name: busy.get(name, 0.0))
-    idle_share = 1 - busy.get(idlest, 0.0) / run.makespan
+    idlest = min(counts, key=facts.busy_seconds.__getitem__)
+    idle_share = worker_activity.idle_share(facts, [idlest])
     if counts[idlest] and idle_share >= NOTABLE_IDLE_SHARE:
         sentence += f", and {idlest} was idle {idle_share:.0%} of the time"
     split = "/".join(map(str, counts.values()))
-    return Result(f"{sentence}.", f"{run.makespan:.1f} s, split {split}", run)
+    return Measurement(f"{sentence}.", f"{time}, split {split}", run)
 
 
 ROUND_ROBIN = Experiment(

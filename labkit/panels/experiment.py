@@ -28,7 +28,7 @@ class Setting:
 
 
 @dataclass(frozen=True)
-class Result:
+class Measurement:
     """What was measured, as a ``sentence`` and as a ``summary`` of a few words. ``run`` is None if nothing ran."""
 
     sentence: str
@@ -42,7 +42,7 @@ class Experiment:
 
     settings: Sequence[Setting]
     questions: Sequence[str]
-    perform: Callable[..., Result]
+    perform: Callable[..., Measurement]
     shows_load: bool = False
     restarts_broker: bool = False
 

@@ -11,7 +11,7 @@ from pika.channel import Channel
 from labkit.clients.worker import Worker
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, count_setting, emails
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
 from labkit.results.run import Run
 from labkit.tasks import Task
 from labkit.words import plural
@@ -63,7 +63,7 @@ class FailingHandler:
         raise ValueError("this email can't be sent")
 
 
-def rejections(lab: Lab, *, answer: str, requeue: bool, workers: int) -> Result:
+def rejections(lab: Lab, *, answer: str, requeue: bool, workers: int) -> Measurement:
     lab.queue(QUEUE)
     handler = FailingHandler(lab, "always")
     on_error = "requeue" if requeue else "reject"
@@ -82,7 +82,7 @@ def rejections(lab: Lab, *, answer: str, requeue: bool, workers: int) -> Result:
     return _result(run, "failed once, and RabbitMQ discarded it", "discarded")
 
 
-def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> Result:
+def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> Measurement:
     arguments: dict[str, Any] = {}
     if limit is not None:
         arguments["x-delivery-limit"] = limit
@@ -166,18 +166,18 @@ def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
         ledger.record(Kind.LOST, BAD_TASK)
 
 
-def _endless_loop(run: Run, verb: str) -> Result:
+def _endless_loop(run: Run, verb: str) -> Measurement:
     story = f"{verb} {MAX_ATTEMPTS} times and kept coming back, so the panel stopped the loop"
     return _result(run, story, "endless requeue loop")
 
 
-def _result(run: Run, story: str, summary: str) -> Result:
+def _result(run: Run, story: str, summary: str) -> Measurement:
     """Return the ``story`` of the bad task, and how many of the others were processed."""
     others = len(WORKLOAD) - 1
-    processed = len({span.task_id for span in run.ledger.spans() if span.how == "finished"} - {BAD_TASK})
+    processed = len(run.facts.times_processed.keys() - {BAD_TASK})
     rest = f"the other {others}" if processed == others else f"only {processed} of the other {others}"
     verb = "was" if processed == 1 else "were"
-    return Result(f"Task {run.ledger.label(BAD_TASK)} {story}; {rest} {verb} processed.", summary, run)
+    return Measurement(f"Task {run.ledger.label(BAD_TASK)} {story}; {rest} {verb} processed.", summary, run)
 
 
 def _times(count: int) -> str:

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from labkit import charts
 from labkit.log import logger
-from labkit.panels.experiment import Experiment, Result, Values
+from labkit.panels.experiment import Experiment, Measurement, Values
 from labkit.results.run import Run
 
 TIMELINE = "Timeline"
@@ -21,14 +21,14 @@ def questions(experiment: Experiment) -> str:
     return f"<b>Questions to try</b><ol>{items}</ol>"
 
 
-def result(experiment: Experiment, values: Values, measured: Result, *, outdated: bool = False) -> str:
+def result(experiment: Experiment, values: Values, measured: Measurement, *, outdated: bool = False) -> str:
     """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
     label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
     settings = f"{label} {html.escape(experiment.describe(values))}"
     return f'<p role="status"><b>{html.escape(measured.sentence)}</b> <small>{settings}</small></p>'
 
 
-def comparison(experiment: Experiment, results: Sequence[tuple[Values, Result]]) -> str:
+def comparison(experiment: Experiment, results: Sequence[tuple[Values, Measurement]]) -> str:
     """Return the latest results, newest first, with the settings that differ between them."""
     latest = results[-MAX_COMPARED:]
     varied = [

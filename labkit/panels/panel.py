@@ -14,7 +14,7 @@ from labkit.lab import Lab
 from labkit.live import display
 from labkit.notebook import heard_at_once
 from labkit.panels import markup
-from labkit.panels.experiment import Experiment, Result, Setting, Values
+from labkit.panels.experiment import Experiment, Measurement, Setting, Values
 from labkit.panels.runner import Runner
 
 STYLE = Path(__file__).with_name("panel.css")
@@ -34,11 +34,11 @@ class Panel:
 
     def __init__(self, lab: Lab, experiment: Experiment, cell_running: Callable[[], bool] = bool) -> None:
         self.runner: Runner | None = None  # while a run is in progress
-        self.results: list[tuple[Values, Result]] = []  # oldest first
+        self.results: list[tuple[Values, Measurement]] = []  # oldest first
         self._lab = lab
         self._experiment = experiment
         self._cell_running = cell_running
-        self._shown: tuple[Values, Result] | None = None
+        self._shown: tuple[Values, Measurement] | None = None
         self._notice = ""  # what is shown in place of a result
         self._charts: dict[str, str] = {}
         self._lock = threading.RLock()

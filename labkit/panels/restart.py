@@ -5,22 +5,22 @@ from __future__ import annotations
 from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Result, Setting, emails
+from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, emails
 
 WORKLOAD = emails([4] * 6)
 PUBLISH_RATE = 8  # tasks per second: slow enough to see the queue fill
 
 
-def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) -> Result:
+def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) -> Measurement:
     try:
         lab.queue(QUEUE, durable=durable, type=queue_type)
     except BrokerError as error:
         if queue_type == "quorum" and not durable:
-            return Result(
+            return Measurement(
                 "RabbitMQ refused to declare the queue, because quorum queues must be durable.", "refused"
             )
         if isinstance(error, FeatureRefusedError):
-            return Result(
+            return Measurement(
                 "RabbitMQ refused to declare the queue, because this broker only allows durable queues.",
                 "refused",
             )
@@ -35,8 +35,8 @@ def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) ->
     if queue_survived:
         lab.workers(1, QUEUE, names=NAMES[:1], prefetch=1, loads=False)
     run = lab.finish()
-    story, summary = _story(run.counts.done if queue_survived else None, len(WORKLOAD))
-    return Result(f"After the restart, {story}.", summary, run)
+    story, summary = _story(run.facts.counts.done if queue_survived else None, len(WORKLOAD))
+    return Measurement(f"After the restart, {story}.", summary, run)
 
 
 def _record_losses(lab: Lab) -> bool:
@@ -64,7 +64,7 @@ def _story(survivors: int | None, total: int) -> tuple[str, str]:
     return f"the queue was still there, with {survivors} of its {total} messages", f"{survivors} survived"
 
 
-def _recorded(queue_type: str, durable: bool, persistent: bool) -> Result:
+def _recorded(queue_type: str, durable: bool, persistent: bool) -> Measurement:
     """Return the recorded result, for a broker that the lab isn't allowed to restart."""
     queue = "quorum"
     if queue_type == "classic":
@@ -72,7 +72,7 @@ def _recorded(queue_type: str, durable: bool, persistent: bool) -> Result:
     recorded = survival.RESTART[queue, "persistent" if persistent else "transient"]
     story, summary = _story(recorded.kept, recorded.sent)
     sentence = f"The lab can't restart this broker. When we restarted a different broker, {story}."
-    return Result(sentence, f"{summary} (recorded)")
+    return Measurement(sentence, f"{summary} (recorded)")
 
 
 DURABILITY = Experiment(

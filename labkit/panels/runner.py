@@ -14,7 +14,7 @@ from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.live import Watch, display
 from labkit.log import logger
-from labkit.panels.experiment import Experiment, Result, Values
+from labkit.panels.experiment import Experiment, Measurement, Values
 
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first
 STOPPED = "The run was stopped before it finished."
@@ -36,7 +36,7 @@ class Runner(threading.Thread):
     ) -> None:
         super().__init__(name="try it", daemon=True)
         self.values = values
-        self.result: Result | None = None
+        self.result: Measurement | None = None
         self.problem = ""
         self._lesson = lesson_lab.lesson
         self._experiment = experiment
@@ -73,7 +73,7 @@ class Runner(threading.Thread):
             self._cleaned_up.set()
             self._on_end(self)
 
-    def _perform(self) -> Result:
+    def _perform(self) -> Measurement:
         lesson_lab = self._open_lesson_lab()
         lesson_lab.at_end(self._make_way)
         with Lab(

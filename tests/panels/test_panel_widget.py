@@ -9,7 +9,7 @@ from labkit import panels
 from labkit.errors import BrokerError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.panels import dispatch, restart, runner, showing
-from labkit.panels.experiment import QUEUE, Experiment, Result, count_setting, emails
+from labkit.panels.experiment import QUEUE, Experiment, Measurement, count_setting, emails
 from labkit.panels.panel import CELL_RUNNING, COMPARISON, Panel
 
 SECONDS_PER_DOT = 0.002
@@ -19,7 +19,7 @@ def one_task_each(lab, *, workers):
     lab.queue(QUEUE)
     lab.workers(workers, QUEUE, loads=False)
     run = lab.run(emails([1] * workers), QUEUE)
-    return Result(f"<{run.counts.done}> done.", f"{run.counts.done} done", run)
+    return Measurement(f"<{run.counts.done}> done.", f"{run.counts.done} done", run)
 
 
 QUICK = Experiment([count_setting("workers", (1, 2), default=1)], ["Why?"], one_task_each)

@@ -27,7 +27,7 @@ SUMMARY = "summary.json"  # what the page shows of a scenario before it's picked
 MEDIA_TYPES = {"png": "image/png", "svg": "image/svg+xml"}  # of the charts' downloads
 
 
-class Cell(NamedTuple):
+class NumberWithBar(NamedTuple):
     """A number in the table, and the length of its bar in percent of the row's longest."""
 
     text: str
@@ -96,10 +96,13 @@ def _outcome(recording: Recording, strategies: list[Strategy]) -> dict[str, str]
     }
 
 
-def _cells(row: Row) -> list[Cell]:
+def _cells(row: Row) -> list[NumberWithBar]:
     values = [value or 0.0 for value in row.values]
     longest = max(values) or 1.0
-    return [Cell(text, round(100 * value / longest)) for text, value in zip(row.texts, values, strict=True)]
+    return [
+        NumberWithBar(text, round(100 * value / longest))
+        for text, value in zip(row.texts, values, strict=True)
+    ]
 
 
 def _write_charts(recording: Recording, recordings: Path) -> Iterator[ChartFiles]:
