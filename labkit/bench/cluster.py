@@ -6,6 +6,7 @@ from statistics import median
 
 from labkit import tasks
 from labkit.bench.results import Measure, Section
+from labkit.compare.strategy import QueueType
 from labkit.errors import NotOurBrokerError
 from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab
@@ -14,7 +15,11 @@ from labkit.results.run import Run
 from labkit.words import plural
 
 NODES = 3
-QUEUES = {"classic": ("classic", 0), "quorum, one replica": ("quorum", 1), "quorum, three": ("quorum", 3)}
+QUEUES: dict[str, tuple[QueueType, int]] = {
+    "classic": ("classic", 0),
+    "quorum, one replica": ("quorum", 1),
+    "quorum, three": ("quorum", 3),
+}
 WINDOWS = {"one by one": False, "200 at a time": True}
 PUBLISH_SECONDS = 3.0  # for each rate
 KILLS_PER_ROUND = 2
