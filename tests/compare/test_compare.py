@@ -11,7 +11,7 @@ import pytest
 from hypothesis import settings
 
 from labkit import brokers, tasks
-from labkit.compare import Comparison, Strategy, compare, measure, time_estimate
+from labkit.compare import Comparison, Strategy, compare, measure
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
@@ -269,7 +269,7 @@ def test_times_are_measured_from_when_there_are_tasks_and_a_worker():
 def test_a_run_without_events_has_metrics_too():
     result = measure(recorded(), Strategy(), tasks.equal(1), 1, 0.0)
     assert (result.makespan, result.throughput, result.ratio, result.waiting_95) == (0, 0, None, 0)
-    assert "no prefetch limit" in str(Comparison((result,)))
+    assert "no prefetch" in str(Comparison((result,)))
 
 
 # ---------------------------------------------------------------- the TCP proxy
@@ -337,5 +337,5 @@ def test_a_long_comparison_is_announced_with_the_speed_up_that_makes_it_short():
 
 def test_tasks_that_are_too_short_are_counted_and_those_without_work_are_not():
     workload = tasks.workload([0, 1, 1, 50])
-    assert time_estimate.too_short(workload, [1, 2], 0.015) == 2
-    assert time_estimate.too_short(workload, [1], 0.015) == 0
+    assert measure(recorded(), Strategy(), workload, [1, 2], 0.015).too_short == 2
+    assert measure(recorded(), Strategy(), workload, [1], 0.015).too_short == 0
