@@ -25,7 +25,7 @@ from labkit.charts.comparison_frame import (
     time_scale,
     wrapped_names,
 )
-from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline
+from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline, peak_text
 from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
 from labkit.charts.timeline_styles import CROSS
 from labkit.loads.series import Curve, LoadSeries
@@ -93,7 +93,7 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     workers = _workers(runs, [list(course.workers) for course in series])
     grid = _grid(chart, runs, ["queue", *workers], time_axis=True)
     duration = max(course.duration for course in series)
-    held_top = max(1, *map(_peak, series))
+    held_top = max(1, *(course.worker_peak for course in series))
     ready_top = max(1, *(course.ready.peak for course in series))
     widest = f"{max(held_top, ready_top):,}" if grid.has_text else _highest_label(max(held_top, ready_top))
     label_width = width_of(widest, bold=True) + LABEL_GAP
@@ -109,7 +109,9 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
                 _draw_curve(panel, course.workers[worker], lane, HELD, held_top, duration, grid.has_text)
         if not grid.has_text:
             label = (
-                _highest_label(_peak(course)) if _peak(course) or loads_findings.is_drawable(course) else "?"
+                _highest_label(course.worker_peak)
+                if course.worker_peak or loads_findings.is_drawable(course)
+                else "?"
             )
             panel.label(duration, (1 + len(grid.lanes)) / 2, label, weight="bold")
     return chart
@@ -243,20 +245,16 @@ def _draw_curve(
     if curve.gone_at is not None:
         panel.plot(curve.gone_at, lane + 0.55, markersize=11, zorder=5, **CROSS)
     if has_text:
-        known = curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN
-        label = f"{curve.peak:,}" if known else "?"
-        panel.label(duration, lane + 0.55, label, weight="bold" if style is HELD else "normal")
-
-
-def _peak(series: LoadSeries) -> int:
-    return max((curve.peak for curve in series.workers.values()), default=0)
+        panel.label(duration, lane + 0.55, peak_text(curve), weight="bold" if style is HELD else "normal")
 
 
 def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return how many tasks a single worker held. Runs in which the API saw none held (auto-ack) have no say."""
     if len(runs) == 1:
         return loads_findings.finding(runs[0], series[0])
-    peaks = [(_peak(course), run.name) for run, course in zip(runs, series, strict=True) if _peak(course)]
+    peaks = [
+        (course.worker_peak, run.name) for run, course in zip(runs, series, strict=True) if course.worker_peak
+    ]
     if not peaks:
         return loads_findings.NOTHING_HELD
     low, low_name = min(peaks, key=lambda pair: pair[0])

@@ -71,9 +71,9 @@ def finding(run: ChartInput, series: LoadSeries) -> str:
 def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return a title that compares how many tasks a single worker held in each run."""
     peaks = [
-        (_peak(course), name)
+        (course.worker_peak, name)
         for name, course in zip(run_names(runs), series, strict=True)
-        if _peak(course) or is_drawable(course)
+        if course.worker_peak or is_drawable(course)
     ]
     low, low_name = min(peaks, key=lambda peak: peak[0])
     high, high_name = max(peaks, key=lambda peak: peak[0])
@@ -98,7 +98,7 @@ def heading(name: str, series: LoadSeries) -> str:
     """Return the name of one of several runs, and where its backlog waited if that is clear."""
     if _backlog_in_queue(series):
         return f"{name}: the backlog stayed in the queue"
-    if _peak(series) > 1 and series.ready.steps and not series.ready.peak:
+    if series.worker_peak > 1 and series.ready.steps and not series.ready.peak:
         return f"{name}: the backlog went to the workers"
     return name
 
@@ -127,13 +127,9 @@ def _in_words(run: ChartInput, curve: Curve, holder: str, noun: str) -> str:
     )
 
 
-def _peak(series: LoadSeries) -> int:
-    return max((curve.peak for curve in series.workers.values()), default=0)
-
-
 def _automatic_acks(run: ChartInput, series: LoadSeries) -> str:
     counted = total(run.loads.final.values())
-    if not counted.automatic or counted.acknowledged or _peak(series):
+    if not counted.automatic or counted.acknowledged or series.worker_peak:
         return ""
     return (
         f"With auto_ack, RabbitMQ delivered {plural(counted.delivered, 'task')} and kept nothing to redeliver"
@@ -163,7 +159,7 @@ def _backlog_in_queue(series: LoadSeries) -> str:
     waiting = sum(step.end - step.start for step in series.ready.steps if step.value)
     if not held or series.ready.peak <= held or waiting < series.ready.known_seconds / 2:
         return ""
-    return f"The backlog stayed in the queue: no worker held more than {plural(_peak(series), 'task')}"
+    return f"The backlog stayed in the queue: no worker held more than {plural(series.worker_peak, 'task')}"
 
 
 def _imbalance(run: ChartInput, series: LoadSeries) -> str:
@@ -192,7 +188,7 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
 
 
 def _even_load(series: LoadSeries) -> str:
-    peak = _peak(series)
+    peak = series.worker_peak
     if not peak:
         return NOTHING_HELD
     if len(series.workers) == 1:

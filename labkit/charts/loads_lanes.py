@@ -101,7 +101,7 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
 
 
 def _scale(chart: Chart, series: Sequence[LoadSeries], lanes: int, columns: Mapping[str, float]) -> _Scale:
-    worker_peak = max([1, *(curve.peak for course in series for curve in course.workers.values())])
+    worker_peak = max([1, *(course.worker_peak for course in series)])
     ready_top = max([worker_peak, *(course.ready.peak for course in series)])
     worker_top = min(ready_top, max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak))
     name_width = min(
@@ -211,10 +211,11 @@ def _column_widths(headings: Sequence[str], tables: Sequence[_Table]) -> dict[st
 
 def _table(run: ChartInput, series: LoadSeries) -> _Table:
     workers = [_totals(run, name, series.workers[name]) for name in run.in_order(series.workers)]
-    return [{"peak": _peak_text(series.ready)}, *workers]
+    return [{"peak": peak_text(series.ready)}, *workers]
 
 
-def _peak_text(curve: Curve) -> str:
+def peak_text(curve: Curve) -> str:
+    """Return a curve's highest value, or "?" if the API reported too little to trust a zero."""
     return f"{curve.peak:,}" if curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN else "?"
 
 
@@ -222,10 +223,10 @@ def _totals(run: ChartInput, name: str, curve: Curve) -> dict[str, str]:
     """Return a worker's row of the table, by column."""
     load = run.loads.final.get(name)
     if load is None or is_unknown(run, load):
-        return {"peak": _peak_text(curve), "delivered": "?", "acked": "?", "redelivered": "?"}
+        return {"peak": peak_text(curve), "delivered": "?", "acked": "?", "redelivered": "?"}
     at_least = count_prefix(run)
     return {
-        "peak": _peak_text(curve),
+        "peak": peak_text(curve),
         "delivered": f"{at_least}{load.delivered:,}",
         "acked": "auto" if load.automatic and not load.acknowledged else f"{at_least}{load.acknowledged:,}",
         "redelivered": f"{at_least}{load.redelivered:,}",

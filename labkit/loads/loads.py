@@ -72,7 +72,10 @@ class Loads:
         """Check the broker's final counts against the lab's own record, which is ``run.ledger``."""
         if self.problem and not self.final:
             return Reconciliation(False, f"The broker reported no counts to compare with. {self.problem}")
-        return reconcile(self.final, expected_loads(ledger), self.total, self.settled)
+        reconnected = {name for name, record in ledger.worker_records().items() if record.connections > 1}
+        return reconcile(
+            self.final, expected_loads(ledger), self.total, self.settled, reconnected=reconnected
+        )
 
     def to_dict(self) -> dict[str, Any]:
         """Return the counts as dictionaries and lists that can be saved as JSON."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from labkit.ledger import Ledger
@@ -67,7 +67,12 @@ def certain_deliveries(ledger: Ledger) -> dict[str, int]:
 
 
 def reconcile(
-    final: Mapping[str, Load], expected: Mapping[str, Load], queues: Load | None, settled: bool
+    final: Mapping[str, Load],
+    expected: Mapping[str, Load],
+    queues: Load | None,
+    settled: bool,
+    *,
+    reconnected: Collection[str] = (),
 ) -> Reconciliation:
     """Check the broker's counts against the expected ones. For a run, ``Loads.reconcile`` is more convenient.
 
@@ -76,6 +81,7 @@ def reconcile(
         expected: The counts according to the lab's record, as ``expected_loads`` returns them.
         queues: The queues' own totals, or None if they are unknown.
         settled: True if the broker's counts had stopped changing.
+        reconnected: The workers that had more than one connection, for example because the broker restarted.
     """
     rows = []
     for name, ledger_load in expected.items():
@@ -88,7 +94,7 @@ def reconcile(
         for what in COUNTED:
             counted, recorded = getattr(broker_load, what), getattr(ledger_load, what)
             if counted != recorded:
-                why = _reason(broker_load, what, counted > recorded, settled)
+                why = _reason(broker_load, what, counted > recorded, settled, name in reconnected)
                 rows.append(Difference(name, what, counted, recorded, why))
     every = total(expected.values())
     if not rows:
@@ -100,7 +106,7 @@ def reconcile(
     return Reconciliation(False, sentence, tuple(rows))
 
 
-def _reason(load: Load, what: str, more: bool, settled: bool) -> str:
+def _reason(load: Load, what: str, more: bool, settled: bool, reconnected: bool) -> str:
     """Return why the broker counted more, or less, than the ledger."""
     if more and what == "acknowledged":
         return "another client with the same name also sent acknowledgements"
@@ -108,7 +114,7 @@ def _reason(load: Load, what: str, more: bool, settled: bool) -> str:
         return "the worker disconnected before reading all of its deliveries"
     if what == "acknowledged" and load.automatic:
         return "auto-ack deliveries aren't counted as acknowledgements"
-    if load.stale:
+    if load.stale or reconnected:
         return "its channel closed before the broker's last update"
     return "the broker's statistics never caught up" if settled else "the broker's statistics are lagging"
 

@@ -110,6 +110,11 @@ class LoadSeries:
         names = dict.fromkeys(itertools.chain(loads.final, *by_name))
         self.workers = {name: self._worker_curve([row.get(name) for row in by_name]) for name in names}
 
+    @property
+    def worker_peak(self) -> int:
+        """The most unacknowledged messages that were reported for any one worker."""
+        return max((curve.peak for curve in self.workers.values()), default=0)
+
     def _worker_curve(self, loads: Sequence[Load | None]) -> Curve:
         gone_at = None
         for time, load in zip(reversed(self.times), reversed(loads), strict=True):

@@ -48,6 +48,13 @@ def test_incomplete_counters_are_replaced_or_marked(trouble):
         assert "incomplete" in " ".join(words(chart))
 
 
+def test_a_reconnect_is_not_mistaken_for_slow_statistics():
+    run = undercounted(RECONNECT)
+    reasons = {row.worker: row.why for row in run.loads.reconcile(run.ledger).rows}
+    assert "channel closed" in reasons["Ben"]
+    assert "channel closed" not in reasons["Ada"]
+
+
 def test_an_undisturbed_run_shows_what_the_api_counted():
     run = undercounted([])
     assert [bar.get_width() for bar in totals_chart(run).axes[0].patches] == [5, 2]
