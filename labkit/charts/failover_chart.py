@@ -9,6 +9,7 @@ from labkit.charts.colours import BLUE, GREEN, GREY, ORANGE, PURPLE, SKY, ink_on
 from labkit.charts.text_metrics import width_of
 from labkit.ledger import Counts, Kind
 from labkit.results.failover import Failover, LeaderTerm
+from labkit.results.phrases import factor_text
 from labkit.results.run import Run
 from labkit.words import listed, plural, seconds
 
@@ -32,6 +33,9 @@ def failover(run: Run) -> Chart:
     zero = confirmed[0]
     end = max(*confirmed, *done) - zero + INTERVAL
     chart = Chart(_title(found, run.counts), _sentence(found, run.counts))
+    if (speed_up := run.facts.conditions.speed_up) != 1:
+        # An election takes as long as it always does, so a converted time would be meaningless.
+        chart.caveat(f"The workload ran at {factor_text(speed_up)} speed, but this chart shows real time.")
     panels = chart.panels(3, height_ratios=HEIGHTS)
     for panel in panels:
         panel.set(xlim=(0, end), ylim=(1, 0))
