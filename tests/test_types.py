@@ -35,6 +35,15 @@ CHOICES_SET_UP = SET_UP + "from labkit import clients, compare\n"
 CHOICES = (  # a call, a valid value, and a value that mypy has to refuse
     ("compare.Strategy(queue_type={!r})", "quorum", "qourum"),
     ("compare.Scenario('', '', '', '', list, (), focus={!r})", "order", "x"),
+    ("compare.plan_comparison(focus={!r})", "order", "x"),
+    ("lab.compare(focus={!r})", "order", "x"),
+    ("compare.Strategy(ack={!r})", "automatic", "auto"),
+    ("compare.Strategy(ack_when={!r})", "before", "early"),
+    ("compare.Strategy(on_error={!r})", "requeue", "retry"),
+    ("clients.WorkerSettings(crash_when={!r})", "after", "before"),
+    ("lab.workers(1, 'q', ack={!r})", "automatic", "auto"),
+    ("lab.processes(1, 'q', ack={!r})", "automatic", "auto"),
+    ("lab.queue('q', type={!r})", "quorum", "qourum"),
 )
 
 

@@ -18,6 +18,7 @@ import pika
 from labkit.bench import other_clients
 from labkit.bench.counter import Counter
 from labkit.clients.worker import Worker
+from labkit.clients.worker_settings import Ack
 from labkit.ledger import Kind, Ledger
 
 TIMEOUT = 120  # seconds for one run
@@ -28,7 +29,8 @@ Consume = Callable[[str, str, int, Counter], object]  # URL, queue, prefetch
 def labkit(url: str, queue: str, prefetch: int, counter: Counter) -> None:
     """The lab's worker, with its full record of every task."""
     ledger = Ledger()
-    ack, limit = ("manual", prefetch) if prefetch else ("automatic", None)
+    ack: Ack = "manual" if prefetch else "automatic"
+    limit = prefetch or None
     worker = Worker(pika.URLParameters(url), queue, name="bench", ledger=ledger, ack=ack, prefetch=limit)
     last = Kind.ACKNOWLEDGED if prefetch else Kind.FINISHED
     worker.start()

@@ -13,6 +13,7 @@ from statistics import median
 from typing import TypeVar
 
 from labkit import tasks
+from labkit.clients.worker_settings import Ack
 from labkit.compare.strategy import QueueType
 from labkit.errors import UsageError
 from labkit.lab import Lab
@@ -44,7 +45,7 @@ class Setting:
     """
 
     prefetch: int | None = 100
-    ack: str = "manual"
+    ack: Ack = "manual"
     persistent: bool = True
     confirms: bool | int = False  # a number: in windows of this many messages
     queue_type: QueueType = "classic"

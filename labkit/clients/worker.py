@@ -13,7 +13,7 @@ from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL
 from labkit.clients.retries import Retries
 from labkit.clients.task_runner import TaskRunner
 from labkit.clients.worker_listener import Listener, OnEvent
-from labkit.clients.worker_settings import WorkerSettings
+from labkit.clients.worker_settings import Ack, AckWhen, CrashWhen, OnError, WorkerSettings
 from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
 from labkit.tasks.handlers import HANDLERS, Handler
@@ -72,9 +72,9 @@ class Worker(TaskRunner):
         listener: Listener | None = None,
         on_event: Callable[[str, object], None] | None = None,
         prefetch: int | None = None,
-        ack: str = "manual",
-        ack_when: str = "after",
-        on_error: str = "reject",
+        ack: Ack = "manual",
+        ack_when: AckWhen = "after",
+        on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
         speed: float = 1.0,
@@ -86,7 +86,7 @@ class Worker(TaskRunner):
         dead_letter_queue: str | None = None,
         poll_interval: float | None = None,
         crash_in: int | None = None,
-        crash_when: str = "middle",
+        crash_when: CrashWhen = "middle",
     ) -> None:
         if on_event is not None:
             listener = OnEvent(on_event)

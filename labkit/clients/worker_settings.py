@@ -101,18 +101,18 @@ class TeamSettings(CheckedSettings):
         kind="a whole number",
         example="1",
     )
-    ack: str = setting(
+    ack: Ack = setting(
         "manual",
         "how messages are acknowledged: by the worker (manual), on delivery (automatic) or never (forgotten)",
         choices=ACKS,
     )
-    ack_when: str = setting(
+    ack_when: AckWhen = setting(
         "after",
         "whether to acknowledge a task after or before processing it",
         choices=get_args(AckWhen),
         kw_only=True,
     )
-    on_error: str = setting(
+    on_error: OnError = setting(
         "reject",
         "what to do with the message when its task fails; 'dead-letter' moves it to QUEUE.dead-letters",
         choices=ON_ERROR,
@@ -175,7 +175,7 @@ class WorkerSettings(TeamSettings):
     crash_in: int | None = setting(
         None, check=lambda name, value: None if value is None else checks.whole(name, value, 1, 2**31 - 1)
     )
-    crash_when: str = setting("middle", choices=get_args(CrashWhen))
+    crash_when: CrashWhen = setting("middle", choices=get_args(CrashWhen))
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -169,10 +169,13 @@ def _run_typed_commands(tap: Tap, lines: queue.SimpleQueue[str], table: TapTable
 
 def strike(tap: Tap, line: str) -> str:
     """Strike the fault in a line such as "delay 0.1 worker.py", and return what it struck; UsageError for others."""
+    from labkit.faults import find_fault
     from labkit.tap.fault_steps import FAULTS
     from labkit.words import plural
 
     fault, *words = line.split()
+    if (kind := find_fault(fault)) is not None:
+        fault = kind.name
     if fault not in FAULTS or len(words) < FAULTS[fault]:
         raise UsageError(
             f"Expected a fault, got {line!r}.",

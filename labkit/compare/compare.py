@@ -13,7 +13,7 @@ from labkit.compare.measurement import measure
 from labkit.compare.planning import ANNOUNCED_FROM, plan_comparison
 from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
-from labkit.compare.scenarios import Scenario
+from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
 from labkit.results.comparison import Comparison, Result
@@ -35,7 +35,7 @@ def compare(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
-    focus: str | None = None,
+    focus: Focus | None = None,
     title: str | None = None,
     in_turn: bool | None = None,
     repeat: int = 1,

@@ -11,12 +11,11 @@ from labkit.clients.producer import Route
 from labkit.compare.faults import Fault
 from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.layout import DEFAULT_QUEUE
-from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool
 from labkit.ledger import Ledger
 from labkit.machine_load import LoadWatch
-from labkit.results.circumstances import quoted
+from labkit.results.phrases import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
@@ -66,7 +65,7 @@ class Lane:
     @contextlib.contextmanager
     def _opened(self, pool: WorkerPool) -> Iterator[LaneInjector]:
         """Open a lab for this lane alone, and yield what injects faults into it."""
-        lab = pool.lab._open_lane(f"lane-{self.number}", tapped=pool.kind != "threads")
+        lab = pool.lab._open_lane(None, tapped=pool.kind != "threads")
         with contextlib.closing(lab):
             self._pool = pool.in_lab(lab)
             self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
@@ -132,7 +131,7 @@ class Lane:
         """Describe the comparison in ``run.about``, and measure the run."""
         plan = self._plan
         faults = run.about.setdefault("faults", [])
-        self._notes += self._injector.notes([fault["what"] for fault in faults])
+        self._notes += self._injector.notes([fault["what"] for fault in faults], plan.speed_up)
         run.about |= {
             "strategy": self.strategy.settings(),
             "queue_arguments": {name: dict(values) for name, values in self._entry.layout.queues.items()},
@@ -150,7 +149,7 @@ class Lane:
         }
         if plan.focus:
             run.about["focus"] = plan.focus
-        self.result = measure(run, self.strategy, plan.tasks, self._speeds, plan.pace)
+        self.result = Result.from_run(run)
 
     def _poll_intervals(self) -> dict[str, float]:
         """Return the seconds that each polling worker sleeps, by its name."""
@@ -178,7 +177,8 @@ class Lane:
             exchange, queue_of = self.lab.hash_exchange(EXCHANGE, queues, dict.fromkeys(keys.values()))
             settings["exchange"] = exchange
             settings["routes"] = {
-                task_id: Route(queue_of[key], routing_key=key) for task_id, key in keys.items()
+                task_id: Route(queue_of[key], layout.destinations[task_id].priority, routing_key=key)
+                for task_id, key in keys.items()
             }
         elif len(self._queues) > 1 or any(
             priority is not None for _, priority in layout.destinations.values()

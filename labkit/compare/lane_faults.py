@@ -65,17 +65,18 @@ class LaneInjector(FaultInjector):
             fault for fault, outcome in self._scheduled if fault.what in RECOVERIES and not outcome.done()
         ]
 
-    def notes(self, happened: Sequence[str]) -> list[str]:
+    def notes(self, happened: Sequence[str], speed_up: float) -> list[str]:
         """Return a sentence about each scheduled fault that isn't among the kinds that ``happened``."""
         remaining = Counter(happened)
         notes = []
         for fault, _ in self._scheduled:
+            as_given = replace(fault, after=fault.after * speed_up)
             if fault in self._errors:
-                notes.append(f"This fault had no effect: {fault}. {self._errors[fault].what}")
+                notes.append(f"This fault had no effect: {as_given}. {self._errors[fault].what}")
             elif remaining[fault.what]:
                 remaining[fault.what] -= 1
             else:
-                notes.append(f"At least one run had already finished before this fault was due: {fault}.")
+                notes.append(f"At least one run had already finished before this fault was due: {as_given}.")
         return notes
 
     # --- worker threads behind a tap ---------------------------------------------------------

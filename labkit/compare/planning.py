@@ -14,7 +14,7 @@ from labkit.compare.description import describe
 from labkit.compare.faults import JOIN, Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import BrokerFeatures, Layout
-from labkit.compare.scenarios import FOCUSES, Scenario, scenario_of
+from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.strategy import Strategy
 from labkit.compare.time_estimate import layout_time
 from labkit.compare.turns import reason_for_turns
@@ -138,7 +138,7 @@ def plan_comparison(
     seconds_per_dot: float | None = None,
     latency: float | None = None,
     faults: Iterable[Fault] | None = None,
-    focus: str | None = None,
+    focus: Focus | None = None,
     title: str | None = None,
     in_turn: bool | None = None,
     repeat: int = 1,

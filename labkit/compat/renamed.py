@@ -24,10 +24,6 @@ NAMES = {
         "lesson_versions": "labkit.clients.program_lookup:lesson_versions",
         "url_with_password": "labkit.clients.program_environment:url_with_password",
     },
-    "labkit.compare.faults": {
-        "PHRASES": "labkit.faults:FAULTS",
-        "WORKER_FAULTS": "labkit.faults:WORKER_FAULTS",
-    },
     "labkit.exercises": {"attempt": "call_function"},
     "labkit.exercises.failures": {"Figures": "labkit.compat.lesson_08:Figures"},
     "labkit.exercises.lesson_01": {

@@ -60,7 +60,7 @@ class _StandIn:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._original, name)
 
-    def _open_lane(self, name: str, *, tapped: bool) -> _StandIn:
+    def _open_lane(self, name: str | None, *, tapped: bool) -> _StandIn:
         return self
 
     def queue(self, name: str, *, type: str, arguments: dict[str, Any]) -> Any:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from labkit import tasks
 from labkit.brokers import faults
+from labkit.clients.worker_settings import Ack
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.harness import ARRIVAL_TIMEOUT, Trial
 from labkit.exercises.texts import Texts
@@ -44,7 +45,8 @@ def start_two(lab: Lab, queue: str) -> Callable[[], list[str]]:
 
     Return a function that asks RabbitMQ for the tag of that consumer.
     """
-    for name, ack in zip(("Ada", "Ben"), random.sample(["manual", "automatic"], 2), strict=True):
+    acks: list[Ack] = ["manual", "automatic"]
+    for name, ack in zip(("Ada", "Ben"), random.sample(acks, 2), strict=True):
         lab.workers(1, queue, names=[name], ack=ack)
     lab.publish(queue, tasks.equal(100, cost=600))
     return lambda: [each.tag for each in lab.management.consumers(queue) if not each.acknowledges]

@@ -7,6 +7,7 @@ import itertools
 
 from labkit import tasks
 from labkit.alerts import Snapshot, Watcher
+from labkit.clients.worker_settings import Ack
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.exercise import Function, Wrong, expect
 from labkit.exercises.failures import BROKEN, always_fail, failures, metrics_table, watch
@@ -59,7 +60,7 @@ def _acknowledged(before: Snapshot, now: Snapshot) -> int:
 
 # By name: how the worker acknowledges, how many tasks it gets, and what two snapshots have to show: if it holds tasks,
 # and if it acknowledges some.
-_SITUATIONS = {
+_SITUATIONS: dict[str, tuple[Ack, int, tuple[bool, bool]]] = {
     "idle": ("manual", 0, (False, False)),
     "works": ("manual", 100, (True, True)),
     "forgets": ("forgotten", 5, (True, False)),

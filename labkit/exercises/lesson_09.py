@@ -12,6 +12,7 @@ from labkit import brokers, tasks
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import CTL_LIMIT, cut_off
 from labkit.brokers.private_broker import PrivateBroker
+from labkit.compare.strategy import QueueType
 from labkit.exercises.call_answer import call_function
 from labkit.exercises.closed_port import closed_port
 from labkit.exercises.exercise import Function, Wrong, expect, expect_numbers
@@ -50,7 +51,7 @@ def leader(lab: Lab, queue: str) -> set[str]:
     return {full, full.partition("@")[0]}
 
 
-def rate(lab: Lab, kind: str, replicas: int = 0, *, window: bool = False, seconds: float = 0.7) -> int:
+def rate(lab: Lab, kind: QueueType, replicas: int = 0, *, window: bool = False, seconds: float = 0.7) -> int:
     """Return how many messages a second one publisher gets confirmed, one by one or in a ``window`` of 200."""
     size = {"x-quorum-initial-group-size": replicas} if replicas else {}
     queue = lab.queue(f"{kind}-{replicas}", type=kind, arguments=size)

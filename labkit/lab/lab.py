@@ -27,7 +27,10 @@ from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
+from labkit.clients.worker_settings import Ack, AckWhen, CrashWhen, OnError
 from labkit.compare import Comparison, Fault, Race, RaceObserver, Scenario, Strategy, compare
+from labkit.compare.scenarios import Focus
+from labkit.compare.strategy import QueueType
 from labkit.compare.worker_pool import WorkerKind
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
@@ -150,8 +153,8 @@ class Lab:
             )
         return self._open_lane(name)
 
-    def _open_lane(self, name: str, *, tapped: bool = False) -> Lab:
-        """Open a lane, or a lane next to this one. If it is ``tapped``, a tap records the work of its programs."""
+    def _open_lane(self, name: str | None, *, tapped: bool = False) -> Lab:
+        """Open a lane, by default with a new name. If it is ``tapped``, a tap records the work of its programs."""
         self._session.raise_if_cancelled()
 
         def create(session: LabSession) -> Lab:
@@ -160,7 +163,11 @@ class Lab:
             lane._use_session(session)
             return lane
 
-        lane = self._lanes.open(f"{self.lane_name}-{name}" if self.lane_name else name, create)
+        if name is None:
+            name = self._lanes.unused_name(self.lane_name or "lane")
+        elif self.lane_name:
+            name = f"{self.lane_name}-{name}"
+        lane = self._lanes.open(name, create)
         if tapped and not lane._taps.borrow_from(self._taps):
             lane.tap()
         return lane
@@ -250,7 +257,7 @@ class Lab:
         name: str,
         *,
         durable: bool = True,
-        type: str = "classic",
+        type: QueueType = "classic",
         arguments: dict[str, Any] | None = None,
     ) -> str:
         """Declare an empty `queue <https://www.rabbitmq.com/docs/queues>`__, and return its name.
@@ -432,9 +439,9 @@ class Lab:
         *,
         names: Sequence[str] | None = None,
         prefetch: int | None = None,
-        ack: str = "manual",
-        ack_when: str = "after",
-        on_error: str = "reject",
+        ack: Ack = "manual",
+        ack_when: AckWhen = "after",
+        on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
         speed: float | Sequence[float] = 1.0,
@@ -447,7 +454,7 @@ class Lab:
         dead_letter_queue: str | None = None,
         poll_interval: float | None = None,
         crash_in: int | None = None,
-        crash_when: str = "middle",
+        crash_when: CrashWhen = "middle",
         listener: Listener | None = None,
         on_event: Callable[[str, object], None] | None = None,
         ledger: Ledger | None = None,
@@ -548,9 +555,9 @@ class Lab:
         *,
         names: Sequence[str] | None = None,
         prefetch: int | None = None,
-        ack: str = "manual",
-        ack_when: str = "after",
-        on_error: str = "reject",
+        ack: Ack = "manual",
+        ack_when: AckWhen = "after",
+        on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
         speed: float = 1.0,
@@ -823,7 +830,7 @@ class Lab:
         seconds_per_dot: float | None = None,
         latency: float | None = None,
         faults: Iterable[Fault] | None = None,
-        focus: str | None = None,
+        focus: Focus | None = None,
         title: str | None = None,
         in_turn: bool | None = None,
         repeat: int = 1,

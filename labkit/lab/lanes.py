@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Callable, Iterator, Mapping
+from itertools import count
 from typing import Any, Generic, Protocol, TypeVar
 
 import pika
@@ -132,6 +133,14 @@ class Lanes(Generic[LabType]):
             lane = create(session)
             self._open[name] = lane, session
         return lane
+
+    def unused_name(self, stem: str) -> str:
+        """Return a name such as "lane-3" that no lane has had yet.
+
+        The broker's counters outlive a deleted queue for a while, and a new queue of the same name would inherit them.
+        """
+        with self._lock:
+            return next(name for number in count(1) if (name := f"{stem}-{number}") not in self._used_names)
 
     def discard(self, lane: LabType) -> None:
         """Forget a lane that has been closed."""

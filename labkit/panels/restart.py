@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.compare.strategy import QueueType
 from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
@@ -11,7 +12,7 @@ WORKLOAD = emails([4] * 6)
 PUBLISH_RATE = 8  # tasks per second: slow enough to see the queue fill
 
 
-def durability(lab: Lab, *, queue_type: str, durable: bool, persistent: bool) -> Measurement:
+def durability(lab: Lab, *, queue_type: QueueType, durable: bool, persistent: bool) -> Measurement:
     try:
         lab.queue(QUEUE, durable=durable, type=queue_type)
     except BrokerError as error:

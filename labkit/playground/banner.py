@@ -63,9 +63,8 @@ def _workload(settings: Settings, plan: ComparisonPlan) -> str:
     text = plan.description
     # A scenario's own description already mentions its faults.
     if settings.faults and (scenario is None or plan.description != scenario.description):
-        text += (
-            f" {plural(len(settings.faults), 'fault')}: {listed([str(fault) for fault in settings.faults])}."
-        )
+        clock = "" if plan.speed_up == 1 else " on your clock"
+        text += f" {plural(len(settings.faults), 'fault')}{clock}: {listed([*map(str, settings.faults)])}."
     return _titled(plan.title, text)
 
 

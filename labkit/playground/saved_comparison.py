@@ -91,7 +91,9 @@ def _name_workload(runs: list[Run], settings: Settings) -> None:
 
 
 def _measured(run: Run, settings: Settings | None) -> Result:
-    """Return the result of a saved run; what the run doesn't say comes from the settings."""
+    """Return the result of a saved run; what a run of an earlier release doesn't say comes from the settings."""
+    if run.facts.conditions.speeds:
+        return Result.from_run(run)
     strategy = Strategy.from_settings(run.about.get("strategy", {"name": run.name}))
     workload = [task for task in map(run.ledger.task, run.ledger.task_ids()) if task is not None]
     if settings is None:

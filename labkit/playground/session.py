@@ -29,7 +29,7 @@ class Session(RaceObserver):
     def run(self, observers: Sequence[RaceObserver]) -> None:
         """Run every strategy. Raises CancelledError if the lab is cancelled or a cell is interrupted."""
         settings = self._settings
-        tasks = None if settings.source.scenario else settings.tasks()
+        tasks = settings._compare_tasks()
         with contextlib.ExitStack() as scheduled:
             for fault in settings.faults_for_happen():
                 scheduled.enter_context(happen(self.lab, **vars(fault)))

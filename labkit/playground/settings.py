@@ -175,9 +175,34 @@ class Settings:
             arguments["in_turn"] = True
         return arguments
 
-    def _compare_arguments(self) -> dict[str, Any]:
-        """Return ``arguments()``, and those that choose the kind of worker."""
+    def _speed_up(self) -> float:
+        """Return the speed-up that ``compare`` applies. A command keeps its own pace, so its file is just shortened."""
+        return 1.0 if self.worker_kind == "command" else self.source.speed_up
+
+    def _compare_tasks(self) -> list[Task] | None:
+        """Return the tasks at their original speed, or None for those of a scenario."""
+        if self.source.scenario:
+            return None
+        factor = self._speed_up()
+        return [replace(task, delay=task.delay * factor) for task in self.tasks()]
+
+    def _sped_up_arguments(self) -> dict[str, Any]:
+        """Return ``arguments()`` for ``_compare_tasks()``. The page's times are on the clock, so they are scaled."""
         arguments = self.arguments()
+        factor = self._speed_up()
+        if factor == 1:
+            return arguments
+        for name in arguments.keys() & {"seconds_per_dot", "latency"}:
+            arguments[name] *= factor
+        if "faults" in arguments:
+            arguments["faults"] = [
+                replace(fault, after=fault.after * factor) for fault in arguments["faults"]
+            ]
+        return {**arguments, "speed_up": factor}
+
+    def _compare_arguments(self) -> dict[str, Any]:
+        """Return the arguments for ``_compare_tasks()``, including those that choose the kind of worker."""
+        arguments = self._sped_up_arguments()
         if self.worker_kind != "threads":
             arguments["worker_kind"] = self.worker_kind
         if self.worker_kind == "command":
@@ -189,7 +214,7 @@ class Settings:
         settings = replace(self, scheduled_faults=(*self.scheduled_faults, *injected_faults))
         return program(
             self.runnable_strategies(),
-            self.source.code(),
+            self.source.code(sped_up=self._speed_up() == 1),
             settings._compare_arguments(),
             scheduled_faults=settings.faults_for_happen(),
         )
@@ -244,9 +269,9 @@ class Settings:
             obstacle = "a fault is scheduled for only one strategy"
         elif self.faults_for_happen():
             obstacle = "a worker is scheduled to pause until you resume it"
-        tasks = None if self.source.scenario else self.tasks()
+        tasks = self._compare_tasks()
         return plan_comparison(
-            self.runnable_strategies(), tasks, **self.arguments(), broker=broker, obstacle=obstacle
+            self.runnable_strategies(), tasks, **self._sped_up_arguments(), broker=broker, obstacle=obstacle
         )
 
     def _check_workers(self) -> None:

@@ -49,6 +49,11 @@ class Workload:
             return Path(self.file).name
         return "Custom costs" if self.name == COSTS else f"The {self.name} workload"
 
+    @property
+    def speed_up(self) -> float:
+        """How many times as fast as it was recorded a file is played; 1 for any other workload."""
+        return checks.number(SPEED_UP, self.options.get(SPEED_UP, 1.0), above=0) if self.name == FILE else 1.0
+
     def tasks(self, seconds_per_dot: float) -> list[Task]:
         """Return the tasks, with new ids. Raises UsageError, whose ``field`` is the setting or option to fix."""
         if self.scenario is not None:
@@ -87,18 +92,17 @@ class Workload:
             raise UsageError(error.what, do=error.in_file, field="workload") from error
         if len(workload) > MAX_TASKS:
             raise _too_many("workload")
-        return workload.faster(checks.number(SPEED_UP, self.options.get(SPEED_UP, 1.0), above=0))
+        return workload.faster(self.speed_up)
 
-    def code(self) -> str:
-        """Return the Python expression for the tasks; "" for those of a scenario."""
+    def code(self, *, sped_up: bool = True) -> str:
+        """Return the Python expression for the tasks, with or without their speed-up; "" for those of a scenario."""
         if self.scenario is not None:
             return ""
         if self.name == COSTS:
             return f"tasks.from_costs({literal(self.costs)})"
         if self.name != FILE:
             return tasks.recipe(self.name).code(self.options)
-        speed_up = self.options.get(SPEED_UP, 1.0)
-        faster = "" if speed_up == 1 else f".faster({speed_up:g})"
+        faster = f".faster({self.speed_up:g})" if sped_up and self.speed_up != 1 else ""
         return f"tasks.read({literal(self.file)}){faster}"
 
 

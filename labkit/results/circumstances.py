@@ -9,8 +9,7 @@ from labkit.results.doubts import faults_with_victims
 from labkit.results.fault_records import OUTAGE
 from labkit.results.focus import Group, requested_focus
 from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME
-from labkit.results.phrases import capitalized, factor_text, time_range, time_text
-from labkit.results.phrases import quoted as quoted
+from labkit.results.phrases import capitalized, factor_text, quoted, time_range, time_text
 from labkit.results.run import warning
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict

@@ -7,7 +7,7 @@ from functools import partial
 from statistics import median
 from typing import NamedTuple
 
-from labkit.results.focus import Group, class_name, class_of, key_groups
+from labkit.results.focus import Group, class_name, class_of, fullest, key_of
 from labkit.results.measures import (
     BURST_TIME,
     FINISH_TIE_BREAKERS,
@@ -17,6 +17,7 @@ from labkit.results.measures import (
 )
 from labkit.results.phrases import MAX_SECONDS_SHOWN, time_range
 from labkit.results.strategy_result import Result
+from labkit.results.task_measures import grouped
 from labkit.results.verdict import Verdict
 from labkit.words import natural
 
@@ -214,6 +215,17 @@ def _tasks_per_worker(result: Result) -> str:
     return f"{counts[0]:,} each" if min(counts) == max(counts) else f"{min(counts):,} to {max(counts):,}"
 
 
+def _key_groups(verdict: Verdict) -> list[Group]:
+    """Return the other keys and the busiest ones. Unless the verdict is about them, that's the one with most work."""
+    if verdict.focus == "key":
+        return verdict.groups
+    keys = grouped(fullest(verdict.results).tasks, key_of) if verdict.results else {}
+    if len(keys) < 2:
+        return []
+    busiest = max(keys, key=lambda key: (sum(task.cost for task in keys[key]), len(keys[key])))
+    return [Group("", key_of, frozenset(keys) - {busiest}), Group("", key_of, frozenset([busiest]))]
+
+
 def csv_columns(verdict: Verdict) -> dict[str, Column]:
     """Return the columns of the CSV file by name. Scripts rely on the names and order of the first fifteen."""
     columns: dict[str, Column] = {
@@ -239,7 +251,7 @@ def csv_columns(verdict: Verdict) -> dict[str, Column]:
     groups = {
         f"class_{label}": Group("", class_of, frozenset([label])) for label in labels[:MAX_CLASS_COLUMNS]
     }
-    groups.update(zip(("other_keys", "busiest_key"), key_groups(verdict.results), strict=False))
+    groups.update(zip(("other_keys", "busiest_key"), _key_groups(verdict), strict=False))
     for prefix, group in groups.items():
         columns[f"{prefix}_waiting_median_seconds"] = partial(
             _known_value, task_measure("median", "wait", group)

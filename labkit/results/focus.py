@@ -48,7 +48,7 @@ def focus_of(results: Sequence[Result]) -> str:
     """Return "time", "class", "key", "order" or "safety": what the runs ask for, if their tasks can show it."""
     if not results:
         return "time"
-    facts = _fullest(results)
+    facts = fullest(results)
     keys = grouped(facts.tasks, key_of)
     possible = {
         "time": True,
@@ -74,7 +74,7 @@ def class_groups(results: Sequence[Result]) -> list[Group]:
 
     That class is the one with the highest priority, or else the one with the shortest tasks.
     """
-    classes = grouped(_fullest(results).tasks, class_of) if results else {}
+    classes = grouped(fullest(results).tasks, class_of) if results else {}
     if len(classes) < 2:
         return []
 
@@ -92,10 +92,10 @@ def class_groups(results: Sequence[Result]) -> list[Group]:
 
 def key_groups(results: Sequence[Result]) -> list[Group]:
     """Return the other customers, and the busiest ones; nothing if there is only one key."""
-    keys = frozenset(map(key_of, _fullest(results).tasks if results else ()))
+    keys = frozenset(map(key_of, fullest(results).tasks if results else ()))
     if len(keys) < 2:
         return []
-    busiest = _busiest_keys(_fullest(results))
+    busiest = _busiest_keys(fullest(results))
     others = keys - busiest
     return [
         Group("the other customer" if len(others) == 1 else "the other customers", key_of, others),
@@ -147,6 +147,6 @@ def _is_flooded(facts: RunFacts) -> bool:
     return len(task_ids) > FLOOD_SHARE * len(facts.tasks) or work > FLOOD_SHARE * sum(facts.work.values())
 
 
-def _fullest(results: Sequence[Result]) -> RunFacts:
+def fullest(results: Sequence[Result]) -> RunFacts:
     """Return the facts with the whole workload, which is the same for every strategy unless a run was cut short."""
     return max((result.facts for result in results), key=lambda facts: len(facts.tasks))

@@ -139,9 +139,9 @@ class Run:
         counts = self.counts
         done = self.facts.done_word
         known = f"known to be {done}" if counts.handed_over else done
-        parts = [f"{counts.done} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
+        parts = [f"{counts.done:,} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]
         if counts.done_twice:
-            parts.append(f"{counts.done_twice} {done} twice")
+            parts.append(f"{counts.done_twice:,} {done} twice")
         summary = f"{', '.join(parts)}; {plural(len(self.workers), 'worker')}"
         if self.makespan or not counts.handed_over:
             summary += f", {self.makespan:.1f} s"

@@ -136,6 +136,9 @@ def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result
         finding = f"{subject} did best, with {'fewer' if best.done_twice else 'no'} duplicates"
     elif measure is TOTAL_TIME:
         place = "tied for first at about" if len(winners) > 1 else "finished first, in"
+        # A strategy that was slightly faster may have lost on another measure.
+        if min(map(measure.value, verdict.complete)) < min(map(measure.value, winners)):
+            place = f"did best overall, taking {about}".rstrip()
         finding = f"{subject} {place} {measure.text(best)}; {quoted(loser.name)} {measure.clause(loser)}"
     else:
         finding = f"{subject} {_gain(verdict, measure, best, loser, about)}"

@@ -16,8 +16,8 @@ from labkit import compare
 from labkit.commands import arguments
 from labkit.commands.fault_option import parse_faults
 from labkit.compare import SCENARIOS, STRATEGIES, Fault
-from labkit.compare.faults import PHRASES, WORKER_FAULTS
 from labkit.errors import UsageError, WaitTimeoutError
+from labkit.faults import FAULTS, WORKER_FAULTS
 from labkit.results.run import Run
 
 LIMIT = 120  # seconds for a command on a busy machine
@@ -237,7 +237,7 @@ def test_a_mistake_in_a_strategy_file_is_reported(tmp_path, capsys, source, suff
 
 
 @settings(max_examples=50, derandomize=True, deadline=None)
-@given(what=st.sampled_from(list(PHRASES)), number=st.integers(1, 9), milliseconds=st.integers(0, 10**6))
+@given(what=st.sampled_from(list(FAULTS)), number=st.integers(1, 9), milliseconds=st.integers(0, 10**6))
 def test_every_kind_of_fault_can_be_written_as_an_option(what, number, milliseconds):
     worker = f"worker-{number}" if what in WORKER_FAULTS else None
     event = ":".join(filter(None, [what.replace(" ", "-"), worker]))

@@ -225,6 +225,12 @@ def test_a_comparison_and_an_unfinished_experiment_leave_each_other_alone(lab):
     assert (run.counts.published, len(run.ledger.finished_by("worker-1"))) == (6, 6)
 
 
+def test_a_lane_never_inherits_the_counters_of_an_earlier_lanes_queue(lab):
+    runs = [run for _ in range(2) for run in lab.compare(["prefetch"] * 2, [1], loads=False).runs]
+    queues = [queue for run in runs for queue in run.about["queues"]]
+    assert len(set(queues)) == len(queues) == 4
+
+
 def test_a_lane_and_a_stand_in_for_a_lab_can_run_a_comparison(lab):
     methods = ("seconds_per_dot", "queue", "workers", "publish", "finish")
     with lab.lane("mine") as lane:

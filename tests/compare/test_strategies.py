@@ -5,7 +5,7 @@ import zlib
 import pytest
 
 from labkit import tasks
-from labkit.compare import STRATEGIES, Strategy
+from labkit.compare import STRATEGIES, RaceObserver, Strategy
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.ledger import Kind
@@ -124,10 +124,15 @@ def test_with_a_queue_per_customer_a_small_customer_does_not_wait_for_the_flood(
 
 
 @pytest.mark.parametrize("hashing", ["producer", "exchange"])
-def test_a_queue_per_worker_gives_each_account_to_one_worker_in_order(lab, hashing):
+def test_a_queue_per_worker_gives_each_account_to_one_worker_in_order(lab, hashing, monkeypatch):
     if hashing == "exchange" and not lab.has_hash_exchange:
         pytest.skip("This broker has no consistent-hash exchange.")
     workload = for_accounts()
+    exchanges = {}
+    observer = RaceObserver()
+    # The lane deletes its exchange when it closes.
+    observer.lane_ends = lambda _: exchanges.update(lab.management.exchanges())
+    monkeypatch.setattr(lab, "race_observers", [observer])
     finished = run(lab, Strategy.named("queue-per-worker", hashing=hashing), workload)
     routing = finished.ledger.routing
     for position, name in enumerate(NAMES):
@@ -138,7 +143,7 @@ def test_a_queue_per_worker_gives_each_account_to_one_worker_in_order(lab, hashi
         if hashing == "producer":
             assert all(zlib.crc32(account.encode()) % 3 == position for account in accounts)
     assert sum(bool(started(finished, name)) for name in NAMES) > 1
-    uses_exchange = "x-consistent-hash" in str(lab.management.exchanges())
+    uses_exchange = "x-consistent-hash" in str(exchanges)
     assert uses_exchange == (hashing == "exchange")
 
 

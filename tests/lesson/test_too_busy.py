@@ -115,3 +115,16 @@ def test_a_busy_computer_excuses_only_a_prefetch_that_could_be_right(prefetch, m
         result = lesson_05.prefetch.check(prefetch)
     assert result.mark is mark
     assert (TOO_BUSY in result.message) == (mark is Mark.NOT_ATTEMPTED)
+
+
+@pytest.mark.parametrize(
+    ("own_seconds", "strained_intervals", "expected"), [(0.1, 3, True), (0.25, 3, False), (0.1, 1, False)]
+)
+def test_an_experiment_that_strains_the_computer_itself_does_not_blame_other_programs(
+    own_seconds, strained_intervals, expected
+):
+    watch = LoadWatch()
+    for interval in range(8):
+        idle = 0.0 if interval < strained_intervals else INTERVAL
+        watch.add(Sample(0.0), Sample(INTERVAL, processors=2 * INTERVAL, idle=idle, own=own_seconds))
+    assert watch.busy_with_other_programs is expected

@@ -160,3 +160,24 @@ def test_names_stay_text_in_the_program():
     program = ast.parse(settings.code((ScheduledFault("cut", f"{name} 3"),)))
     constants = {node.value for node in ast.walk(program) if isinstance(node, ast.Constant)}
     assert {name, f"{name} 2", f"{name} 3"} <= constants
+
+
+def test_a_files_speedup_reaches_the_timers_and_the_verdict(tmp_path):
+    file = tmp_path / "jobs.csv"
+    file.write_text("enqueued_s,duration_s\n0,20\n40,10\n", encoding="utf-8")
+    settings = Settings(
+        strategies=(Strategy.parse("polling,interval=2"),),
+        workload="your file",
+        file=str(file),
+        options={"speed_up": 20},
+        latency=0.01,
+        scheduled_faults=(Fault("join", after=1.5),),
+    )
+    plan = settings.plan()
+    assert plan.speed_up == 20
+    assert [task.cost * plan.pace for task in plan.tasks] == pytest.approx([1, 0.5])
+    assert [task.delay for task in plan.tasks] == pytest.approx([0, 2])
+    assert plan.entries[0].worker_settings(0, settings.speeds)["poll_interval"] == pytest.approx(0.1)
+    assert (plan.latency, plan.faults[0].after) == pytest.approx((0.01, 1.5))
+    assert "speed_up=20" in settings.code()
+    assert "faster" not in settings.code()

@@ -67,6 +67,12 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     before = rows(COMPARISON / "comparison.csv")
     now = rows(results.to_csv(tmp_path / "again.csv"))
     assert [row["redelivered"] for row in now] == ["3", "4", "1"]
+    # Two strategies take about as long, and the time from publishing to finishing breaks their tie.
+    assert [(old.pop("winner"), new["winner"]) for old, new in zip(before, now, strict=True)] == [
+        ("0", "0"),
+        ("1", "1"),
+        ("1", "0"),
+    ]
     for old, new in zip(before, now, strict=True):
         for column, value in old.items():
             if "." in value:  # a saved run has its times rounded to microseconds

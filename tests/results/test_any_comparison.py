@@ -138,7 +138,7 @@ def is_shown_as(number, unit, seconds):
 def times_meant(sentence, run, comparison):
     """Return the true values, for one run, of every time that the sentence is about."""
     times = []
-    if re.search(r"took|total time|finished first|tied for first|tasks? in \d", sentence):
+    if re.search(r"took|total time|finished first|tied for first|taking|tasks? in \d", sentence):
         times.append(run.total())
     for name, quantity in re.findall(STATISTIC, sentence):
         time_of = run.wait if quantity == "wait" else run.time_to_finish
@@ -287,6 +287,9 @@ def test_any_verdict_is_consistent_and_readable():
         assert not re.search(r"\b1 (tasks|strategies)|nan|None|  |\.\.|\{|\[", text), (seed, text)
         for name in re.findall(r"cut .+? with “(\w)”", text):
             assert name == comparison.baseline.name, seed
+        if re.search("finished first|tied for first", text):
+            fastest = min(result.makespan for result in verdict.complete)
+            assert fastest in [result.makespan for result in comparison.winners], seed
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))
