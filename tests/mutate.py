@@ -124,7 +124,8 @@ def in_fork(job, *arguments, cpu_seconds=0):
     receiver, sender = context.Pipe(duplex=False)
 
     def work():
-        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        for stream in (sys.stdout, sys.stderr):
+            os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
         signal.setitimer(signal.ITIMER_PROF, cpu_seconds)
         sender.send(job(*arguments))
 

@@ -168,7 +168,6 @@ BURST_TIME = Measure(
     quantity="burst",
     without_overhead=lambda result: median(result.facts.times_without_overhead.bursts or result.bursts),
 )
-MEDIAN_WAIT = task_measure("median", "wait")
 WAIT_95 = task_measure("p95", "wait")
 FINISH_95 = task_measure("p95", "finish")
 LONGEST_WAIT = replace(task_measure("longest", "wait"), breaks_ties=True)

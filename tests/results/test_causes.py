@@ -386,3 +386,99 @@ def test_why_tasks_were_processed_twice(attempts, events, expected):
 def test_how_a_task_was_overtaken(attempts, expected):
     result = scripted("a", workload({"key": "k"}, {"key": "k"}), attempts)
     assert failure_causes.of_disorder(result) == f"With “a”, {expected}"
+
+
+# A cause has to account for most of the difference.
+
+
+@pytest.mark.parametrize(("better_fetch", "is_blamed"), [(0.0, True), (0.25, False)])
+def test_round_trips_are_blamed_only_for_the_time_that_they_added(better_fetch, is_blamed):
+    tasks = workload(*[1.0] * 4)
+    worse = simulated("a", tasks, ["Ada"], fetch=0.5, overrun=0.25)
+    assert ("RabbitMQ" in cause(worse, simulated("b", tasks, ["Ada"], fetch=better_fetch))) is is_blamed
+
+
+def test_the_idlest_worker_is_named():
+    tasks = workload(*[1.0] * 7)
+    sentence = cause(pinned("a", tasks, "AAAABBC", size=3), simulated("b", tasks, TEAM))
+    assert sentence == "With “a”, Ada got 4.0 s of work, while Cy was idle 75% of the time"
+
+
+def test_a_slow_worker_is_not_blamed_if_it_got_as_many_tasks_from_the_winner():
+    tasks = workload(2.0, 0.5, 1.0)
+    options = {"speeds": [1, 0.25]}
+    sentence = cause(pinned("a", tasks, "BAA", **options), pinned("b", tasks, "ABA", **options))
+    assert sentence == "With “a”, Ben got 8.0 s of work, while Ada was idle 81% of the time"
+
+
+def test_a_slow_worker_is_not_blamed_for_a_wait_elsewhere():
+    tasks = workload(4.0, 0.1, 0.1)
+    options = {"speeds": [1, 1, 0.5], "size": 3}
+    sentence = cause(pinned("a", tasks, "AAC", **options), pinned("b", tasks, "ABB", **options), LONGEST_WAIT)
+    assert sentence.startswith("With “a”, task 2 waited 4.0 s in the prefetch buffer of Ada")
+
+
+def test_a_task_that_was_slow_rather_than_late_is_not_explained_by_its_wait():
+    tasks = workload(1.0, 1.0)
+    slow = simulated("a", tasks, 1, prefer=lambda task: task is tasks[1], overrun=3.0)
+    assert cause(slow, simulated("b", tasks, 1, speeds=[1000]), FINISH_95) != ""
+    slower = scripted("a", tasks, [(2, "Ada", 0, 0, 1), (1, "Ada", 1, 1, 9)])
+    assert cause(slower, simulated("b", tasks, 1), FINISH_95) == ""
+
+
+def test_a_task_that_simply_had_to_wait_its_turn_has_no_other_cause():
+    tasks = workload(1.0, 1.0, 1.0)
+    assert cause(simulated("a", tasks, 1, overrun=1.0), simulated("b", tasks, 1), LONGEST_WAIT) == ""
+
+
+def test_other_tasks_are_not_blamed_for_a_wait_behind_the_groups_own_tasks():
+    tasks = workload({"cost": 3.0, "task_class": "long"}, *[{"cost": 2.0, "task_class": "short"}] * 5)
+    short_first = simulated("b", tasks, 1, prefer=lambda task: -task.cost)
+    assert (
+        "The record doesn't show a single cause" in Comparison((simulated("a", tasks, 1), short_first)).text
+    )
+
+
+def test_the_typical_burst_is_explained_rather_than_the_longest_task():
+    bursts = [[{"cost": cost, "delay": 30.0}, 0.1, 2.0, 0.1] for cost in (1.0, 2.0, 9.0)]
+    tasks = workload(*(spec for burst in bursts for spec in burst))
+    sentence = cause(
+        simulated("a", tasks, TEAM[:2], assign=in_turns(2)), simulated("b", tasks, TEAM[:2]), BURST_TIME
+    )
+    assert sentence.startswith("With “a”, task 7 waited 2.0 s")
+
+
+def test_a_paused_worker_is_not_called_idle():
+    tasks = workload(4.0, 1.0)
+    pause = [(0.0, Kind.PAUSED, None, "Ben"), (6.0, Kind.RESUMED, None, "Ben")]
+    attempts = [(1, "Ada", 0, 0, 4), (2, "Ada", 0, 4, 5)]
+    worse = scripted("a", tasks, attempts, pause, modes={"Ben": "manual", "Cy": "manual"})
+    assert cause(worse, simulated("b", tasks, 3), LONGEST_WAIT).endswith("of Ada, while Cy was mostly idle")
+
+
+def test_no_cause_is_given_if_the_workers_hide_when_they_start():
+    tasks = workload(1.0, 1.0)
+    attempts = [(number, "Ada", 0, None, number, [Kind.ACKNOWLEDGED]) for number in (1, 2)]
+    hidden = scripted("a", tasks, attempts, modes={"Ada": "foreign"})
+    assert cause(hidden, simulated("b", tasks, 2)) == ""
+    assert timing_causes.of_tie([hidden, hidden]) == ""
+
+
+def test_a_wait_that_a_speed_up_has_shortened_is_still_a_wait():
+    waiting = simulated(
+        "a", workload(*[{"cost": 0.1, "delay": 1.0}] * 3), 1, fetch=0.01, about={"speed_up": 100}
+    )
+    assert timing_causes.of_tie([waiting, waiting]) == ""
+
+
+def test_a_lone_worker_is_not_compared_with_colleagues_who_are_gone():
+    tasks = workload(1.0, 1.0)
+    worse = pinned("a", tasks, "AA", about={"faults": [fault("stop", "Ben")]})
+    assert cause(worse, pinned("b", tasks, "AB")) == ""
+
+
+def test_several_unacknowledged_duplicates_are_counted():
+    attempts = [(number, "Ada", 0, number - 1, number, [Kind.FINISHED]) for number in (1, 2)]
+    attempts += [(number, "Ada", 5, number + 4, number + 5, [Kind.FINISHED]) for number in (1, 2)]
+    sentence = failure_causes.of_duplicates(scripted("a", workload(1.0, 1.0), attempts, RECONNECT))
+    assert sentence.partition(" because")[0] == "With “a”, 2 tasks couldn't be acknowledged"

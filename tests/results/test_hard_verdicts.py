@@ -374,3 +374,67 @@ def test_a_faster_strategy_with_more_duplicates_never_wins(fewer):
         "“slow” had fewer duplicates, but took 8.0 s overall instead of 4.0 s with “a”. That's a trade-off, so there's"
         " no overall winner."
     ) in comparison.text
+
+
+# The limits of a doubt.
+
+
+@pytest.mark.parametrize(("head_start", "is_comparable"), [(0.1, True), (0.5, False)])
+def test_a_head_start_matters_only_if_it_is_more_than_noise(head_start, is_comparable):
+    tasks = workload(*[{"cost": 0.2, "delay": 0.25}] * 16)
+    verdict = Comparison((simulated("a", tasks, 2), simulated("b", tasks, 2, head_start=head_start))).verdict
+    assert verdict.unfair is not is_comparable
+
+
+def test_a_run_that_was_cut_short_does_not_count_as_another_workload():
+    short = simulated("short", workload(1.0, 1.0), 1, lost=1)
+    assert winners(Comparison((short, *took(2.0, 3.0)))) == ["a"]
+
+
+@pytest.mark.parametrize(("fetch", "names"), [(0.0, ["fair"]), (0.04, [])])
+def test_a_winner_is_in_doubt_if_overhead_may_hide_a_trade_off(fetch, names):
+    tasks = workload(*tasks_of("flood", 30, 0.2), *tasks_of("small", 5, 0.01, 0.1))
+    options = {"speeds": [1, 1], "about": {"speed_up": 1.5}}
+    fair = simulated("fair", tasks, 2, prefer=lambda task: task.key == "small", fetch=fetch, **options)
+    comparison = Comparison((simulated("shared", tasks, 2, **options), fair))
+    assert winners(comparison) == names
+    assert comparison.headline.endswith("too close to tell at this speed-up") is not bool(names)
+
+
+def test_overhead_in_the_loser_does_not_cast_doubt_on_the_winner():
+    tasks = workload(*tasks_of("flood", 30, 0.2), *tasks_of("small", 5, 0.01, 0.1))
+    options = {"speeds": [1, 1], "about": {"busy": True}}
+    fair = simulated("fair", tasks, 2, prefer=lambda task: task.key == "small", **options)
+    assert winners(Comparison((simulated("shared", tasks, 2, fetch=0.04, **options), fair))) == ["fair"]
+
+
+@pytest.mark.parametrize(
+    ("about", "fetch", "is_tie"),
+    [({"busy": True}, 0.04, True), ({"speed_up": 10}, 0.004, True), ({"speed_up": 10}, 0.04, False)],
+)
+def test_a_tie_must_hold_in_the_workloads_own_time(about, fetch, is_tie):
+    tasks = workload(*[{"cost": 1.0, "delay": 2.0}] * 4)
+    results = tuple(simulated(name, tasks, 1, speeds=[1], fetch=fetch, about=about) for name in "ab")
+    assert winners(Comparison(results)) == (["a", "b"] if is_tie else [])
+
+
+def test_a_trade_off_between_two_runs_of_the_same_strategy_is_chance():
+    tasks = workload(*[{"cost": 1.0, "delay": 0.5}] * 4)
+    results = simulated("a", tasks, 4, speeds=[0.25] * 4, about={"speeds": None}), simulated("b", tasks, 1)
+    assert Comparison(results).verdict.trade_off
+    twins = tuple(replace(result, settings={"class": "Polling", "label": result.name}) for result in results)
+    verdict = Comparison(twins).verdict
+    assert (verdict.doubt.reason, verdict.trade_off) == ("chance", None)
+
+
+def test_a_measure_says_what_a_strategy_did():
+    fast, slow = took(2.0, 3.0)
+    verdict = Comparison((fast, slow)).verdict
+    assert [measure.clause(slow) for measure in verdict.all_measures] == [
+        "took 3.0 s",
+        "had a longest wait of 1.5 s",
+        "had a 95th-percentile time from publishing to finishing of 3.0 s",
+        "had an average time from publishing to finishing of 2.2 s",
+        "had a longest time from publishing to finishing of 3.0 s",
+    ]
+    assert not verdict.measures[0].seems_to_beat(slow, fast)

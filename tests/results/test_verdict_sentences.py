@@ -154,8 +154,7 @@ def test_keeping_the_order_wins_if_it_costs_nothing():
             ORDERED,
             2,
             BY_ORDER,
-            "It's a tie: both strategies finished about 1 task out of order. They took about 1.5 s overall. The"
-            " workers",
+            "It's a tie: both strategies finished about 1 task out of order. They took about 1.5 s overall.",
         ),
         (
             ORDERED,
