@@ -45,6 +45,8 @@ CHOICES = (  # a call, a valid value, and a value that mypy has to refuse
     ("lab.processes(1, 'q', ack={!r})", "automatic", "auto"),
     ("lab.queue('q', type={!r})", "quorum", "qourum"),
 )
+CHARTS_OF_RUNS = ("backlog", "comparison", "comparison_charts", "loads", "timeline")
+CHART_ARGUMENTS = ("run", "run.ledger", "run.loads", "[run, run]", "{1: run}")
 
 
 def sources():
@@ -52,6 +54,9 @@ def sources():
     found = {f"wrong_{number}": [SET_UP + code] for number, code in enumerate(WRONG)}
     found["valid_choices"] = [CHOICES_SET_UP, *(call.format(valid) for call, valid, _ in CHOICES)]
     found["invalid_choices"] = [CHOICES_SET_UP, *(call.format(invalid) for call, _, invalid in CHOICES)]
+    calls = [f"charts.{chart}({{}})" for chart in CHARTS_OF_RUNS]
+    found["valid_charts"] = [SET_UP, *(call.format(runs) for call in calls for runs in CHART_ARGUMENTS)]
+    found["invalid_charts"] = [SET_UP, *(call.format("'nonsense'") for call in calls)]
     for path in LESSONS:
         cells = nbformat.read(path, as_version=4).cells
         found[f"today_{path.stem}"] = [each.source for each in cells if each.cell_type == "code"]
@@ -128,6 +133,12 @@ def test_a_name_that_does_not_exist_is_reported(complaints):
 def test_a_setting_accepts_only_its_choices(errors):
     assert "code_valid_choices" not in errors
     assert len(re.findall(r"code_invalid_choices\.py:\d+: error: .*\[arg-type\]", errors)) == len(CHOICES)
+
+
+def test_a_chart_accepts_only_runs(errors):
+    assert "code_valid_charts" not in errors
+    refusals = re.findall(r"code_invalid_charts\.py:\d+: error: .*\[arg-type\]", errors)
+    assert len(refusals) == len(CHARTS_OF_RUNS)
 
 
 def test_a_replaced_exercise_names_its_successor(capsys):
