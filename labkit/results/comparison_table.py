@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from statistics import median
 from typing import NamedTuple
@@ -25,6 +25,7 @@ MISSING = "–"
 MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others
 MAX_CLASS_COLUMNS = 50
 MAX_WORKERS_LISTED = 5
+RATE_UNITS = {"second": ("s", 1), "minute": ("min", 60), "hour": ("h", 3600)}  # symbols and seconds
 Column = Callable[[Result], float | None]
 
 
@@ -154,12 +155,12 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         lambda result: result.done_twice,
         "tasks that were finished or acknowledged more than once",
     )
-    is_sped_up = any(result.facts.conditions.speed_up > 1 for result in results)
+    unit = _rate_unit(verdict.complete)
     yield _Metric(
         "Throughput",
         lambda result: result.throughput if result.complete else None,
-        _throughput,
-        "tasks finished per second, minute or hour" if is_sped_up else "tasks finished per second",
+        partial(_throughput, unit),
+        f"tasks finished per {unit}",
     )
 
 
@@ -196,15 +197,20 @@ def _total_time(result: Result) -> str:
     return f"{seconds:.2f} s" if seconds < MAX_SECONDS_SHOWN else result.facts.time_text(result.makespan)
 
 
-def _throughput(result: Result) -> str:
-    speed_up = result.facts.conditions.speed_up
-    rate = result.throughput / speed_up
-    unit = "s"
-    for longer_unit in ("min", "h") if speed_up > 1 else ():
-        if rate < 1:
-            rate *= 60
-            unit = longer_unit
-    return f"{rate:,.{0 if rate >= 100 else 1}f}/{unit}"
+def _rate(unit: str, result: Result) -> float:
+    """Return how many tasks were finished per unit of the workload's own time."""
+    return result.throughput / result.facts.conditions.speed_up * RATE_UNITS[unit][1]
+
+
+def _rate_unit(results: Sequence[Result]) -> str:
+    """Return the shortest unit in which each sped-up run finished at least one task."""
+    sped_up = [result for result in results if result.facts.conditions.speed_up > 1]
+    return next((unit for unit in RATE_UNITS if all(_rate(unit, result) >= 1 for result in sped_up)), "hour")
+
+
+def _throughput(unit: str, result: Result) -> str:
+    rate = _rate(unit, result)
+    return f"{rate:,.{0 if rate >= 100 else 1}f}/{RATE_UNITS[unit][0]}"
 
 
 def _tasks_per_worker(result: Result) -> str:

@@ -93,10 +93,10 @@ def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
     others = [name for name in activity.undisturbed_workers(facts) if name != busiest]
     if not others:
         return ""
-    if facts.tasks_per_worker[busiest] == worse.total:
+    if activity.workers_of(facts, facts.first_attempts) == [busiest]:
         return f"{worker_names([busiest])} processed every task, while {worker_names(others)} got none"
     long_tasks = activity.long_tasks(facts)
-    holders = [name for name in facts.workers if name in long_tasks.values()]
+    holders = activity.workers_of(facts, long_tasks)
     spared = [name for name in others if name not in holders]
     if spared and busiest in holders and len(long_tasks) > len(holders):
         return (

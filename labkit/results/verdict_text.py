@@ -201,7 +201,7 @@ def _tie(verdict: Verdict) -> Iterator[str]:
         yield f"It's a tie: {'nothing was lost, and ' if _is_reassuring(verdict) else ''}{alike}"
     if measure is not TOTAL_TIME:
         yield f"{_all_alike(TOTAL_TIME, verdict.complete, 'They')} overall"
-    if not _has_failures(verdict):
+    if not verdict.incomplete:
         yield timing_causes.of_tie(verdict.baseline_first(verdict.complete))
 
 
@@ -246,7 +246,7 @@ def _doubt(verdict: Verdict, doubt: Doubt) -> Iterator[str]:
 
 def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) -> str:
     """Return why one strategy did worse, unless the verdict has already explained missing tasks or duplicates."""
-    if _has_failures(verdict):
+    if verdict.incomplete or measure is DUPLICATES:
         return ""
     if isinstance(measure, Count):
         return failure_causes.of_disorder(worse)
@@ -307,10 +307,6 @@ def _all_alike(measure: Measure, results: Sequence[Result], everyone: str) -> st
         about = measure.template.format(f"about {plural(int(measure.value(typical)), 'task')}")
         return f"{everyone} {about if measure.value(typical) else measure.if_none}"
     return f"{measure.noun} was about {measure.text(typical)} with {everyone}"
-
-
-def _has_failures(verdict: Verdict) -> bool:
-    return bool(verdict.incomplete) or any(result.done_twice for result in verdict.results)
 
 
 def _is_reassuring(verdict: Verdict) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import NamedTuple
 
 from labkit.ledger import Span
@@ -133,9 +133,15 @@ def tasks_finished_by(facts: RunFacts, workers: Iterable[str]) -> int:
     return sum(facts.tasks_per_worker.get(name, 0) for name in workers)
 
 
-def long_tasks(facts: RunFacts) -> dict[str, str]:
-    """Return the worker that started each task of more than average cost, by task ID."""
+def long_tasks(facts: RunFacts) -> set[str]:
+    """Return the IDs of the tasks of more than average cost."""
     costs = [task.cost for task in facts.tasks]
     # Rounding can put the average of equal costs just below them.
     limit = max(sum(costs) / len(costs), min(costs))
-    return {task.id: facts.first_attempts[task.id].worker for task in facts.tasks if task.cost > limit}
+    return {task.id for task in facts.tasks if task.cost > limit}
+
+
+def workers_of(facts: RunFacts, task_ids: Container[str]) -> list[str]:
+    """Return the workers that made an attempt at any of these tasks."""
+    workers = {attempt.worker for attempt in facts.attempts if attempt.task_id in task_ids}
+    return [name for name in facts.workers if name in workers]

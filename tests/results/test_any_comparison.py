@@ -7,8 +7,9 @@ from functools import cache
 
 import pytest
 from support.naive_measures import NaiveRun, statistic
-from support.simulated_runs import in_turns, simulated, workload
+from support.simulated_runs import fault, in_turns, scripted, simulated, workload
 
+from labkit.ledger import Kind
 from labkit.results import Comparison, Result, Run
 
 pytestmark = pytest.mark.quick
@@ -17,6 +18,8 @@ pytestmark = pytest.mark.quick
 USUAL_SEEDS = 150
 SEEDS = range(int(os.environ.get("LABKIT_TEST_SEEDS", USUAL_SEEDS)))
 WORKERS = ["Ada", "Ben", "Cy", "Di"]
+DONE = [Kind.FINISHED, Kind.ACKNOWLEDGED]
+FAILED = [Kind.FAILED, Kind.REQUEUED]
 UNITS = {"ms": 0.001, "s": 1, "min": 60, "h": 3600, "days": 86_400}
 TIME = r"([\d,.]+) (ms|s|min|h|days)\b"
 STATISTIC = r"(median|95th-percentile|longest|average) (wait|time from publishing to finishing)"
@@ -301,3 +304,39 @@ def test_a_saved_comparison_gives_the_same_table_and_verdict(tmp_path):
         comparison = comparison_for(seed)
         runs = [Run.load(result.run.save(tmp_path / "run.jsonl")) for result in comparison]
         assert str(Comparison(tuple(map(Result.from_run, runs)))) == str(comparison), seed
+
+
+def eventful_run(name, tasks, dice):
+    """Return a run in which workers join late, pause and crash, and tasks fail or are processed twice."""
+    attempts = []
+    free = dict.fromkeys(WORKERS, 0.0)
+    arrival = 0.0
+    for number, task in enumerate(tasks, 1):
+        arrival += task.delay
+        ready = arrival
+        for ending in dice.choices([[DONE], [FAILED, DONE], [DONE, DONE]], [8, 1, 1])[0]:
+            worker = dice.choice(WORKERS)
+            start = max(free[worker], ready) + dice.choice([0, 0, 0.5])
+            ready = start + task.cost
+            free[worker] = ready
+            attempts.append((number, worker, start, start, ready, ending))
+    late = {"Di": min((attempt[2] for attempt in attempts if attempt[1] == "Di"), default=0.5)}
+    pause = [(0.3, Kind.PAUSED, None, "Ada"), (2.0, Kind.RESUMED, None, "Ada")]
+    faults = [fault("join", "Di", 0.1), fault("pause", "Ada", 0.3)]
+    modes = {"Ada": "manual", "Ben": "manual"}
+    return scripted(
+        name, tasks, attempts, pause, late=late, modes=modes, faults=faults, speeds={"Ada": 1, "Ben": 0.5}
+    )
+
+
+def test_a_verdict_can_be_given_for_any_eventful_run():
+    for seed in SEEDS:
+        dice = random.Random(seed)
+        tasks = comparison_for(seed)[0].facts.tasks
+        comparison = Comparison(tuple(eventful_run(name, tasks, dice) for name in "abc"))
+        assert not re.search(
+            r"\b1 (tasks|strategies)|nan|None|  |\.\.|-\d", comparison.text.replace("--", "")
+        ), seed
+        assert str(comparison).endswith(comparison.text)
+        fewest = min(result.done_twice for result in comparison)
+        assert not comparison.winners or fewest in [result.done_twice for result in comparison.winners], seed

@@ -482,3 +482,10 @@ def test_several_unacknowledged_duplicates_are_counted():
     attempts += [(number, "Ada", 5, number + 4, number + 5, [Kind.FINISHED]) for number in (1, 2)]
     sentence = failure_causes.of_duplicates(scripted("a", workload(1.0, 1.0), attempts, RECONNECT))
     assert sentence.partition(" because")[0] == "With “a”, 2 tasks couldn't be acknowledged"
+
+
+def test_a_worker_whose_task_was_done_again_elsewhere_did_get_a_task():
+    tasks = workload(1.0, 1.0)
+    attempts = [(1, "Ben", 0, 0, 1), (2, "Ada", 0, 0, 1), (1, "Ada", 1, 1, 2)]
+    sentence = cause(scripted("a", tasks, attempts), simulated("b", tasks, 2))
+    assert sentence == "With “a”, Ada got 2.0 s of work, while Ben was idle 50% of the time"

@@ -251,3 +251,10 @@ def test_an_empty_comparison_has_no_baseline():
         "time",
         [],
     )
+
+
+def test_all_strategies_share_one_unit_of_throughput():
+    comparison = took(2.0, 6.0, about={"speed_up": 2})
+    assert cells(comparison)["Throughput"] == ("90.0/min", "30.0/min")
+    assert comparison.meanings["Throughput"] == "tasks finished per minute"
+    assert cells(took(6.0, about={"speed_up": 7200}))["Throughput"] == ("0.5/h",)
