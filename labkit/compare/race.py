@@ -61,6 +61,7 @@ class Race:
         self.title = plan.title
         self.description = plan.description
         self.focus = plan.focus
+        self.speed_up = plan.speed_up
         self.in_turn = plan.in_turn
         self.tasks = plan.tasks
         self.clock: FaultClock | None = None

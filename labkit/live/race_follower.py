@@ -79,7 +79,11 @@ class LaneFollower:
     def _dispatch(self, follower: LabFollower) -> Dispatch:
         queues = [short_name(queue) for queue in follower.state.observations.queues]
         single_active = has_single_active_consumer(map(self.lane.strategy.queue_arguments, queues))
-        return Dispatch(single_active, {name: worker.speed for name, worker in follower.workers.items()})
+        return Dispatch(
+            single_active,
+            {name: worker.speed for name, worker in follower.workers.items()},
+            self._race.speed_up,
+        )
 
     def film(self) -> LaneFilm:
         """Return the lane's recording, as far as it got."""
@@ -89,7 +93,9 @@ class LaneFollower:
         film = {"title": race.title, "caption": race.description, "legend": self._workload.legend}
         if not self.ledger.task_ids():
             return {**film, "scenes": [{**self._empty_lane(final=True), "t": 0.0}]}
-        run = Run(self.lane.strategy.label, self.ledger, about={"focus": race.focus})
+        run = Run(
+            self.lane.strategy.label, self.ledger, about={"focus": race.focus, "speed_up": race.speed_up}
+        )
         return {**lane_film(run, stopped=True), **film}
 
 

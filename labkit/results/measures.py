@@ -221,6 +221,9 @@ def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) 
 
 def tie_breakers_of(results: Sequence[Result]) -> list[Measure]:
     """Return the measures that decide between strategies that tie on all the usual ones."""
+    # During an outage, every task waits equally long, and which tasks it catches is a matter of luck.
+    if any(result.facts.downtime for result in results):
+        return []
     return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if _waits_are_known(results) else list(FINISH_TIE_BREAKERS)
 
 

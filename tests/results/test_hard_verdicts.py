@@ -438,3 +438,17 @@ def test_a_measure_says_what_a_strategy_did():
         "had a longest time from publishing to finishing of 3.0 s",
     ]
     assert not verdict.measures[0].seems_to_beat(slow, fast)
+
+
+@pytest.mark.parametrize(
+    ("outage", "names"), [([], ["a"]), ([(2.1, Kind.BROKER_DOWN), (8, Kind.BROKER_UP)], ["a", "b"])]
+)
+def test_which_tasks_an_outage_catches_does_not_break_a_tie(outage, names):
+    events = [(time, kind, None, None) for time, kind in outage]
+
+    def interrupted(name, second_start):
+        starts = enumerate([0, second_start, 9], 1)
+        attempts = [(number, "Ada", 0, start, start + 1) for number, start in starts]
+        return scripted(name, workload(1.0, 1.0, 1.0), attempts, events, late={"Ben": 7.5})
+
+    assert winners(Comparison((interrupted("a", 1), interrupted("b", 8)))) == names

@@ -275,3 +275,32 @@ def test_a_damaged_description_of_a_run_is_ignored(junk):
     fields = ("title", "focus", "faults", "in_turn", "notes", "speed_up")
     assert winners(comparison := with_about(took(2.0, 3.0), dict.fromkeys(fields, junk))) == ["a"]
     assert comparison.text in str(comparison)
+
+
+@pytest.mark.parametrize(
+    ("keys", "requested", "focus"),
+    [
+        ("aa", "key", "order"),
+        ("ab", "order", "time"),
+        ("aabb", "", "order"),
+        ("aaab", "", "key"),
+        ("ab", "key", "key"),
+    ],
+)
+def test_keys_decide_the_focus_only_if_they_can_show_it(keys, requested, focus):
+    result = simulated(
+        "a", workload(*({"cost": 1.0, "key": key} for key in keys)), about={"focus": requested}
+    )
+    assert Comparison((result,)).focus == focus
+
+
+@pytest.mark.parametrize(("rival_tasks", "name"), [(3, "the busiest customer"), (5, "the busiest customers")])
+def test_a_second_customer_is_among_the_busiest_with_a_third_of_the_backlog(rival_tasks, name):
+    tasks = workload(*({"cost": 1.0, "key": key} for key in "a" * 10 + "b" * rival_tasks + "c"))
+    assert Comparison((simulated("a", tasks),)).verdict.groups[1].name == name
+
+
+def test_a_class_is_named_even_if_its_label_is_empty_or_long():
+    tasks = workload({"cost": 1.0}, {"cost": 2.0, "task_class": "x" * 30})
+    favored, other = Comparison((simulated("a", tasks),)).verdict.groups
+    assert (favored.name, len(other.name)) == ("unlabeled tasks", 26)
