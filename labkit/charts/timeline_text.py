@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from labkit.charts.chart_input import value_range
 from labkit.charts.run_history import RunHistory
-from labkit.ledger import Kind, Outcome
+from labkit.ledger import Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
@@ -41,10 +41,9 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
         return _clauses(f"{called(names[0])}'s connection dropped", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
-        later = (span for span in history.spans if span.delivered >= at)
-        if after := _redelivered(Counter(span.task_id for span in later if span.redelivered)):
+        if after := _redelivered(history.facts.redelivered_since(at + history.zero - history.facts.start)):
             return f"{called(name)} stopped, and {after}"
-    for task_id, times in Counter(span.task_id for span in history.spans).most_common(1):
+    for task_id, times in history.facts.repeated_deliveries.most_common(1):
         if times >= LOOP_DELIVERIES:
             completed = _tasks_were(counts.done) if counts.done else "no task was"
             return f"Task {history.ledger.label(task_id)} was delivered {times:,} times, and {completed} completed"
@@ -342,13 +341,10 @@ def _closures(history: RunHistory) -> Iterator[str]:
 
 def _outcomes(history: RunHistory) -> Iterator[str]:
     """Yield what happened to the tasks that weren't simply done once, and whether a failure lost any."""
-    spans = history.spans
-    counts = history.facts.counts
-    if redelivered := {span.task_id: span.delivered for span in spans if span.redelivered}:
-        unsure = any(
-            span.how in ("back", "unanswered") and span.delivered < redelivered.get(span.task_id, 0.0)
-            for span in spans
-        )
+    facts = history.facts
+    counts = facts.counts
+    if redelivered := facts.times_redelivered:
+        unsure = facts.may_have_repeated_work
         caveat = ", and the lab can't tell whether the work had already been done" if unsure else ""
         yield f"{_named_tasks_were(history, redelivered)} redelivered{caveat}."
     if history.lost:
@@ -359,11 +355,9 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
     yield from _done_twice(history)
     if failed := history.facts.failed_attempts:
         yield f"{plural(failed, 'attempt')} failed."
-    answers = history.ledger.events({Kind.REJECTED, Kind.DEAD_LETTERED}) if history.any_foreign else ()
-    if rejected := sum(event.worker is not None and history.is_foreign(event.worker) for event in answers):
+    if rejected := facts.foreign_rejections:
         yield f"{plural(rejected, 'delivery was', 'deliveries were')} rejected."
-    last = {span.task_id: span for span in sorted(spans, key=lambda span: span.delivered)}
-    if unanswered := sum(span.how == "unanswered" for span in last.values()):
+    if unanswered := facts.never_acknowledged:
         yield f"{_tasks_were(unanswered)} delivered but never acknowledged."
 
 

@@ -1,4 +1,7 @@
-"""Put a moment of a run into words: a running total while it lasts, and one sentence with its result."""
+"""Put a moment of a run into words: a running total while it lasts, and one sentence with its result.
+
+The outcomes are those that the picture shows: the ledger's, refined by what programs printed, which no run records.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
 from labkit.live.scene import WorkerRow
 from labkit.live.task_locations import REJECTED, RETRYING, TaskLocations
+from labkit.results.facts import RunFacts
 from labkit.results.phrases import capitalized, time_text
 from labkit.words import called, listed, plural, some
 
@@ -61,7 +65,8 @@ def result(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow], 
     total = len(where.places)
     if not total:
         return "No tasks were published."
-    cause = _cause(state, workers)
+    facts = RunFacts(state.ledger, {})
+    cause = _cause(facts, workers)
     done = where.done_word()
     counts = [(where.count(states.DONE), "was", done)]
     counts += [(where.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
@@ -86,7 +91,7 @@ def result(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow], 
             sentence += _shares(workers)
     elif where.count(states.HANDED_OVER) == total:
         sentence += ", so the outcome is unknown"
-    sentence = f"{cause}{sentence}{_remarks(state, where)}."
+    sentence = f"{cause}{sentence}{_remarks(facts, state, where)}."
     return capitalized(sentence)
 
 
@@ -94,8 +99,8 @@ def _agree(verb: str, count: int) -> str:
     return verb if count == 1 else {"was": "were", "is": "are"}[verb]
 
 
-def _cause(state: RunState, workers: Sequence[WorkerRow]) -> str:
-    if state.restarts:
+def _cause(facts: RunFacts, workers: Sequence[WorkerRow]) -> str:
+    if facts.restarts:
         return "after RabbitMQ restarted, "
     crashed = [called(worker["name"]) for worker in workers if worker["status"] == "crashed"]
     if len(crashed) > MAX_NAMED:
@@ -112,15 +117,16 @@ def _shares(workers: Sequence[WorkerRow]) -> str:
     )
 
 
-def _remarks(state: RunState, where: TaskLocations) -> str:
+def _remarks(facts: RunFacts, state: RunState, where: TaskLocations) -> str:
     remarks = ""
     if twice := where.done_twice():
         how_often = "twice" if all(where.times_done(task) == 2 for task in twice) else "more than once"
         remarks += f"; {_tasks_were(state, twice)} {where.done_word()} {how_often}"
     if unacked := [task for task in where.tasks(states.WAITING) if where.times_done(task)]:
         remarks += f"; {_tasks_were(state, unacked)} processed but never acknowledged"
-    if not remarks and state.times_delivered and (most := max(state.times_delivered)) > 1:
-        repeated = [task for task, times in enumerate(state.times_delivered) if times > 1]
+    if not remarks and (deliveries := facts.repeated_deliveries):
+        most = max(deliveries.values())
+        repeated = [number for number, task_id in enumerate(facts.ledger.task_ids()) if task_id in deliveries]
         how = f"delivered {most:,} times" if len(repeated) == 1 and most > 2 else "redelivered"
         remarks += f"; {_tasks_were(state, repeated)} {how}"
     return remarks

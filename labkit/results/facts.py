@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import cached_property
 from itertools import accumulate
+from math import inf
 from typing import Any
 
 from labkit.ledger import Event, Kind, Ledger, Span
@@ -88,7 +89,43 @@ class RunFacts:
     @cached_property
     def times_redelivered(self) -> Counter[str]:
         """How many attempts at each task followed a redelivery, by task ID."""
-        return Counter(attempt.task_id for attempt in self.attempts if attempt.redelivered)
+        return self.redelivered_since(-inf)
+
+    @cached_property
+    def repeated_deliveries(self) -> Counter[str]:
+        """How often each task was delivered, by task ID, for the tasks that were delivered more than once."""
+        events = self.ledger.events({Kind.DELIVERED, Kind.REDELIVERED})
+        deliveries = Counter(event.task_id or "" for event in events)
+        return Counter({task_id: times for task_id, times in deliveries.items() if times > 1})
+
+    def redelivered_since(self, time: float) -> Counter[str]:
+        """Return how many attempts at each task followed a redelivery at or after this time, by task ID."""
+        later = (attempt for attempt in self.attempts if attempt.delivered >= time)
+        return Counter(attempt.task_id for attempt in later if attempt.redelivered)
+
+    @cached_property
+    def may_have_repeated_work(self) -> bool:
+        """True if a task was redelivered after a worker whose work the lab can't see had held it."""
+        redelivered = {attempt.task_id: attempt.delivered for attempt in self.attempts if attempt.redelivered}
+        return any(
+            attempt.how in ("back", "unanswered")
+            and attempt.delivered < redelivered.get(attempt.task_id, -inf)
+            for attempt in self.attempts
+        )
+
+    @cached_property
+    def never_acknowledged(self) -> int:
+        """The number of tasks whose last delivery ended when a foreign worker left without answering."""
+        in_order = sorted(self.attempts, key=lambda attempt: attempt.delivered)
+        last = {attempt.task_id: attempt for attempt in in_order}
+        return sum(attempt.how == "unanswered" for attempt in last.values())
+
+    @cached_property
+    def foreign_rejections(self) -> int:
+        """The number of deliveries that were rejected by workers whose work the lab can't see."""
+        hidden = {name for name, record in self.records.items() if record.work_hidden}
+        rejections = self.ledger.events({Kind.REJECTED, Kind.DEAD_LETTERED}) if hidden else ()
+        return sum(event.worker in hidden for event in rejections)
 
     @cached_property
     def failed_attempts(self) -> int:
@@ -261,6 +298,11 @@ class RunFacts:
         return [
             (down - self.start, up - self.start) for down, up in self.ledger.downtimes() if up > self.start
         ]
+
+    @cached_property
+    def restarts(self) -> int:
+        """How often the broker came back after going down."""
+        return sum(1 for _ in self.ledger.events({Kind.BROKER_UP}))
 
     @cached_property
     def downtime(self) -> float:

@@ -10,7 +10,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DISCONNECTS
-from labkit.ledger.worker_record import done_or_acknowledged
+from labkit.results.facts import RunFacts
 from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
 from labkit.results.task_history import Entry, TaskHistory, task_history
@@ -179,7 +179,10 @@ def who_had_what(run: Run | Ledger) -> DeliveryTable:
     for task_id, outcome in undelivered.items():
         cell = Cell(ledger.label(task_id), _UNDELIVERED.get(outcome, "open"))
         rows.setdefault(NO_WORKER, []).append(cell)
-    return DeliveryTable({name: tuple(cells) for name, cells in rows.items()}, _sentence(ledger))
+    return DeliveryTable(
+        {name: tuple(cells) for name, cells in rows.items()},
+        _sentence(run.facts if isinstance(run, Run) else RunFacts(ledger, {})),
+    )
 
 
 def _repeats(deliveries: Sequence[Delivery]) -> set[int]:
@@ -227,15 +230,16 @@ def _result(delivery: Delivery, done_before: bool) -> str:
     return "held" if delivery.mode.evidence is Evidence.ANSWERS else "open"
 
 
-def _sentence(ledger: Ledger) -> str:
+def _sentence(facts: RunFacts) -> str:
     """Return how many tasks have each outcome, and which of them are worth a look."""
-    counts = ledger.counts()
-    done = done_or_acknowledged(ledger.worker_records().values())
+    ledger = facts.ledger
+    counts = facts.counts
+    done = facts.done_word
     known = f"known to be {done}" if counts.handed_over else done
     parts = [f"{counts.done:,} {known}", *other_outcomes(counts)]
     text = f"{plural(counts.total, 'task')}: {', '.join(parts)}."
     named = [(outcome.value, ledger.task_ids(outcome)) for outcome in _FINAL]
-    for what, task_ids in (*named, (f"{done} more than once", ledger.done_twice())):
+    for what, task_ids in (*named, (f"{done} more than once", facts.done_twice)):
         if task_ids:
             labels = some([ledger.label(task_id) for task_id in task_ids], MOST_CELLS)
             subject = f"Task {labels} was" if len(task_ids) == 1 else f"Tasks {labels} were"

@@ -281,3 +281,42 @@ def test_names_ranges_and_factors_fit_into_a_sentence():
     assert [factor_text(factor) for factor in (2.5, 50_000.0)] == ["2.5×", "50,000×"]
     assert worker_names(["a", "b\nc", "d", "e"]) == "a, b c and 2 more"
     assert len(quoted("x" * 100)) == 62
+
+
+# What went wrong with deliveries.
+
+
+def test_repeated_deliveries_are_counted_even_if_the_task_was_never_started():
+    back = [Kind.REQUEUED]
+    attempts = [(1, "Ada", 0, None, 1, back), (1, "Ada", 2, 2, 3, [Kind.FAILED, *back]), (1, "Ada", 4, 4, 5)]
+    outage = [
+        (6, Kind.BROKER_DOWN, None, None),
+        (7, Kind.BROKER_UP, None, None),
+        (8, Kind.BROKER_DOWN, None, None),
+    ]
+    facts = scripted("a", workload(1.0, 1.0), [*attempts, (2, "Ben", 0, 0, 1)], outage).facts
+    assert facts.repeated_deliveries == {"t-1": 3}
+    assert [facts.redelivered_since(time) for time in (2, 4, 4.5)] == [{"t-1": 2}, {"t-1": 1}, {}]
+    assert (facts.restarts, facts.foreign_rejections, facts.may_have_repeated_work) == (1, 0, False)
+
+
+@pytest.mark.parametrize(
+    ("attempts", "expected"),
+    [
+        ([(1, "Ada", 0, None, 1, [])], (False, 1, 0)),
+        ([(1, "Ada", 0, None, 1, []), (1, "Ben", 3, 3, 4)], (True, 0, 0)),
+        (
+            [(1, "Ada", 0, None, 1, [Kind.REQUEUED]), (1, "Ben", 3, 3, 4, [Kind.FAILED, Kind.REJECTED])],
+            (True, 0, 0),
+        ),
+        ([(1, "Ben", 0, 0, 0.5, [Kind.FAILED, Kind.REQUEUED]), (1, "Ada", 1, None, 1, [])], (False, 1, 0)),
+        (
+            [(1, "Ada", 0, None, 1, [Kind.REJECTED]), (2, "Ada", 1, None, 1.5, [Kind.DEAD_LETTERED])],
+            (False, 0, 2),
+        ),
+    ],
+)
+def test_what_is_known_about_a_worker_whose_work_is_hidden(attempts, expected):
+    leaves = [(2, Kind.DISCONNECTED, None, "Ada")]
+    facts = scripted("a", workload(1.0, 1.0), attempts, leaves, modes={"Ada": "foreign 1"}).facts
+    assert (facts.may_have_repeated_work, facts.never_acknowledged, facts.foreign_rejections) == expected
