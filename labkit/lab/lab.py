@@ -151,7 +151,7 @@ class Lab:
                 f"Lane {self.lane_name!r} can't have lanes.",
                 do="Open the new lane on the parent lab instead.",
             )
-        return self._open_lane(name)
+        return self._open_lane(checks.text("The lane name", name))
 
     def _open_lane(self, name: str | None, *, tapped: bool = False) -> Lab:
         """Open a lane, by default with a new name. If it is ``tapped``, a tap records the work of its programs."""

@@ -324,10 +324,20 @@ class TaskStates:
             worker.current = None
         if one.lane is not None:
             worker.lanes[one.lane] = None
-        if one.task in self._held_twice and self.delivered_before[one.task] and state != WAITING:
-            # Another worker seems to hold it, because the broker notices a lost connection before the worker does.
+        if one.task in self._held_twice and state != WAITING and self._is_later_attempt(one.task):
             self._answered[one.task] = state
         self._set_state(one.task, state)
+
+    def _is_later_attempt(self, task: int) -> bool:
+        """Return True if the task's other deliveries are earlier attempts, whose answers are merely late.
+
+        The broker notices a lost connection before the worker does. It can also deliver a retry before it confirms
+        to the worker that the failed task has reached its retry queue.
+        """
+        others = (
+            delivery for worker in self.workers for delivery in worker.held.values() if delivery.task == task
+        )
+        return bool(self.delivered_before[task]) or any(delivery.result == Kind.FAILED for delivery in others)
 
     def _set_state(self, t: int, state: int) -> None:
         """Set a task's state, unless another delivery of it says more."""
