@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from itertools import product
 from statistics import median
 from typing import NamedTuple
 
@@ -128,11 +129,8 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     p95, mean, longest = FINISH_TIE_BREAKERS
     yield _times(mean, "the average time from publishing a task until it finished")
     yield _times(p95, "95% of the tasks finished within this time of being published")
-    if any(
-        verdict.advantage(result, other) is longest
-        for result in verdict.complete
-        for other in verdict.complete
-    ):
+    leaders = [verdict.trade_off.leader] if verdict.trade_off else verdict.winners
+    if any(verdict.advantage(*pair) is longest for pair in product(leaders, verdict.complete)):
         yield _times(longest, "the longest time from publishing a task until it finished")
     if len({result.workers for result in results}) > 1:
         yield _count("Workers", lambda result: result.workers)
