@@ -10,9 +10,9 @@ from matplotlib.ticker import MaxNLocator
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM, BLUE, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, ORANGE, PAPER, VERMILLION
-from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import width_of
 from labkit.charts.time_scale import TimeScale
+from labkit.charts.trouble_text import disconnects, trouble
 from labkit.words import plural
 
 READY = Style("ready", BLUE)
@@ -73,7 +73,8 @@ class _Course:
     """The backlog of one run; times in seconds since its first task."""
 
     def __init__(self, run: ChartInput) -> None:
-        self.history = history = RunHistory(run)
+        history = run.history
+        self.history = history
         samples = sorted(run.loads.samples, key=lambda sample: sample.time)
         # The last sample before the first task is true until the next one.
         earlier = sum(sample.time < history.zero for sample in samples)
@@ -81,7 +82,7 @@ class _Course:
         self.times = [max(sample.time - history.zero, 0.0) for sample in samples]
         self.ready = [sample.ready for sample in samples]
         self.unacked = [sample.unacknowledged for sample in samples]
-        history.end = self.times[-1] if samples else 0.0
+        self.end = self.times[-1] if samples else 0.0
 
     @property
     def drawable(self) -> bool:
@@ -114,7 +115,7 @@ class _Course:
         else:
             text = f"The ready count {self._in_words(self.ready)}."
             text += f" The unacknowledged count {self._in_words(self.unacked)}."
-        return " ".join([text, *self.history.trouble()])
+        return " ".join([text, *trouble(self.history, self.end)])
 
     def _in_words(self, values: list[int]) -> str:
         peak = max(values)
@@ -156,7 +157,7 @@ def _draw_events(panel: Panel, course: _Course, end: float) -> int:
         for start, stop in history.downtimes
     ]
     line_ends: list[float] = []  # inches
-    for at, words, _ in sorted([*history.disconnects(), *down]):
+    for at, words, _ in sorted([*disconnects(history, course.end), *down]):
         share = at / end
         side = "left" if share < 0.25 else "right" if share > 0.75 else "center"
         width = width_of(words, bold=True)

@@ -9,7 +9,8 @@ from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.loads import Loads
 from labkit.results.run import Run
-from labkit.words import called, natural
+from labkit.results.run_history import RunHistory, history_of
+from labkit.words import called
 
 
 class HasLedger(Protocol):
@@ -34,12 +35,16 @@ class ChartInput:
         self.loads = run.loads
         self.about = run.about
         self.facts = run.facts
+        self.in_order = run.facts.conditions.in_order
 
-    def in_order(self, workers: Iterable[str]) -> list[str]:
-        """Return the workers in the order in which they were set up, and then the others by name."""
-        set_up = [str(one.get("name")) for one in self.about.get("workers", []) if isinstance(one, dict)]
-        order = {name: number for number, name in enumerate(set_up)}
-        return sorted(workers, key=lambda name: (order.get(name, len(order)), natural(name)))
+    @property
+    def history(self) -> RunHistory:
+        """The course of the run, counting from its first task, or else from its first connection or sample."""
+        if self.facts.first_task is not None:
+            return history_of(self.facts)
+        starts = [self.facts.start] if self.facts.connections else []
+        starts += [sample.time for sample in self.loads.samples]
+        return history_of(self.facts, min(starts, default=0.0))
 
 
 def chart_inputs(runs: object) -> list[ChartInput]:

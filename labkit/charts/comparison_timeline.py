@@ -26,15 +26,16 @@ from labkit.charts.comparison_frame import (
     row_names,
     time_scale,
 )
-from labkit.charts.run_history import RunHistory, style_of
 from labkit.charts.text_metrics import names_in, shorten, width_of
 from labkit.charts.timeline_rows import GROUND, merge_neighbours
-from labkit.charts.timeline_styles import CROSS, STYLES
+from labkit.charts.timeline_styles import CROSS, STYLES, style_of
+from labkit.charts.trouble_text import crash_word
 from labkit.ledger import Span
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import FaultRecord
 from labkit.results.focus import class_name, class_of, key_of
 from labkit.results.phrases import one_line
+from labkit.results.run_history import RunHistory, history_of
 from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
@@ -74,7 +75,7 @@ class _Band(NamedTuple):
     def fault_lines(self) -> list[float]:
         """Where the faults without a mark of their own go. A fault's time counts from the first task."""
         facts = self.result.facts
-        first_task = (facts.ledger.first_task_time() or 0.0) - facts.start
+        first_task = (facts.first_task or 0.0) - facts.start
         return [max(0.0, first_task + fault.after) for fault in facts.faults if _has_line(fault)]
 
     @property
@@ -91,7 +92,7 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     """Draw which worker processed what and when, with bars colored by what the comparison is about."""
     runs = inputs_of(comparison)
     # The bands start where the total times do, so that each band is as long as its label says.
-    histories = [RunHistory(run, run.facts.start) for run in runs]
+    histories = [history_of(run.facts, run.facts.start) for run in runs]
     if not any(history.spans for history in histories):
         return nothing_to_compare()
     rows = max(len(history.workers) for history in histories)
@@ -163,7 +164,7 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
         entries = [Style("a task (one row per worker)", BLUE)]
     faults = [fault for band in bands for fault in band.result.facts.faults]
     crashes = [
-        f"{name} {band.history.crash_word(name)}" for band in bands for name, _ in band.history.crashes
+        f"{name} {crash_word(band.history, name)}" for band in bands for name, _ in band.history.crashes
     ]
     if crashes:
         label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import BLUE, INK, ORANGE
 from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
+from labkit.results.measures import THROUGHPUT, TOTAL_TIME
+from labkit.results.verdict import Standing
 from labkit.words import listed, prefetch_limit
 
 LONG_TASKS = Style("long tasks", BLUE)
 TINY_TASKS = Style("tiny tasks", ORANGE, "//")
 ROW_HEIGHT = 0.46  # inches
-EQUAL_FACTOR = 1.1  # within it of the best a prefetch did as well, because each was measured once
 
 
 def sweep(long: Comparison, tiny: Comparison) -> Chart:
@@ -34,30 +33,29 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
             "The two comparisons don't use the same prefetch counts.",
             do="Run both with the same strategies, such as [Strategy(prefetch=1), Strategy()].",
         )
-    best_long = _best(long, lambda one: one.makespan)
-    best_tiny = _best(tiny, lambda one: -one.throughput)
-    title = f"Long tasks are {_in_words(best_long, names)}; tiny tasks are {_in_words(best_tiny, names)}"
-    if best_long == best_tiny == names:
+    long_standing = Standing.of(long.results, TOTAL_TIME)
+    tiny_standing = Standing.of(tiny.results, THROUGHPUT)
+    long_clause = _clause("long tasks", long_standing, len(names))
+    title = f"{long_clause.capitalize()}; {_clause('tiny tasks', tiny_standing, len(names))}"
+    if all(_all_tie(standing, len(names)) for standing in (long_standing, tiny_standing)):
         title = "The prefetch count made no difference"
     chart = Chart(title, _sentence(long, tiny))
     chart.caveat(TimeScale(result.facts for result in [*long, *tiny]).note)
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
-    for panel, style, heading, values, labels, best in (
+    for panel, style, heading, values, labels, results, standing in (
         (left, LONG_TASKS, "Long, uneven tasks: total time", [one.makespan for one in long],
-         [_time(one, one.makespan) for one in long], best_long),
+         [_time(one, one.makespan) for one in long], long, long_standing),
         (right, TINY_TASKS, "Tiny tasks: tasks per second", [one.throughput for one in tiny],
-         [_rate(one) for one in tiny], best_tiny),
+         [THROUGHPUT.text(one) for one in tiny], tiny, tiny_standing),
     ):  # fmt: skip
         panel.rows(names, max(*values, ideal if panel is left else 0.0))
         panel.head(heading, WIDTH / 2 - 1.2)
         panel.barh(range(len(names)), values, 0.74, **style.patch_style())
-        winner = values.index(min(values) if panel is left else max(values))
-        for row, (name, value, label) in enumerate(zip(names, values, labels, strict=True)):
-            chosen = {"text": f"{label} (close)" if name in best else label}
-            if row == winner:
-                chosen = {"text": f"{label} (best)", "weight": "bold"}
-            panel.label(value, row, **chosen)
+        for row, (result, value, label) in enumerate(zip(results, values, labels, strict=True)):
+            remark = _remark(result, standing)
+            text = f"{label} ({remark})" if remark else label
+            panel.label(value, row, text=text, weight="bold" if remark == "best" else "normal")
         panel.foot("One bar per prefetch count")
     if ideal:
         left.axvline(ideal, color=INK, linestyle="--", linewidth=1.6)
@@ -71,29 +69,42 @@ def _prefetch(result: Result) -> str:
 
 
 def _setting(result: Result) -> str:
-    return prefetch_limit(result.settings["prefetch"])
+    setting = prefetch_limit(result.settings["prefetch"])
+    return setting if result.complete else f"{setting} (unfinished)"
 
 
-def _best(results: Comparison, cost: Callable[[Result], float]) -> list[str]:
-    """Return the prefetches with the lowest cost, or about the lowest."""
-    lowest = min(map(cost, results))
-    limit = lowest * EQUAL_FACTOR if lowest > 0 else lowest / EQUAL_FACTOR
-    return [_prefetch(one) for one in results if cost(one) <= limit]
+def _all_tie(standing: Standing, count: int) -> bool:
+    return len(standing.leaders) == count and standing.doubt is None
 
 
-def _in_words(names: Sequence[str], every: Sequence[str]) -> str:
-    if len(names) == len(every):
-        return "about equally fast with any prefetch count"
-    numbers = [name for name in names if name != "no limit"]
+def _remark(result: Result, standing: Standing) -> str:
+    """Return what to add to the label of a bar."""
+    if not result.complete:
+        return "unfinished"
+    if not result.is_among(standing.leaders):
+        return ""
+    if standing.doubt:
+        return "unclear"
+    return "best" if result is standing.leaders[0] else "close"
+
+
+def _clause(tasks: str, standing: Standing, count: int) -> str:
+    """Return which of the ``count`` prefetch counts suit these tasks."""
+    if _all_tie(standing, count):
+        return f"{tasks} are about equally fast with any prefetch count"
+    if not standing.leaders or len(standing.leaders) == count:
+        return f"the lab can't tell what suits {tasks}"
+    limits = [result.settings["prefetch"] for result in standing.leaders]
+    numbers = [f"{limit}" for limit in sorted(set(limits) - {None})]
     parts = [f"prefetch {listed(numbers, 'or')}"] if numbers else []
-    if "no limit" in names:
+    if None in limits:
         parts.append("no limit")
-    return f"fastest with {listed(parts, 'or')}"
+    return f"{tasks} are fastest with {listed(parts, 'or')}"
 
 
 def _sentence(long: Comparison, tiny: Comparison) -> str:
     times = listed([f"{_time(one, one.makespan)} with {_setting(one)}" for one in long])
-    rates = listed([f"{_rate(one)} with {_setting(one)}" for one in tiny])
+    rates = listed([f"{THROUGHPUT.text(one)} with {_setting(one)}" for one in tiny])
     ideal = f"; the ideal is {_time(long[0], long[0].bound)}" if long[0].bound else ""
     return f"The long, uneven tasks took {times}{ideal}. The number of tiny tasks finished per second was {rates}."
 
@@ -102,9 +113,3 @@ def _time(result: Result, seconds: float) -> str:
     """Format a time in the workload's own units, precisely enough to tell neighboring prefetch counts apart."""
     own_seconds = seconds * result.facts.conditions.speed_up
     return f"{own_seconds:.2f} s" if own_seconds < 10 else result.facts.time_text(seconds)
-
-
-def _rate(result: Result) -> str:
-    """Format the tasks per second of the workload's own time."""
-    rate = result.throughput / result.facts.conditions.speed_up
-    return f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}"

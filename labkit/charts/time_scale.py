@@ -8,8 +8,8 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
-from labkit.results.facts import RunFacts, speed_up_note
-from labkit.results.phrases import MAX_SECONDS_SHOWN
+from labkit.results.facts import RunFacts
+from labkit.results.phrases import MAX_SECONDS_SHOWN, speed_up_note
 
 MAX_TICKS = 7
 MINUTE = 60  # seconds

@@ -12,14 +12,15 @@ from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Style, empty_char
 from labkit.charts.chart_input import Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import GREY
 from labkit.charts.comparison_timeline import comparison_timeline
-from labkit.charts.run_history import RunHistory
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.charts.timeline_rows import LOWEST_ROW, TimelineRows, worker_rows
-from labkit.charts.timeline_styles import CROSS, STYLES
+from labkit.charts.timeline_styles import CROSS, STYLES, styles_in
 from labkit.ledger.evidence import Evidence
 from labkit.results.comparison import Comparison
+from labkit.results.measures import TOTAL_TIME
 from labkit.results.phrases import time_text
+from labkit.results.run_history import RunHistory
 from labkit.results.task_popups import task_popups
 
 ALL_ROWS = 6.4  # inches that all rows may take together
@@ -45,7 +46,7 @@ def timeline(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     if isinstance(runs, Comparison):
         return comparison_timeline(runs, compact=compact)
     given = chart_inputs(runs)
-    histories = [RunHistory(run) for run in given]
+    histories = [run.history for run in given]
     if not any(each.rows or each.downtimes for each in histories):
         elsewhere = " ".join(text for each in histories for text in timeline_text.unobserved(each))
         if warnings := " ".join(text for each in histories for text in timeline_text.warnings(each)):
@@ -115,7 +116,7 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     slow = ends[order[-1]]
     records = [record for each in histories for record in each.records.values()]
     times_unknown = any(record.evidence is Evidence.DELIVERIES for record in records)
-    alike = slow < fast * 1.1 or time_text(slow) == time_text(fast)
+    alike = TOTAL_TIME.is_noise(fast, slow)
     if times_unknown or not histories[order[0]].spans:
         return f"{len(histories)} runs on the same time axis"
     counts = [history.facts.counts for history in histories]
@@ -137,7 +138,7 @@ def _key(histories: Iterable[RunHistory]) -> list[Style | Line2D]:
     """Return the entries of the key; styles that look the same share one. None if all tasks were simply done."""
     used, crashes = set(), []
     for each in histories:
-        used |= each.styles()
+        used |= styles_in(each)
         crashes += [
             "disconnected unexpectedly" if each.is_foreign(name) else "crash" for name, _ in each.crashes
         ]

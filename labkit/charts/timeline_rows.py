@@ -14,10 +14,11 @@ from matplotlib.collections import LineCollection, PolyCollection
 
 from labkit.charts.chart import BROKER_DOWN, Panel
 from labkit.charts.colours import ALARM, GREY, PALE, PAPER, ink_on
-from labkit.charts.run_history import BlindSpot, RunHistory, style_of, waited
 from labkit.charts.text_metrics import width_of
-from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES
+from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES, style_of, waited
+from labkit.charts.trouble_text import early_ack_note, pause_word
 from labkit.ledger import Span
+from labkit.results.run_history import BlindSpot, RunHistory
 from labkit.results.task_popups import Spot
 from labkit.words import plural
 
@@ -60,7 +61,7 @@ def worker_rows(history: RunHistory, squeezed: bool) -> tuple[dict[str, WorkerRo
     rows, top = {}, 0.0
     for name, count in counts.items():
         lanes, low = min(count, MOST_LANES), top + MARGIN
-        wait, note = WAITING * (name in waits), NOTE * bool(history.early_ack_note(name) and not squeezed)
+        wait, note = WAITING * (name in waits), NOTE * bool(early_ack_note(history, name) and not squeezed)
         bars = lanes * LANE if lanes > 1 and not squeezed else ROW - 2 * MARGIN - wait * squeezed
         gap = 0.02 if lanes > 1 else 0.0
         edges = [(low + bars * at / lanes + gap, low + bars * (at + 1) / lanes - gap) for at in range(lanes)]
@@ -107,7 +108,7 @@ class TimelineRows:
                     (hidden if crowded else by_style.setdefault(style_of(span), [])).append(span)
             self._draw_waiting(row, [span for span in self.spans[name] if waited(span)])
             self._draw_hidden(row, hidden)
-            if note := history.early_ack_note(name) if not self.low else "":
+            if note := early_ack_note(history, name) if not self.low else "":
                 # Beside a long name the axis is short: the note then begins below the name.
                 x, side = (self.reach, "right") if width_of(note) > self.panel.inches[0] else (0, "left")
                 self.panel.write(x, row.note, note, color=ALARM, zorder=4, ha=side)
@@ -287,7 +288,7 @@ class TimelineRows:
                 name == span.worker and start < span.ended and stop > span.started
                 for name, start, stop in history.paused
             )
-            longer = [f"{label}, {history.pause_word(span.worker)}"] if paused else []
+            longer = [f"{label}, {pause_word(history, span.worker)}"] if paused else []
             if 0 < len(narrow := followers.get(id(span), ())) <= MOST_LABELS:
                 longer.insert(0, ", ".join([label, *map(name_of, narrow)]))
             if text := next((text for text in [*longer, label] if width_of(text) <= room), None):
@@ -336,7 +337,7 @@ class TimelineRows:
                 yield name, at, 0.4, [f"lost: {', '.join(lost)}", some, f"{len(lost)} lost"], alarm
         for name, start, stop in history.paused:
             if not any(span.started < stop and span.ended > start for span in self.spans[name]):
-                yield name, start, 0.06, [history.pause_word(name)], {"color": GREY}
+                yield name, start, 0.06, [pause_word(history, name)], {"color": GREY}
         for name, at in history.left:
             yield name, at, 0.1, ["stopped"], {"color": GREY}
         closed = {one.name for one in history.closures}

@@ -11,6 +11,8 @@ from typing import Any
 from labkit.charts import colours
 from labkit.charts.chart import Style
 from labkit.charts.colours import BLUE, FAINT, INK, LIGHT_BLUE, OCHRE, ORANGE, PURPLE, SKY, VERMILLION
+from labkit.ledger import Span
+from labkit.results.run_history import RunHistory
 
 STYLES = {
     "finished": Style("done", BLUE),
@@ -38,3 +40,34 @@ CROSS: dict[str, Any] = {
     "markeredgecolor": colours.PAPER,
     "linestyle": "",
 }
+_IF_REDELIVERED = {
+    "finished": "redelivered",
+    "acknowledged": "redelivered",
+    "held": "held again",
+    "handed over": "handed over again",
+}
+
+
+def style_of(span: Span) -> str:
+    """Return what became of a delivery, as a key of ``STYLES``."""
+    if span.redelivered and span.how in _IF_REDELIVERED:
+        return _IF_REDELIVERED[span.how]
+    return "crashed" if span.how == "stopped" else span.how
+
+
+def waited(span: Span) -> bool:
+    """Return True if the task waited at a foreign worker before the worker began it, or still waits there."""
+    return span.lane is None or (
+        span.how in ("acknowledged", "rejected", "delayed", "back", "unanswered", "held")
+        and span.delivered < span.started
+    )
+
+
+def styles_in(history: RunHistory) -> set[str]:
+    """Return the keys of the styles that a run's bars have."""
+    styles = {style_of(span) for span in history.spans if span.lane is not None}
+    if any(map(waited, history.spans)):
+        styles.add("waiting")
+    if history.blind_spots:
+        styles.add("unknown")
+    return styles

@@ -7,18 +7,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from labkit.charts.chart_input import value_range
-from labkit.charts.run_history import RunHistory
+from labkit.charts.trouble_text import crash_word, early_ack_note, pause_word, period, trouble
 from labkit.ledger import Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
+from labkit.results.run_history import RunHistory
 from labkit.words import called, listed, natural, plural, some
 
 MOST_NAMED = 4  # workers, or events, that a sentence names one by one
 MOST_TASKS = 12  # task numbers in a sentence
-EQUAL_SHARES = 0.02  # shares of the time that differ by less are called the same
 LOOP_DELIVERIES = 9  # a task that was delivered this often goes into the title
-IDLE_DIFFERENCE = 0.25  # share of the time that a worker must have worked less than another to be called idle
 
 
 def title(history: RunHistory, *, brief: bool = False) -> str:
@@ -41,7 +40,7 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
         return _clauses(f"{called(names[0])}'s connection dropped", _repeats(history))
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
-        if after := _redelivered(history.facts.redelivered_since(at + history.zero - history.facts.start)):
+        if after := _redelivered(history.redelivered_since(at)):
             return f"{called(name)} stopped, and {after}"
     for task_id, times in history.facts.repeated_deliveries.most_common(1):
         if times >= LOOP_DELIVERIES:
@@ -68,12 +67,11 @@ def _share_was(count: int, total: int) -> str:
 
 def _who_crashed(history: RunHistory, crashed: Sequence[str]) -> str:
     who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
-    return f"{who} {history.crash_word(crashed[0])}"
+    return f"{who} {crash_word(history, crashed[0])}"
 
 
 def _outage(history: RunHistory) -> str:
-    downtime = sum(end - start for start, end in history.downtimes)
-    return f"The broker was down for {history.facts.time_text(downtime)}"
+    return f"The broker was down for {history.facts.time_text(history.downtime)}"
 
 
 def _loss_title(history: RunHistory, crashed: Sequence[str]) -> str:
@@ -117,7 +115,7 @@ def _title_without_trouble(history: RunHistory, brief: bool) -> str:
     counts = history.facts.counts
     records = [history.records[name] for name in history.workers]
     if not counts.done and all(record.evidence is Evidence.DELIVERIES for record in records):
-        received = plural(sum(record.delivered for record in records), "task")
+        received = plural(history.deliveries_to(history.workers), "task")
         return f"{workers} received {received} with auto-ack, so the outcome is unknown"
     headline = _work_done(history, brief)
     if failed := history.facts.failed_attempts:
@@ -130,7 +128,7 @@ def _work_done(history: RunHistory, brief: bool) -> str:
     done = history.facts.counts.done
     verb = history.facts.done_word.replace("done", "processed")
     time = history.facts.time_text(history.end)
-    active = _active_workers(history)
+    active = history.active_workers
     if not done:
         return f"No task was {verb} in {time}"
     if brief:
@@ -144,11 +142,6 @@ def _work_done(history: RunHistory, brief: bool) -> str:
     else:
         who = f"{len(active):,} of {len(history.workers):,} workers"
     return f"{who} {verb} {plural(done, 'task')} in {time}"
-
-
-def _active_workers(history: RunHistory) -> list[str]:
-    """Return the workers that received at least one task."""
-    return [name for name in history.workers if history.records[name].delivered]
 
 
 def _redelivered(times: Counter[str]) -> str:
@@ -169,7 +162,7 @@ def _repeats(history: RunHistory) -> str:
     if possible := len(history.possible_repeats()):
         count = possible
         repeated = "may have been processed twice"
-    elif not history.any_foreign and (certain := len(redelivered.keys() & history.facts.done_twice)):
+    elif not history.any_foreign and (certain := len(history.redelivered_duplicates)):
         count = certain
         repeated = "processed twice"
         if count < len(redelivered):
@@ -198,7 +191,7 @@ def _closures_title(history: RunHistory) -> str:
 def _handed_to(history: RunHistory, crashed: Sequence[str]) -> str:
     """Return how many of the tasks with an unknown outcome had been delivered to these workers, if not all."""
     records = [history.records[name] for name in crashed]
-    count = sum(record.delivered for record in records)
+    count = history.deliveries_to(crashed)
     total = history.facts.counts.handed_over
     if count >= total or any(record.evidence is not Evidence.DELIVERIES for record in records):
         return _elsewhere(history)
@@ -223,25 +216,27 @@ def _nothing_lost(history: RunHistory) -> str:
 
 def _idle(history: RunHistory) -> str:
     """Return which workers had little to do, if others had much more."""
-    busy = history.busy_shares()
-    least = min(busy.values())
-    # A worker that acknowledges before it works may be busy while it holds nothing.
-    hidden = history.early_acks or any(history.records[name].evidence is Evidence.DELIVERIES for name in busy)
-    if hidden or max(busy.values()) - least < IDLE_DIFFERENCE:
+    if (idlest := history.idlest()) is None:
         return ""
-    idle = [called(name) for name in busy if f"{busy[name]:.0%}" == f"{least:.0%}"]
-    active = _active_workers(history)
+    names, share = idlest
+    idle = [called(name) for name in names]
+    active = history.active_workers
     if unused := [called(name) for name in history.workers if name not in active]:
         return f"{some(unused, 3)} received no tasks"
     if history.any_foreign:
-        return f"{some(idle, 3)} held no tasks {1 - least:.0%} of the time"
-    return f"{some(idle, 3)} {'was' if len(idle) == 1 else 'were'} idle {1 - least:.0%} of the time"
+        return f"{some(idle, 3)} held no tasks {share:.0%} of the time"
+    return f"{some(idle, 3)} {'was' if len(idle) == 1 else 'were'} idle {share:.0%} of the time"
 
 
 def sentence(history: RunHistory) -> str:
     """Return everything that the timeline shows."""
     if not history.workers:
-        parts = ["No worker was connected.", *history.trouble(), *_closures(history), *_outcomes(history)]
+        parts = [
+            "No worker was connected.",
+            *trouble(history, history.end),
+            *_closures(history),
+            *_outcomes(history),
+        ]
         return " ".join([*parts, *warnings(history)])
     parts = [f"In {history.facts.time_text(history.end)}, {'; '.join(_work(history))}."]
     parts += [*_parallel_tasks(history), *_trouble(history), *_outcomes(history), *warnings(history)]
@@ -256,28 +251,17 @@ def warnings(history: RunHistory) -> Iterator[str]:
 
 def _work(history: RunHistory) -> Iterator[str]:
     """Yield which workers did how much, and for how much of the time."""
-    records = [history.records[name] for name in history.workers]
-    shares = history.busy_shares()
     for evidence in (Evidence.WORK, Evidence.ANSWERS, Evidence.DELIVERIES):
-        names = [record.name for record in records if record.evidence is evidence]
-        counts = {}
-        for name in names:
-            record = history.records[name]
-            seen = record.delivered if evidence is Evidence.DELIVERIES else record.done
-            counts[name] = history.facts.tasks_per_worker.get(name, 0) if evidence is Evidence.WORK else seen
-        busy = [shares[name] for name in names]
-        alike = len(set(counts.values())) == 1 and max(busy) - min(busy) < EQUAL_SHARES
-        groups = [names] if alike or len(names) > MOST_NAMED else [[name] for name in names]
-        for group in groups:
-            yield _group_work(
-                evidence, group, [counts[name] for name in group], [shares[name] for name in group]
-            )
+        names = [name for name in history.workers if history.records[name].evidence is evidence]
+        together = len(names) > MOST_NAMED or history.worked_alike(names)
+        for group in [names] if together else [[name] for name in names]:
+            yield _group_work(history, evidence, group)
 
 
-def _group_work(
-    evidence: Evidence, names: Sequence[str], counts: Sequence[int], shares: Sequence[float]
-) -> str:
+def _group_work(history: RunHistory, evidence: Evidence, names: Sequence[str]) -> str:
     """Return a clause about workers that are described together."""
+    counts = [history.tasks_of(name) for name in names]
+    shares = [history.busy_shares[name] for name in names]
     who = f"{len(names)} workers" if len(names) > MOST_NAMED else listed([called(name) for name in names])
     tasks = plural(max(counts), "task")
     if min(counts) != max(counts):
@@ -312,16 +296,16 @@ def _parallel_tasks(history: RunHistory) -> Iterator[str]:
 def _trouble(history: RunHistory) -> Iterator[str]:
     """Yield what went wrong with the workers and the broker, a sentence for each kind."""
     for name in list(history.early_acks)[:MOST_NAMED]:
-        yield f"{called(name)} {history.early_ack_note(name)}."
-    yield from history.trouble()
+        yield f"{called(name)} {early_ack_note(history, name)}."
+    yield from trouble(history, history.end)
     for gap in history.blind_spots[:MOST_NAMED]:
         yield (
-            f"{called(gap.worker)} was disconnected {history.period(gap.start, gap.end)} while holding"
+            f"{called(gap.worker)} was disconnected {period(history, gap.start, gap.end)} while holding"
             f" {plural(len(gap.task_ids), 'task')}, and may have kept working."
         )
     if history.paused:
         pauses = [
-            f"{called(name)} was {history.pause_word(name)} {history.period(start, end)}"
+            f"{called(name)} was {pause_word(history, name)} {period(history, start, end)}"
             for name, start, end in history.paused
         ]
         yield f"{some(pauses, MOST_NAMED)}."
@@ -362,14 +346,12 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
 
 
 def _done_twice(history: RunHistory) -> Iterator[str]:
-    """Yield how many tasks were processed twice. Two acknowledgements alone don't prove that."""
-    finished = history.facts.times_processed
-    twice = history.facts.done_twice
-    certain = sum(finished[task_id] > 1 or not history.any_foreign for task_id in twice)
-    if certain:
-        yield f"{_tasks_were(certain)} processed twice."
-    if uncertain := len(twice) - certain:
-        yield f"{_tasks_were(uncertain)} {'acknowledged or processed' if finished else 'acknowledged'} twice."
+    """Yield how many tasks were processed twice, or at least acknowledged twice."""
+    if proven := history.proven_duplicates:
+        yield f"{_tasks_were(proven)} processed twice."
+    if unproven := history.unproven_duplicates:
+        verb = "acknowledged or processed" if history.facts.times_processed else "acknowledged"
+        yield f"{_tasks_were(unproven)} {verb} twice."
 
 
 def unobserved(history: RunHistory) -> Iterator[str]:

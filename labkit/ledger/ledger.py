@@ -239,6 +239,11 @@ class Ledger(EventLog):
             task_ids, states = store.tasks.names, bytes(self._states.state)
         return {task_id: _OUTCOMES[state] for task_id, state in zip(task_ids, states, strict=True)}
 
+    def task_columns(self) -> tuple[bytes, bytes]:
+        """Return two bytes for each task number: its position in ``Outcome``, and how often the task was finished."""
+        with self._reading():
+            return bytes(self._states.state), bytes(self._states.times_done)
+
     def outcomes_of(self, task_ids: Iterable[str]) -> dict[str, Outcome]:
         """Return the outcomes of these tasks by task ID, skipping any task that has no events."""
         with self._reading() as store:

@@ -1,18 +1,15 @@
-"""Put a moment of a run into words: a running total while it lasts, and one sentence with its result.
-
-The outcomes are those that the picture shows: the ledger's, refined by what programs printed, which no run records.
-"""
+"""Put a moment of a run into words: a running total while it lasts, and one sentence with its result."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
 from labkit.live.scene import WorkerRow
-from labkit.live.task_locations import REJECTED, RETRYING, TaskLocations
-from labkit.results.facts import RunFacts
+from labkit.live.task_locations import TaskLocations
 from labkit.results.phrases import capitalized, time_text
+from labkit.results.tally import REJECTED, RETRYING, Ending
 from labkit.words import called, listed, plural, some
 
 MAX_NAMED = 4  # workers or tasks in a sentence
@@ -41,15 +38,16 @@ TROUBLE = {
 def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) -> str:
     """Return where the tasks are right now, and what is wrong with the broker or the workers."""
     sentences = ["No tasks have been published yet."]
-    if where.places:
+    tally = where.tally
+    if tally.total:
         done = where.done_word()
         parts = [
-            f"{where.count(states.DONE):,} of {plural(len(where.places), 'task')} {done}",
-            f"{where.count(states.WAITING):,} ready",
-            f"{where.count(states.IN_FLIGHT):,} with workers",
+            f"{tally.count(states.DONE):,} of {plural(tally.total, 'task')} {done}",
+            f"{tally.count(states.WAITING):,} ready",
+            f"{tally.count(states.IN_FLIGHT):,} with workers",
         ]
-        parts += [f"{count:,} {words}" for place, words in ELSEWHERE.items() if (count := where.count(place))]
-        if twice := where.done_twice():
+        parts += [f"{count:,} {words}" for place, words in ELSEWHERE.items() if (count := tally.count(place))]
+        if twice := tally.done_twice():
             parts.append(f"{len(twice):,} {done} twice")
         sentences = [f"{', '.join(parts)}."]
     if state.broker_down:
@@ -60,20 +58,19 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
     return " ".join(sentences)
 
 
-def result(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow], duration: float) -> str:
-    """Return one sentence that says how the run ended; ``duration`` is in the workload's own seconds."""
-    total = len(where.places)
+def result(state: RunState, ending: Ending, speed_up: float) -> str:
+    """Return one sentence that says how the run ended, in the workload's own units."""
+    tally = ending.tally
+    total = tally.total
     if not total:
         return "No tasks were published."
-    facts = RunFacts(state.ledger, {})
-    cause = _cause(facts, workers)
-    done = where.done_word()
-    counts = [(where.count(states.DONE), "was", done)]
-    counts += [(where.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
+    cause = _cause(ending)
+    counts = [(tally.count(states.DONE), "was", ending.done_word)]
+    counts += [(tally.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
     counts += [
-        (where.count(RETRYING), "is", ELSEWHERE[RETRYING]),
-        (where.count(states.IN_FLIGHT), "is", "still with a worker"),
-        (where.count(states.WAITING), "is", "still queued"),
+        (tally.count(RETRYING), "is", ELSEWHERE[RETRYING]),
+        (tally.count(states.IN_FLIGHT), "is", "still with a worker"),
+        (tally.count(states.WAITING), "is", "still queued"),
     ]
     counts = [(count, verb, words) for count, verb, words in counts if count]
     if len(counts) == 1:
@@ -85,13 +82,13 @@ def result(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow], 
         parts = [f"{count:,} of {total:,} tasks {_agree(verb, count)} {words}"]
         parts += [f"{count:,} {_agree(verb, count)} {words}" for count, verb, words in others]
         sentence = listed(parts)
-    if where.count(states.DONE) == total:
-        sentence += f" in {time_text(duration)}"
+    if tally.count(states.DONE) == total:
+        sentence += f" in {time_text(ending.duration * speed_up)}"
         if total > 1 and not cause:
-            sentence += _shares(workers)
-    elif where.count(states.HANDED_OVER) == total:
+            sentence += _shares(ending.finished)
+    elif tally.count(states.HANDED_OVER) == total:
         sentence += ", so the outcome is unknown"
-    sentence = f"{cause}{sentence}{_remarks(facts, state, where)}."
+    sentence = f"{cause}{sentence}{_remarks(state, ending)}."
     return capitalized(sentence)
 
 
@@ -99,36 +96,33 @@ def _agree(verb: str, count: int) -> str:
     return verb if count == 1 else {"was": "were", "is": "are"}[verb]
 
 
-def _cause(facts: RunFacts, workers: Sequence[WorkerRow]) -> str:
-    if facts.restarts:
+def _cause(ending: Ending) -> str:
+    if ending.restarts:
         return "after RabbitMQ restarted, "
-    crashed = [called(worker["name"]) for worker in workers if worker["status"] == "crashed"]
-    if len(crashed) > MAX_NAMED:
-        return f"after {len(crashed)} workers crashed, "
-    return f"after {listed(crashed)} crashed, " if crashed else ""
+    if len(ending.crashed) > MAX_NAMED:
+        return f"after {len(ending.crashed)} workers crashed, "
+    return f"after {listed([called(name) for name in ending.crashed])} crashed, " if ending.crashed else ""
 
 
-def _shares(workers: Sequence[WorkerRow]) -> str:
+def _shares(finished: Mapping[str, int]) -> str:
     """Return how many tasks each worker finished, if there are a few workers."""
-    if not 1 < len(workers) <= MAX_NAMED:
+    if not 1 < len(finished) <= MAX_NAMED:
         return ""
-    return ": " + listed(
-        [f"{worker['finished'] or 'none'} by {called(worker['name'])}" for worker in workers]
-    )
+    return ": " + listed([f"{count or 'none'} by {called(name)}" for name, count in finished.items()])
 
 
-def _remarks(facts: RunFacts, state: RunState, where: TaskLocations) -> str:
+def _remarks(state: RunState, ending: Ending) -> str:
+    tally = ending.tally
     remarks = ""
-    if twice := where.done_twice():
-        how_often = "twice" if all(where.times_done(task) == 2 for task in twice) else "more than once"
-        remarks += f"; {_tasks_were(state, twice)} {where.done_word()} {how_often}"
-    if unacked := [task for task in where.tasks(states.WAITING) if where.times_done(task)]:
+    if twice := tally.done_twice():
+        how_often = "twice" if all(tally.times_done(task) == 2 for task in twice) else "more than once"
+        remarks += f"; {_tasks_were(state, twice)} {ending.done_word} {how_often}"
+    if unacked := tally.done_but_queued():
         remarks += f"; {_tasks_were(state, unacked)} processed but never acknowledged"
-    if not remarks and (deliveries := facts.repeated_deliveries):
+    if not remarks and (deliveries := ending.repeated_deliveries):
         most = max(deliveries.values())
-        repeated = [number for number, task_id in enumerate(facts.ledger.task_ids()) if task_id in deliveries]
-        how = f"delivered {most:,} times" if len(repeated) == 1 and most > 2 else "redelivered"
-        remarks += f"; {_tasks_were(state, repeated)} {how}"
+        how = f"delivered {most:,} times" if len(deliveries) == 1 and most > 2 else "redelivered"
+        remarks += f"; {_tasks_were(state, list(deliveries))} {how}"
     return remarks
 
 

@@ -12,11 +12,12 @@ from labkit.live.findings import Finding, finding
 from labkit.live.picture import Pace, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
-from labkit.live.task_locations import REJECTED, RETRYING, WorkerTasks
+from labkit.live.task_locations import WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load
 from labkit.results.phrases import time_text
 from labkit.results.run import Run
+from labkit.results.tally import REJECTED, RETRYING, tally_of
 from labkit.words import plural
 
 MAX_LANE_WORKERS = 16
@@ -57,8 +58,11 @@ class LanePicture(Picture):
         self._workload = workload
         self._stopped = stopped
         self._run = run
+        # A lane that was stopped may still be recording, in which case the picture is behind its run.
+        if final and run is not None and len(run.ledger) == state.event_count:
+            self._tally = tally_of(run.facts, self._where.sightings)
         self._total = max(workload.total, len(state.state))
-        self._done = self._where.count(states.DONE) + self._where.count(states.HANDED_OVER)
+        self._done = self._tally.count(states.DONE, states.HANDED_OVER)
         self._over = final or (len(state.state) == self._total and state.all_finished)
 
     def lane(self) -> Scene:
@@ -77,7 +81,7 @@ class LanePicture(Picture):
             clock = self._run.facts.times.total
         outcome = self._finding()
         flaws = [outcome.text] if outcome.is_flaw else []
-        if twice := len(self._where.done_twice()):
+        if twice := len(self._tally.done_twice()):
             flaws.insert(0, f"{twice:,} done twice")
         phase, status = self._progress_report(time_text(clock * self._dispatch.speed_up), flaws)
         remarks = [outcome.text] if outcome.text and not outcome.is_flaw else []
@@ -95,7 +99,7 @@ class LanePicture(Picture):
             "running": start is not None and not self._over,
             "final": self._final,
             "down": state.broker_down,
-            "published": len(state.state) - self._where.count(states.UNPUBLISHED),
+            "published": len(state.state) - self._tally.count(states.UNPUBLISHED),
             "done": self._done,
             "total": self._total,
             "maxCost": self._workload.max_cost,
@@ -117,14 +121,13 @@ class LanePicture(Picture):
 
     def _progress_report(self, time: str, flaws: Sequence[str]) -> tuple[str, str]:
         """Return the lane's phase, and the words for its header."""
-        where = self._where
         if self._final and not self.state.state:
             return "stopped", "Didn't run"
         done = self._done
         setbacks = [
             f"{count:,} {words}"
             for words, places in SETBACKS.items()
-            if (count := sum(map(where.count, places))) and (self._over or words != "stranded")
+            if (count := self._tally.count(*places)) and (self._over or words != "stranded")
         ]
         setbacks += flaws
         progress = f"{done:,} of {self._total:,} done"

@@ -12,9 +12,11 @@ from labkit.live import captions
 from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
-from labkit.live.task_locations import REJECTED, RETRYING, TaskLocations, WorkerTasks
+from labkit.live.task_locations import TaskLocations, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
+from labkit.results.facts import RunFacts
+from labkit.results.tally import REJECTED, RETRYING
 from labkit.words import listed, prefetch_limit
 
 MAX_WORKERS = 64  # in the picture; the others are only counted
@@ -48,6 +50,7 @@ class Picture:
     """The picture of a state at ``now``, in seconds of the ledger.
 
     ``sample`` has the broker's latest metrics. ``final`` makes it the resting picture, which shows the result.
+    ``facts`` are those of the finished run, unless the picture is live.
     """
 
     max_tokens = MAX_TOKENS
@@ -62,6 +65,7 @@ class Picture:
         title: str = "",
         sample: Sample | None = None,
         final: bool = False,
+        facts: RunFacts | None = None,
     ) -> None:
         self.state = state
         self.now = now
@@ -69,10 +73,12 @@ class Picture:
         self._pace = pace
         self._sample = sample
         self._final = final
+        self._facts = facts
         self._seen = state.observations
         self._dispatch = self._seen.dispatch or Dispatch()
         self._routing = state.ledger.routing
         self._where = TaskLocations(state, now, final=final)
+        self._tally = self._where.tally
         self._settings = dict(self._seen.queues)
         self._dead_letter_queues = sorted(
             {
@@ -98,23 +104,26 @@ class Picture:
         state = self.state
         where = self._where
         workers = self._workers()
-        busy = state.broker_down or any(map(where.count, (states.WAITING, states.IN_FLIGHT, RETRYING)))
+        busy = state.broker_down or self._tally.count(states.WAITING, states.IN_FLIGHT, RETRYING) > 0
         running = bool(busy and speed) and not (self._final or ended)
         # Like the charts, the clock counts from the first task to the end of the work.
         clock = state.clock(self.now if busy and not self._final else state.end(self.now))
         speed_up = self._dispatch.speed_up
         totals = captions.totals(state, where, workers)
+        caption = totals
+        if self._final:
+            caption = captions.result(state, state.ending(where.sightings, self._facts), speed_up)
         return {
             "title": self.title,
             "say": totals,
-            "caption": captions.result(state, where, workers, clock * speed_up) if self._final else totals,
+            "caption": caption,
             "at": self.now,
             "now": round(clock, 2),
             "speedUp": speed_up,
             "running": running,
             "final": self._final,
             "down": state.broker_down,
-            "published": len(where.places) - where.count(states.UNPUBLISHED),
+            "published": self._tally.total - self._tally.count(states.UNPUBLISHED),
             "maxCost": state.highest_cost,
             "faults": faults or {},
             "metrics": self._metrics(),
@@ -164,9 +173,9 @@ class Picture:
 
     def _queues(self) -> list[QueueRow]:
         names = self._queue_names
-        waiting = self._in_delivery_order(self._where.tasks(states.WAITING))
+        waiting = self._in_delivery_order(self._tally.tasks(states.WAITING))
         if len(names) == 1:
-            return [self._queue(names[0], self._where.count(states.WAITING), waiting)]
+            return [self._queue(names[0], self._tally.count(states.WAITING), waiting)]
         if len(names) > MAX_QUEUES:
             names = [*names[: MAX_QUEUES - 1], f"{len(names) - MAX_QUEUES + 1} more queues"]
         return [
@@ -215,22 +224,22 @@ class Picture:
         return ", ".join(words)
 
     def _bins(self, *, has_workers: bool) -> list[Bin]:
-        where = self._where
+        tally = self._tally
         workers = self.state.workers
         bins = []
         for place, (kind, title) in BINS.items():
-            count = where.count(place)
+            count = tally.count(place)
             if place == states.DEAD_LETTERED and self._dead_letter_queues:
                 kind, title = "dead queue", listed(self._dead_letter_queues)
             elif not count or (place == states.HANDED_OVER and any(worker.automatic for worker in workers)):
                 continue  # tasks that were handed over to a known worker are drawn with that worker
             if place == states.LOST and self.state.restarts and not has_workers:
-                for row, tasks in enumerate(self._by_row(where.tasks(place))):
+                for row, tasks in enumerate(self._by_row(tally.tasks(place))):
                     if tasks:
                         tokens = self._tokens(tasks, kind)
                         bins.append(Bin(kind=kind, title=title, count=len(tasks), tokens=tokens, beside=row))
             else:
-                tokens = self._tokens(where.tasks(place), kind.split()[0])
+                tokens = self._tokens(tally.tasks(place), kind.split()[0])
                 bins.append(Bin(kind=kind, title=title, count=count, tokens=tokens, beside=None))
         return bins
 
@@ -331,7 +340,7 @@ class Picture:
 
     def _finished(self, delivery: Delivery, log: WorkerLog) -> Token:
         look = "handed" if delivery.end == Kind.HANDED_OVER and delivery not in log.sent else "done"
-        if self._where.times_done(delivery.task) > 1:
+        if self._tally.times_done(delivery.task) > 1:
             look += " twice"
         if (
             delivery.end != Kind.ACKNOWLEDGED

@@ -67,6 +67,7 @@ class PlayedRun:
             title=self.run.name,
             sample=latest,
             final=self.position >= self.length,
+            facts=self.run.facts,
         )
 
     def pace(self, worker: WorkerRecord) -> tuple[float, float]:

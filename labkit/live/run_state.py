@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import re
 from bisect import bisect_right
+from itertools import islice
 
 from labkit.ledger import Delivery, Kind, Ledger, TaskStates
 from labkit.ledger.event_log import Columns
@@ -13,6 +14,8 @@ from labkit.ledger.task_identity import is_generated
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
 from labkit.live.observations import observations_of
 from labkit.live.worker_log import WorkerLog
+from labkit.results.facts import RunFacts
+from labkit.results.tally import Ending, Sightings, ending_of
 
 NUMBERED_BODY = re.compile(rb"([A-Za-z]+) (\d{1,6})(?: |$)")  # "email 3 ....."
 
@@ -155,6 +158,19 @@ class RunState(TaskStates):
             if any(worker.evidence is Evidence.DELIVERIES for worker in self.workers)
             else self._last_end or otherwise
         )
+
+    def ending(self, sightings: Sightings, facts: RunFacts | None = None) -> Ending:
+        """Return how the run ended, if it ended with the last event that was read. Pass its facts, if known."""
+        if len(self.ledger) == self.event_count:
+            ending = ending_of(facts or RunFacts(self.ledger, {}), sightings)
+            if len(self.ledger) == self.event_count:
+                return ending
+        # The picture was closed while the workers kept going, and its caption has to match what it shows.
+        shown = Ledger.from_events(
+            (event.time, event.kind, event.task_id, event.worker, event.note, event.delivery)
+            for event in islice(self.ledger.events(), self.event_count)
+        )
+        return ending_of(RunFacts(shown, {}), sightings)
 
     @property
     def all_finished(self) -> bool:

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Sequence
 
 from labkit.live.scene import Scene, Token, WorkerRow
-from labkit.results.facts import speed_up_note
+from labkit.results.phrases import speed_up_note
 from labkit.words import called, plural
 
 WIDTH = 80  # characters

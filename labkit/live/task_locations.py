@@ -2,20 +2,16 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator
 from typing import NamedTuple
 
-from labkit.ledger import Delivery, Kind, Outcome, WorkerRecord
+from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.task_states import DONE, HANDED_OVER, IN_FLIGHT, LOST, UNKNOWN, WAITING
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.live.run_state import RunState
 from labkit.live.worker_log import WorkerLog
+from labkit.results.tally import Sightings, Tally
 
-# Places in addition to the ledger's outcomes
-REJECTED = len(Outcome)
-RETRYING = REJECTED + 1
 FIRST_REPORT_TIMEOUT = 0.7  # seconds for a program to print something about its first message
 
 
@@ -29,61 +25,36 @@ class WorkerTasks(NamedTuple):
 
 
 class TaskLocations:
-    """The place of every task at ``now``, in seconds of the ledger; ``final`` if the experiment is over."""
+    """The place of every task at ``now``, in seconds of the ledger; ``final`` if the experiment is over.
+
+    Attributes:
+        sightings: What is known beyond the ledger.
+        tally: Where each task is.
+        worker_tasks: What each worker has.
+    """
 
     def __init__(self, state: RunState, now: float, *, final: bool) -> None:
         self._state = state
         self._now = now
         self._final = final
-        self.places = bytearray(state.state)
-        self._unacked_sends: Counter[int] = Counter()  # by task
-        for task, refusal in state.last_refusal.items():
-            if refusal == Kind.REJECTED and self.places[task] == LOST:
-                self.places[task] = REJECTED
-            elif refusal == Kind.DELAYED and self.places[task] == WAITING:
-                self.places[task] = RETRYING
-        self.lost_in_restart = {
-            task
-            for task, noticed in list(state.observations.lost_in_restart.items())
-            if noticed <= now and task < len(self.places) and self.places[task] in (WAITING, UNKNOWN, LOST)
-        }
-        for task in self.lost_in_restart:
-            self.places[task] = LOST
-        self.worker_tasks = [
-            self._tasks_of(worker, log) for worker, log in zip(state.workers, state.logs, strict=True)
-        ]
-
-    def count(self, place: int) -> int:
-        """Return the number of tasks in a place."""
-        return self.places.count(place)
-
-    def tasks(self, place: int) -> Iterator[int]:
-        """Yield the tasks in a place, in the order they were published."""
-        task = -1
-        while (task := self.places.find(place, task + 1)) >= 0:
-            yield task
-
-    def times_done(self, task: int) -> int:
-        """Return how often a task is known to have been finished."""
-        return self._state.times_done[task] + self._unacked_sends.get(task, 0)
-
-    def done_twice(self) -> list[int]:
-        """Return the tasks that were finished more than once."""
-        if not self._state.done_twice and not self._unacked_sends:
-            return []
-        return [task for task in range(len(self.places)) if self.times_done(task) > 1]
+        self.sightings = Sightings(programs=set(state.observations.programs))
+        for task, noticed in list(state.observations.lost_in_restart.items()):
+            was_queued = task < len(state.state) and state.state[task] in (WAITING, UNKNOWN)
+            if noticed <= now and was_queued and task not in state.last_refusal:
+                self.sightings.places[task] = LOST
+        self.worker_tasks = []
+        for worker, log in zip(state.workers, state.logs, strict=True):
+            self.worker_tasks.append(self._tasks_of(worker, log))
+            if self._work_is_seen(worker, log):
+                self.sightings.observed.add(worker.name)
+        self.tally = Tally((bytes(state.state), bytes(state.times_done)), state.last_refusal, self.sightings)
 
     def done_word(self, worker: WorkerRecord | None = None) -> str:
         """Return "done" where the work itself was seen, and otherwise "acknowledged": for one worker or for all."""
-        state = self._state
-        unseen = [
-            record
-            for record, log in zip(state.workers, state.logs, strict=True)
-            if worker in (None, record) and not self._work_is_seen(record, log)
-        ]
-        if not unseen:
+        workers = self._state.workers if worker is None else [worker]
+        if all(record.name in self.sightings.observed for record in workers):
             return Evidence.WORK.value
-        return done_or_acknowledged(state.workers) if worker is None else worker.evidence.value
+        return done_or_acknowledged(workers) if worker is None else worker.evidence.value
 
     def _work_is_seen(self, worker: WorkerRecord, log: WorkerLog) -> bool:
         if not worker.work_hidden:
@@ -103,12 +74,14 @@ class TaskLocations:
         if not log.reports_work and not may_report:
             buffer = [delivery for delivery in held if delivery is not worker.current]
             return WorkerTasks(worker.current, buffer, list(log.finished), log.finished_count)
+        sightings = self.sightings
         finished = []
         for delivery in log.expected:
             if delivery.end == Kind.ACKNOWLEDGED:
                 finished.append(delivery)
             elif delivery in log.sent:
-                self._unacked_sends[delivery.task] += 1
+                sightings.unacked_finishes[delivery.task] += 1
+                sightings.last_unacked_finish = max(sightings.last_unacked_finish, log.sent[delivery])
                 if delivery.end:
                     finished.append(delivery)
                 self._refine(delivery, DONE)
@@ -121,9 +94,10 @@ class TaskLocations:
         if current is None and worker.current not in log.sent:
             current = worker.current
         buffer = [delivery for delivery in held if delivery is not current]
+        sightings.finished[worker.name] = len(finished)
         return WorkerTasks(current, buffer, finished, len(finished))
 
     def _refine(self, delivery: Delivery, place: int) -> None:
         """Set the place of a task of which the ledger only knows that it was handed over."""
-        if delivery.end == Kind.HANDED_OVER and self.places[delivery.task] == HANDED_OVER:
-            self.places[delivery.task] = place
+        if delivery.end == Kind.HANDED_OVER and self._state.state[delivery.task] == HANDED_OVER:
+            self.sightings.places.setdefault(delivery.task, place)

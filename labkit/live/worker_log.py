@@ -29,7 +29,7 @@ class WorkerLog:
         self.nacks = 0
         self.expected: list[Delivery] = []  # everything that was delivered to its program
         self.started: dict[Delivery, float] = {}  # when the program said so
-        self.sent: set[Delivery] = set()
+        self.sent: dict[Delivery, float] = {}
         self._by_body: dict[str, list[Delivery]] = {}
         self.overflowed = False  # True if some deliveries or printed lines were left out
 
@@ -64,7 +64,7 @@ class WorkerLog:
                 self.started[unstarted[0]] = report.time
         elif unsent:
             started = [delivery for delivery in unsent if delivery in self.started]
-            self.sent.add(started[-1] if started else unsent[0])
+            self.sent[started[-1] if started else unsent[0]] = report.time
 
     @property
     def finished_count(self) -> int:

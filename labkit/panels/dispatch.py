@@ -49,7 +49,7 @@ def _shares(run: Run) -> Measurement:
     facts = run.facts
     counts = facts.tasks_per_worker
     # Like the picture's clock and the timeline, this counts from the first task, even if the workers start later.
-    time = facts.time_text(run.makespan)
+    time = facts.time_text(facts.makespan)
     sentence = f"{facts.counts.done} tasks took {time}"
     if len(counts) == 1:
         return Measurement(f"{sentence} with one worker.", time, run)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeGuard
 
 from labkit.results.phrases import one_line
+from labkit.words import natural
 
 
 @dataclass(frozen=True)
@@ -29,6 +30,7 @@ class Conditions:
         seconds_per_dot: How long one dot was planned to take, or 0 if that is unknown.
         speeds: The speed of each worker, by name.
         poll_intervals: How long each polling worker slept when it found no task, by name.
+        workers: The names of the workers that were set up, in order.
     """
 
     title: str
@@ -45,6 +47,7 @@ class Conditions:
     seconds_per_dot: float
     speeds: Mapping[str, float]
     poll_intervals: Mapping[str, float]
+    workers: tuple[str, ...]
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Conditions:
@@ -69,7 +72,13 @@ class Conditions:
             seconds_per_dot=_positive(about.get("seconds_per_dot")) if speeds else 0.0,
             speeds=speeds,
             poll_intervals=_numbers(about.get("poll_intervals")),
+            workers=tuple(str(_mapping(worker).get("name")) for worker in as_list(about.get("workers"))),
         )
+
+    def in_order(self, workers: Iterable[str]) -> list[str]:
+        """Return the workers in the order in which they were set up, and then the others by name."""
+        order = {name: number for number, name in enumerate(self.workers)}
+        return sorted(workers, key=lambda name: (order.get(name, len(self.workers)), natural(name)))
 
 
 def is_number(value: object) -> TypeGuard[float]:

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import accumulate
 from math import inf
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
@@ -16,10 +16,12 @@ from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
 from labkit.results.fault_records import FaultRecord, faults_of
 from labkit.results.overhead import COMPLETED, Plan, without_overhead
-from labkit.results.phrases import factor_text, time_text
+from labkit.results.phrases import time_text
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
+
+Fact = TypeVar("Fact")
 
 # A computer counts as busy if tasks overran their planned time by this share, and by this many seconds on average.
 BUSY_OVERRUN_SHARE = 0.2
@@ -46,7 +48,13 @@ class RunFacts:
         self.counts = ledger.counts()
         self.records = ledger.worker_records()
         self._about = about
-        self._task_ids: dict[object, frozenset[str]] = {}  # ranking asks for the same groups again and again
+        self._computed: dict[object, object] = {}
+
+    def once(self, compute: Callable[..., Fact], *arguments: object) -> Fact:
+        """Return ``compute(self, *arguments)``, and keep the result. Other modules add facts this way."""
+        if (compute, arguments) not in self._computed:
+            self._computed[compute, arguments] = compute(self, *arguments)
+        return cast(Fact, self._computed[compute, arguments])
 
     def time_text(self, seconds: float) -> str:
         """Format a time of this run in the workload's own units."""
@@ -65,10 +73,20 @@ class RunFacts:
         return [self.ledger.task(task_id) or Task(task_id, b"") for task_id in task_ids]
 
     @cached_property
+    def first_task(self) -> float | None:
+        """The ledger's time of the first task, or None if there was none."""
+        return self.ledger.first_task_time()
+
+    @cached_property
+    def makespan(self) -> float:
+        """The time from the first task until the last one finished, even if the first worker came later."""
+        return self.ledger.makespan()
+
+    @cached_property
     def start(self) -> float:
         """The ledger's time at which there was first both a task and a connected worker."""
         first_connection = next((event.time for event in self.ledger.events({Kind.CONNECTED})), 0.0)
-        return max(self.ledger.first_task_time() or 0.0, first_connection)
+        return max(self.first_task or 0.0, first_connection)
 
     @cached_property
     def attempts(self) -> list[Span]:
@@ -179,11 +197,7 @@ class RunFacts:
 
     def task_ids(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
         """Return the IDs of the tasks with one of these labels."""
-        if (label_of, labels) not in self._task_ids:
-            self._task_ids[label_of, labels] = frozenset(
-                task.id for task in self.tasks if label_of(task) in labels
-            )
-        return self._task_ids[label_of, labels]
+        return self.once(_task_ids, label_of, labels)
 
     def waits_of_group(self, label_of: Callable[[Task], str], labels: frozenset[str]) -> Waits:
         """Return the waits of the tasks with one of these labels."""
@@ -356,12 +370,8 @@ class RunFacts:
         return self.conditions.speed_up > 1 or self.was_busy
 
 
-def speed_up_note(speed_up: float) -> str:
-    """Return what a chart or a picture says about a speed-up, or "" if there was none."""
-    if speed_up == 1:
-        return ""
-    change = "Sped up" if speed_up > 1 else "Slowed down"
-    return f"{change} to {factor_text(speed_up)} speed; times are in the workload's own units."
+def _task_ids(facts: RunFacts, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:
+    return frozenset(task.id for task in facts.tasks if label_of(task) in labels)
 
 
 def _first_times(events: Iterable[Event]) -> dict[str, float]:

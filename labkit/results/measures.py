@@ -127,6 +127,18 @@ class Count(Measure):
         return low > 0 and high - low <= self.noise * math.sqrt(low + high)
 
 
+@dataclass(frozen=True)
+class Rate(Measure):
+    """The total time of a workload, shown as tasks per second. Even a very short run averages over many tasks."""
+
+    def text(self, result: Result) -> str:
+        rate = result.throughput / result.facts.conditions.speed_up
+        return f"{rate:,.0f}" if rate >= 10 else f"{rate:.2g}"
+
+    def is_noise(self, low: float, high: float) -> bool:
+        return high - low <= self.noise * low
+
+
 def task_measure(
     statistic: Statistic, quantity: Literal["wait", "finish"], group: Group | None = None
 ) -> Measure:
@@ -158,6 +170,12 @@ TOTAL_TIME = Measure(
     TOTAL_TIME_NOISE,
     heading="Total time",
     without_overhead=lambda result: result.facts.times_without_overhead.total,
+)
+THROUGHPUT = Rate(
+    "the throughput",
+    TOTAL_TIME.value,
+    "finished {} tasks per second",
+    without_overhead=TOTAL_TIME.without_overhead,
 )
 BURST_TIME = Measure(
     "the time per burst",

@@ -49,3 +49,11 @@ def time_range(values: Sequence[float]) -> str:
 def factor_text(factor: float) -> str:
     """Format a speed-up: "2.5×", "50,000×"."""
     return f"{factor:,.10g}×"
+
+
+def speed_up_note(speed_up: float) -> str:
+    """Return what a chart or a picture says about a speed-up, or "" if there was none."""
+    if speed_up == 1:
+        return ""
+    change = "Sped up" if speed_up > 1 else "Slowed down"
+    return f"{change} to {factor_text(speed_up)} speed; times are in the workload's own units."

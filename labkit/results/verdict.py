@@ -21,6 +21,27 @@ class TradeOff(NamedTuple):
     cost: Measure
 
 
+class Standing(NamedTuple):
+    """How results compare on a single measure.
+
+    Attributes:
+        leaders: The results that finished every task and that no other result beats, best first.
+        doubt: Why the lab can't tell the leaders apart, unless they simply tie.
+    """
+
+    leaders: list[Result]
+    doubt: Doubt | None
+
+    @classmethod
+    def of(cls, results: Sequence[Result], measure: Measure) -> Standing:
+        """Rank the results on this measure alone. If they aren't comparable, nobody leads."""
+        if doubt := incomparability(results):
+            return cls([], doubt)
+        complete = [result for result in results if result.complete and result.total]
+        leaders = sorted(measure.leaders(complete), key=measure.value)
+        return cls(leaders, uncertainty(leaders, leaders, [measure]))
+
+
 class Verdict:
     """The ranking of a comparison's results. Only strategies that finished every task are ranked.
 

@@ -10,7 +10,6 @@ from support.waiting import until
 from labkit import charts
 from labkit.charts import timeline_text
 from labkit.charts.chart_input import chart_inputs
-from labkit.charts.run_history import RunHistory
 from labkit.ledger import Outcome
 
 COST = 0.1  # seconds of a task
@@ -122,7 +121,7 @@ def test_the_timeline_distinguishes_a_killed_program_from_a_swallowed_acknowledg
     assert [(span.how, span.redelivered) for span in bars(ledger, "unlucky")] == [("unanswered", True)]
     assert [(span.how, span.redelivered) for span in bars(ledger, "second")] == [("acknowledged", True)]
     assert list(ledger.outcomes().values()) == [Outcome.DONE] and not ledger.done_twice()
-    history_of_run = RunHistory(chart_inputs(ledger)[0])
+    history_of_run = chart_inputs(ledger)[0].history
     assert [worker_name for worker_name, _ in history_of_run.crashes] == [name], (
         "neither the tap's fault nor the end of the tap is a crash"
     )

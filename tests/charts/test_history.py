@@ -6,7 +6,6 @@ from support.chart_text import words
 
 from labkit.charts import backlog, comparison, timeline
 from labkit.charts.chart_input import chart_inputs
-from labkit.charts.run_history import RunHistory
 from labkit.charts.timeline_text import sentence, title
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Loads, Sample
@@ -25,7 +24,7 @@ def ledger_after(*kinds, crash=False):
 
 
 def texts_of(ledger):
-    found = RunHistory(chart_inputs(ledger)[0])
+    found = chart_inputs(ledger)[0].history
     return title(found), sentence(found)
 
 
@@ -157,7 +156,7 @@ def test_times_of_tasks_that_wait_in_a_client_are_on_the_charts_time_axis():
         (0, "a.py", "on", "foreign 1"), (5, None, "publish", 1), (5, None, "publish", 2), (5, "a.py", "to", 1),
         (5, "a.py", "to", 2), (6, "a.py", "ack", 1), (7, "a.py", "ack", 2),
     )  # fmt: skip
-    spans = RunHistory(chart_inputs(run)[0]).spans
+    spans = chart_inputs(run)[0].history.spans
     assert [(span.delivered, span.started, span.ended) for span in spans] == [(0, 0, 1), (0, 1, 2)]
 
 

@@ -1,5 +1,6 @@
 """The sweep shows which prefetch suits long tasks, and which suits tiny ones."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -35,3 +36,36 @@ def test_a_sweep_without_a_difference_says_so_and_one_with_different_prefetches_
     assert [sum("best" in one.get_text() for one in panel.texts) for panel in chart.axes] == [1, 1]
     with pytest.raises(UsageError):
         charts.sweep(comparison, Comparison(comparison.results[:1]))
+
+
+def sweep_of(*times, about=None, **last_changes):
+    """Return the chart of prefetch 1, 2 and so on, which took these seconds on both workloads."""
+    results = [
+        replace(result, settings={"prefetch": prefetch})
+        for prefetch, result in enumerate(took(*times, about=about), 1)
+    ]
+    results[-1] = replace(results[-1], **last_changes)
+    comparison = Comparison(tuple(results))
+    return charts.sweep(comparison, comparison)
+
+
+def remarks(chart):
+    return [
+        re.findall(r"\((\w+)\)", " ".join(text.get_text() for text in panel.texts)) for panel in chart.axes
+    ]
+
+
+def test_the_sweep_draws_the_line_for_close_where_a_verdict_does():
+    assert remarks(sweep_of(4.0, 4.1, 4.3)) == [["best", "close"], ["best", "close", "close"]]
+
+
+def test_a_run_that_stopped_early_is_not_the_fastest():
+    chart = sweep_of(4.0, 8.0, 1.0, done=2)
+    assert remarks(chart) == [["best", "unfinished"]] * 2
+    assert "3" not in chart.title
+
+
+def test_the_sweep_names_no_best_if_a_speed_up_hides_the_difference():
+    chart = sweep_of(0.02, 0.04, about={"speed_up": 1000})
+    assert remarks(chart)[0] == ["unclear", "unclear"]
+    assert chart.title.startswith("The lab can't tell")

@@ -1,11 +1,13 @@
 """The last caption of a picture gives the same numbers as the run's facts, whatever happened."""
 
 import re
+from itertools import islice
 
 import pytest
 from support.made_up_runs import some_history
+from support.simulated_runs import scripted, workload
 
-from labkit.ledger import Ledger
+from labkit.ledger import Kind, Ledger
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.results import Run
@@ -31,3 +33,29 @@ def test_the_last_caption_agrees_with_the_facts(seed):
     assert shown("dead-lettered") == counts.dead_lettered
     assert shown("still queued") == counts.waiting
     assert shown("still with a worker") == counts.in_flight
+
+
+def last_caption(state):
+    return Picture(state, now=state.ledger.now(), final=True).scene()["caption"]
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_picture_that_is_closed_early_describes_the_moment_that_it_shows(seed):
+    ledger = Ledger()
+    state = RunState(ledger)
+    moves = some_history(seed, ledger)
+    list(islice(moves, 200))
+    state.read()
+    then = last_caption(state)
+    list(moves)
+    assert last_caption(state) == then
+    state.read()
+    assert last_caption(state) != then
+
+
+def test_a_restart_after_the_last_task_does_not_count_as_time_spent_on_the_tasks():
+    outage = [(5.0, Kind.BROKER_DOWN, None, None), (9.0, Kind.BROKER_UP, None, None)]
+    run = scripted("late restart", workload(1.0), [(1, "Ada", 0.0, 0.0, 2.0)], outage).run
+    state = RunState(run.ledger)
+    state.read()
+    assert re.findall(r"[\d.]+ s", last_caption(state)) == ["2.0 s"]

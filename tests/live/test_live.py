@@ -16,7 +16,6 @@ from support.waiting import FOREVER, until
 
 from labkit import live, tasks
 from labkit.charts.chart_input import chart_inputs
-from labkit.charts.run_history import RunHistory
 from labkit.errors import SavedRunError, UsageError
 from labkit.ledger import Kind, Ledger, ledger_file
 from labkit.live.display import TerminalView
@@ -187,7 +186,7 @@ def wait_until_ended(thread):
 
 def shown_end(run):
     """Return the end of the time axis of the run's chart, in seconds."""
-    return RunHistory(chart_inputs(run)[0]).end
+    return chart_inputs(run)[0].history.end
 
 
 def watch(lab, **more):

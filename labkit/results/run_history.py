@@ -1,31 +1,26 @@
-"""Collect what a timeline shows of a run: who worked when, what crashed, what the broker closed, what was lost."""
+"""Compute the course of a run: who worked when, what crashed, what the broker closed, and what was lost."""
 
 from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable
 from dataclasses import replace
+from functools import cached_property
 from operator import attrgetter
 from typing import NamedTuple
 
-from labkit.charts.chart_input import ChartInput
 from labkit.ledger import Kind, Ledger, Outcome, Span
 from labkit.ledger.connections import Disconnect
 from labkit.ledger.evidence import Evidence
 from labkit.results.facts import RunFacts
-from labkit.words import called, some
 
-MOST_NAMED = 6  # events in a sentence
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
 SAME_MOMENT = 0.1  # seconds between a disconnect and the end of the deliveries that it took away
 OUTAGE_MARGIN = 1.0  # seconds before and after an outage in which it explains a lost connection
-_IF_REDELIVERED = {
-    "finished": "redelivered",
-    "acknowledged": "redelivered",
-    "held": "held again",
-    "handed over": "handed over again",
-}
+IDLE_DIFFERENCE = 0.25  # share of the time that a worker must have worked less than another to be called idle
+EQUAL_SHARES = 0.02  # shares of the time that differ by less count as the same
 
 
 class BlindSpot(NamedTuple):
@@ -40,35 +35,18 @@ class BlindSpot(NamedTuple):
         return worker == self.worker and self.start - SAME_MOMENT <= at <= self.end
 
 
-def style_of(span: Span) -> str:
-    """Return what became of a delivery, as a key of ``timeline_styles.STYLES``."""
-    if span.redelivered and span.how in _IF_REDELIVERED:
-        return _IF_REDELIVERED[span.how]
-    return "crashed" if span.how == "stopped" else span.how
-
-
-def waited(span: Span) -> bool:
-    """Return True if the task waited at a foreign worker before the worker began it, or still waits there."""
-    return span.lane is None or (
-        span.how in ("acknowledged", "rejected", "delayed", "back", "unanswered", "held")
-        and span.delivered < span.started
-    )
-
-
 class RunHistory:
-    """What happened in one run; times in real seconds since ``zero``, a time of its ledger.
+    """What happened in one run, in real seconds since ``zero``, which is a time of its ledger.
 
-    By default, ``zero`` is when the first task was published.
-
-    Of a foreign worker only deliveries, answers and the end of its connection are known.
+    Get one with ``history_of``. Of a foreign worker, only deliveries, answers and disconnects are known.
     """
 
-    def __init__(self, run: ChartInput, zero: float | None = None) -> None:
-        ledger = run.ledger
+    def __init__(self, facts: RunFacts, zero: float) -> None:
+        ledger = facts.ledger
         self.ledger = ledger
-        self.facts = run.facts
-        self.records = self.facts.records
-        self.zero = _start_time(run) if zero is None else zero
+        self.facts = facts
+        self.records = facts.records
+        self.zero = zero
         # The facts' times count from when a worker was there too, which can be later.
         self._offset = self.facts.start - self.zero
         self.spans = _delayed(self.facts.attempts, self._offset)
@@ -83,7 +61,7 @@ class RunHistory:
         self.connected = self._connected_periods()
         self.paused = self._paused_periods()
         self.blind_spots = self._find_blind_spots()
-        self.workers = run.in_order(
+        self.workers = facts.conditions.in_order(
             {span.worker for span in self.spans} | {name for name, *_ in self.connected}
         )
         self.lost = _last_holders(self.facts)
@@ -177,21 +155,76 @@ class RunHistory:
         return list(dict.fromkeys([*self.workers, *(one.name for one in self.closures)]))
 
     @property
+    def downtime(self) -> float:
+        """How long the broker was down in total."""
+        return sum(end - start for start, end in self.downtimes)
+
+    @property
     def left(self) -> list[tuple[str, float]]:
-        """The workers that left before the end, and when."""
-        return [(name, at) for name, at in self._departed(Kind.STOPPED) if at < self.end - BEFORE_END]
+        """The workers that left before the end of the run, and when."""
+        return self.left_before(self.end)
 
-    def styles(self) -> set[str]:
-        """Return the styles that its bars have."""
-        styles = {style_of(span) for span in self.spans if span.lane is not None}
-        if any(map(waited, self.spans)):
-            styles.add("waiting")
-        if self.blind_spots:
-            styles.add("unknown")
-        return styles
+    def left_before(self, end: float) -> list[tuple[str, float]]:
+        """Return the workers that left well before this time, and when."""
+        return [(name, at) for name, at in self._departed(Kind.STOPPED) if at < end - BEFORE_END]
 
+    def redelivered_since(self, time: float) -> Counter[str]:
+        """Return how many attempts at each task followed a redelivery at or after this time, by task ID."""
+        return self.facts.redelivered_since(time - self._offset)
+
+    @property
+    def redelivered_duplicates(self) -> set[str]:
+        """The IDs of the tasks that were redelivered and done twice."""
+        return self.facts.times_redelivered.keys() & self.facts.done_twice
+
+    @property
+    def proven_duplicates(self) -> int:
+        """The number of tasks that were certainly processed twice. Two acknowledgements alone don't prove that."""
+        if not self.any_foreign:
+            return len(self.facts.done_twice)
+        return sum(self.facts.times_processed[task_id] > 1 for task_id in self.facts.done_twice)
+
+    @property
+    def unproven_duplicates(self) -> int:
+        """The number of other tasks that were finished or acknowledged more than once."""
+        return len(self.facts.done_twice) - self.proven_duplicates
+
+    @property
+    def active_workers(self) -> list[str]:
+        """The workers that received at least one task."""
+        return [name for name in self.workers if self.records[name].delivered]
+
+    def deliveries_to(self, workers: Iterable[str]) -> int:
+        """Return how many deliveries these workers received in total."""
+        return sum(self.records[name].delivered for name in workers)
+
+    def tasks_of(self, worker: str) -> int:
+        """Return how many tasks a worker finished, acknowledged or received, depending on what the lab can see."""
+        record = self.records[worker]
+        if record.evidence is Evidence.WORK:
+            return self.facts.tasks_per_worker.get(worker, 0)
+        return record.done if record.evidence is Evidence.ANSWERS else record.delivered
+
+    def worked_alike(self, workers: Iterable[str]) -> bool:
+        """Return True if these workers had the same number of tasks, and were about equally busy."""
+        names = list(workers)
+        shares = [self.busy_shares[name] for name in names]
+        return len(set(map(self.tasks_of, names))) == 1 and max(shares) - min(shares) < EQUAL_SHARES
+
+    def idlest(self) -> tuple[list[str], float] | None:
+        """Return the least busy workers and their idle share, if others are known to have been much busier."""
+        busy = self.busy_shares
+        # A worker that acknowledges before it works may be busy while it holds nothing.
+        if self.early_acks or any(self.records[name].evidence is Evidence.DELIVERIES for name in busy):
+            return None
+        least = min(busy.values())
+        if max(busy.values()) - least < IDLE_DIFFERENCE:
+            return None
+        return [name for name, share in busy.items() if round(share, 2) == round(least, 2)], 1 - least
+
+    @cached_property
     def busy_shares(self) -> dict[str, float]:
-        """Return by worker the share of the timeline in which it worked."""
+        """The share of the time until ``end`` in which each worker was busy."""
         busy = self.facts.busy_seconds
         return {name: min(1.0, busy.get(name, 0.0) / max(self.end, 1e-9)) for name in self.workers}
 
@@ -204,53 +237,12 @@ class RunHistory:
         """True if there is a foreign worker."""
         return any(map(self.is_foreign, self.workers))
 
-    def crash_word(self, worker: str) -> str:
-        """Return what happened to a worker that crashed, as far as it is known."""
-        return "disconnected unexpectedly" if self.is_foreign(worker) else "crashed"
 
-    def disconnects(self) -> list[tuple[float, str, str]]:
-        """Return when workers disconnected, how, and why if that is worth a word."""
-        found = [
-            (at, f"{called(name)} {self.crash_word(name)}", "") for name, at in dict(self.crashes).items()
-        ]
-        found += [(at, f"{called(name)} stopped", "") for name, at in self.left]
-        found += [
-            (at, f"{called(name)}'s connection dropped", f" ({why})")
-            for name, at, why in self.lost_connections
-        ]
-        return sorted(found)
-
-    def period(self, start: float, end: float) -> str:
-        """Return a period in the workload's own units: "from 1.0 s to 2.5 s"."""
-        return f"from {self.facts.time_text(start)} to {self.facts.time_text(end)}"
-
-    def trouble(self) -> Iterator[str]:
-        """Yield when the broker was down, and when workers disconnected, in a sentence each."""
-        for start, end in self.downtimes:
-            yield f"The broker was down {self.period(start, end)}."
-        if found := [f"{what} at {self.facts.time_text(at)}{why}" for at, what, why in self.disconnects()]:
-            yield f"{some(found, MOST_NAMED)}."
-
-    def pause_word(self, worker: str) -> str:
-        """Return "paused" for a worker of the lab, and "frozen" for a process that was suspended."""
-        return "frozen" if self.is_foreign(worker) else "paused"
-
-    def early_ack_note(self, worker: str) -> str:
-        """Return what to note beside the bars of a worker that acknowledges before it works; "" for any other."""
-        if (held := self.early_acks.get(worker)) is None:
-            return ""
-        after = self.facts.time_text(max(0.001, held))
-        return f"acknowledges {after} after delivery, so the bars may not show the actual work"
-
-
-def _start_time(run: ChartInput) -> float:
-    """Return the ledger's time of the first task, or else of the first connection or sample."""
-    first_task = run.ledger.first_task_time()
-    if first_task is not None:
-        return first_task
-    starts = [run.facts.start] if run.facts.connections else []
-    starts += [sample.time for sample in run.loads.samples]
-    return min(starts, default=0.0)
+def history_of(facts: RunFacts, zero: float | None = None) -> RunHistory:
+    """Return the course of a run. By default, its times count from the first task, or else the first connection."""
+    if zero is None:
+        zero = facts.start if facts.first_task is None else facts.first_task
+    return facts.once(RunHistory, zero)
 
 
 def _delayed(spans: list[Span], offset: float) -> list[Span]:

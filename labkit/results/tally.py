@@ -1,0 +1,151 @@
+"""Count where a run's tasks are and how the run ended, in the terms that pictures and their captions use."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from labkit.ledger import Kind, Outcome
+from labkit.ledger.evidence import Evidence
+from labkit.ledger.task_states import LOST, WAITING
+from labkit.results.facts import RunFacts
+
+# Places in addition to the ledger's outcomes
+REJECTED = len(Outcome)
+RETRYING = REJECTED + 1
+# A task's place, by its outcome and by how its last delivery ended
+_REFUSED: dict[tuple[int, int], int] = {(LOST, Kind.REJECTED): REJECTED, (WAITING, Kind.DELAYED): RETRYING}
+
+
+@dataclass
+class Sightings:
+    """What a live picture learned from programs' output and from the broker. The run itself doesn't record this.
+
+    Attributes:
+        places: Where tasks turned out to be, by task number.
+        unacked_finishes: How often a program reported finishing a task that it didn't acknowledge, by task number.
+        last_unacked_finish: The ledger's time of the last such report.
+        finished: How many tasks each program that reports its work has finished, by name.
+        observed: The workers whose work is known in full.
+        programs: The workers that the lab started as programs. If one of them vanishes, it has crashed.
+    """
+
+    places: dict[int, int] = field(default_factory=dict)
+    unacked_finishes: Counter[int] = field(default_factory=Counter)
+    last_unacked_finish: float = 0.0
+    finished: dict[str, int] = field(default_factory=dict)
+    observed: set[str] = field(default_factory=set)
+    programs: set[str] = field(default_factory=set)
+
+
+class Tally:
+    """The place of each task, and how often it has been finished. Tasks are identified by their numbers.
+
+    ``columns`` are those of ``Ledger.task_columns``. ``last_ends`` has the kind of event that ended a task's last
+    delivery, at least for the tasks that were refused.
+    """
+
+    def __init__(
+        self, columns: tuple[bytes, bytes], last_ends: Mapping[int, int], sightings: Sightings
+    ) -> None:
+        outcomes, self._times_done = columns
+        self.places = bytearray(outcomes)
+        for task, end in last_ends.items():
+            self.places[task] = _REFUSED.get((self.places[task], end), self.places[task])
+        for task, place in sightings.places.items():
+            self.places[task] = place
+        self._unacked_finishes = sightings.unacked_finishes
+
+    @property
+    def total(self) -> int:
+        """The number of tasks, including those that were never published."""
+        return len(self.places)
+
+    def count(self, *places: int) -> int:
+        """Return the number of tasks in these places."""
+        return sum(map(self.places.count, places))
+
+    def tasks(self, place: int) -> Iterator[int]:
+        """Yield the tasks in a place, in the order they were published."""
+        task = -1
+        while (task := self.places.find(place, task + 1)) >= 0:
+            yield task
+
+    def times_done(self, task: int) -> int:
+        """Return how often a task is known to have been finished."""
+        return self._times_done[task] + self._unacked_finishes[task]
+
+    def done_twice(self) -> list[int]:
+        """Return the tasks that were finished more than once."""
+        # This is asked for every frame, and searching the bytes is much faster than looking at each task.
+        if not self._unacked_finishes and not self._times_done.strip(b"\0\1"):
+            return []
+        return [task for task in range(self.total) if self.times_done(task) > 1]
+
+    def done_but_queued(self) -> list[int]:
+        """Return the tasks that were finished, but went back to the queue for lack of an acknowledgement."""
+        return [task for task in self.tasks(WAITING) if self.times_done(task)]
+
+
+@dataclass(frozen=True)
+class Ending:
+    """How a run ended.
+
+    Attributes:
+        tally: Where the tasks ended up.
+        done_word: What is known of the finished tasks: "done", "acknowledged", or "done or acknowledged".
+        duration: The seconds from the first task until the last one finished.
+        finished: How many tasks each worker finished, by name.
+        crashed: The workers that crashed and didn't come back.
+        restarts: How often the broker came back after going down.
+        repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
+    """
+
+    tally: Tally
+    done_word: str
+    duration: float
+    finished: Mapping[str, int]
+    crashed: Sequence[str]
+    restarts: int
+    repeated_deliveries: Mapping[int, int]
+
+
+def tally_of(facts: RunFacts, sightings: Sightings) -> Tally:
+    """Return where the tasks of a run ended up."""
+    return Tally(facts.ledger.task_columns(), facts.once(_last_ends), sightings)
+
+
+def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
+    """Return how a run ended. Without any sightings, the answer depends only on what the run recorded."""
+    records = [record for name, record in facts.records.items() if name in facts.workers]
+    all_observed = all(not record.work_hidden or record.name in sightings.observed for record in records)
+    repeated = facts.repeated_deliveries
+    return Ending(
+        tally=tally_of(facts, sightings),
+        done_word=Evidence.WORK.value if all_observed else facts.done_word,
+        duration=max(facts.makespan, sightings.last_unacked_finish - (facts.first_task or 0.0)),
+        finished={
+            record.name: sightings.finished.get(record.name, facts.tasks_per_worker[record.name])
+            for record in records
+            if record.connections
+        },
+        crashed=[
+            record.name
+            for record in records
+            if record.state == "crashed" and (not record.work_hidden or record.name in sightings.programs)
+        ],
+        restarts=facts.restarts,
+        repeated_deliveries={
+            task: repeated[task_id]
+            for task, task_id in enumerate(facts.ledger.task_ids())
+            if task_id in repeated
+        },
+    )
+
+
+def _last_ends(facts: RunFacts) -> dict[int, int]:
+    """Return the kind of event that ended each task's last delivery, if any task was refused."""
+    if not any(facts.ledger.events(end for _, end in _REFUSED)):
+        return {}
+    return {delivery.task: delivery.end for delivery in facts.ledger.deliveries()}
