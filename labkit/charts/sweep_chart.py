@@ -7,7 +7,7 @@ from labkit.charts.colours import BLUE, INK, ORANGE
 from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
-from labkit.results.measures import THROUGHPUT, TOTAL_TIME
+from labkit.results.measures import SWEEP_TIME, THROUGHPUT
 from labkit.results.verdict import Standing
 from labkit.words import listed, prefetch_limit
 
@@ -33,7 +33,7 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
             "The two comparisons don't use the same prefetch counts.",
             do="Run both with the same strategies, such as [Strategy(prefetch=1), Strategy()].",
         )
-    long_standing = Standing.of(long.results, TOTAL_TIME)
+    long_standing = Standing.of(long.results, SWEEP_TIME)
     tiny_standing = Standing.of(tiny.results, THROUGHPUT)
     long_clause = _clause("long tasks", long_standing, len(names))
     title = f"{long_clause.capitalize()}; {_clause('tiny tasks', tiny_standing, len(names))}"

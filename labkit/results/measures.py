@@ -18,6 +18,7 @@ NOISE_SECONDS = 0.05
 TOTAL_TIME_NOISE = 0.05  # share of the shorter time
 MIN_TASKS_FOR_P95 = 20  # with fewer, the 95th percentile is just the longest time
 WAIT_NOISE = 0.10  # a percentile depends on a few tasks, so it varies more than a total
+SWEEP_MARGIN = 0.10  # share of the best time
 
 Quantity = Literal["total", "burst", "wait", "finish", "count"]
 Statistic = Literal["median", "p95", "longest", "mean"]
@@ -171,10 +172,13 @@ TOTAL_TIME = Measure(
     heading="Total time",
     without_overhead=lambda result: result.facts.times_without_overhead.total,
 )
+# A sweep looks for the range of settings that work well, so it allows a wider margin than a race for first place.
+SWEEP_TIME = replace(TOTAL_TIME, noise=SWEEP_MARGIN)
 THROUGHPUT = Rate(
     "the throughput",
     TOTAL_TIME.value,
     "finished {} tasks per second",
+    SWEEP_MARGIN,
     without_overhead=TOTAL_TIME.without_overhead,
 )
 BURST_TIME = Measure(

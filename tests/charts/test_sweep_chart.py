@@ -55,8 +55,8 @@ def remarks(chart):
     ]
 
 
-def test_the_sweep_draws_the_line_for_close_where_a_verdict_does():
-    assert remarks(sweep_of(4.0, 4.1, 4.3)) == [["best", "close"], ["best", "close", "close"]]
+def test_a_prefetch_count_within_a_tenth_of_the_best_is_close():
+    assert remarks(sweep_of(4.3, 4.0, 4.5)) == [["close", "best"]] * 2
 
 
 def test_a_run_that_stopped_early_is_not_the_fastest():

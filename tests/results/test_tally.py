@@ -11,7 +11,7 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.task_states import DONE, HANDED_OVER, LOST, WAITING
 from labkit.results import Run
 from labkit.results.facts import RunFacts
-from labkit.results.measures import THROUGHPUT, TOTAL_TIME
+from labkit.results.measures import SWEEP_TIME, THROUGHPUT, TOTAL_TIME
 from labkit.results.tally import REJECTED, RETRYING, Sightings, ending_of, tally_of
 from labkit.results.verdict import Standing
 
@@ -91,7 +91,8 @@ def test_printed_reports_refine_the_outcome_without_changing_the_facts():
 def test_a_standing_lists_the_best_first_and_needs_comparable_runs():
     results = took(4.3, 4.0, 4.1, 4.5).results
     assert [result.name for result in Standing.of(results, TOTAL_TIME).leaders] == ["b", "c"]
-    assert [result.name for result in Standing.of(results, THROUGHPUT).leaders] == ["b", "c", "a"]
+    for measure in (SWEEP_TIME, THROUGHPUT):
+        assert [result.name for result in Standing.of(results, measure).leaders] == ["b", "c", "a"]
     assert Standing.of(results, TOTAL_TIME).doubt is None
     assert Standing.of(took(1.0, 2.0, done=3).results, TOTAL_TIME) == ([], None)
     sped_up = took(0.02, 0.04, about={"speed_up": 1000}).results
