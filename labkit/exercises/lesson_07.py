@@ -239,7 +239,7 @@ def alarmed(lab: Lab, publish: Callable[[], object], queue: str) -> tuple[str, i
         began = time.monotonic()
         said = f"{publish()} (after {time.monotonic() - began:.1f} s)"
         during, _ = lab.depth(queue)
-    # No error if nothing arrives: RabbitMQ 3.10 sometimes drops the message of a connection that has given up.
+    # No error if nothing arrives: RabbitMQ sometimes drops the message of a connection that has given up.
     becomes_true(lambda: lab.depth(queue)[0] > during, STORED_TIMEOUT)
     return said, during, lab.depth(queue)[0]
 

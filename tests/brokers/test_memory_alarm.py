@@ -59,22 +59,15 @@ def blocked(broker, queue):
 
 @pytest.mark.timeout(300)
 def test_a_blocked_publishers_message_is_stored_when_the_alarm_ends(broker, channel, queue, count_messages):
-    bodies = []
-
-    def is_stored(body):
-        bodies.append(channel.basic_get(queue, auto_ack=True)[2])
-        return body in bodies
-
+    # Only a publisher that stays connected can count on it. Once a connection has closed, RabbitMQ shuts its channel
+    # down, and the shutdown can overtake the message. The tests of lesson 07 cover the publisher that gives up.
     with pika.BlockingConnection(broker.parameters("patient")) as patient:
         patient_channel = patient.channel()
         with memory_alarm(broker, LONGEST):
             patient_channel.basic_publish("", queue, b"patient")
             assert blocked(broker, queue), "the alarm struck"
             assert count_messages() == 0
-        until(lambda: is_stored(b"patient"), "the message of the publisher that has waited")
-    # RabbitMQ 3 occasionally drops the message of a connection that has given up.
-    if not broker.status().rabbitmq_version.startswith("3."):
-        until(lambda: is_stored(b"order"), "the message of the publisher that gave up")
+        until(lambda: channel.basic_get(queue, auto_ack=True)[2] == b"patient", "the waiting publisher's message")
     assert not blocked(broker, queue)
 
 

@@ -214,7 +214,7 @@ def test_the_order_of_a_blocked_publisher_can_be_stored_when_the_alarm_ends(brok
             except AMQPConnectionError as error:
                 return repr(error)
 
-    for _ in range(3):  # it is in doubt: now and then RabbitMQ 3.10 drops it
+    for _ in range(3):  # it is in doubt: now and then RabbitMQ drops it
         said, during, after = lesson_07.alarmed(lab, order_now, queue)
         assert "ConnectionBlockedTimeout" in said, "the alarm struck"
         if after:
