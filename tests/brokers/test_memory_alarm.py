@@ -67,7 +67,10 @@ def test_a_blocked_publishers_message_is_stored_when_the_alarm_ends(broker, chan
             patient_channel.basic_publish("", queue, b"patient")
             assert blocked(broker, queue), "the alarm struck"
             assert count_messages() == 0
-        until(lambda: channel.basic_get(queue, auto_ack=True)[2] == b"patient", "the waiting publisher's message")
+        until(
+            lambda: channel.basic_get(queue, auto_ack=True)[2] == b"patient",
+            "the waiting publisher's message",
+        )
     assert not blocked(broker, queue)
 
 
