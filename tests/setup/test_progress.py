@@ -120,10 +120,14 @@ def test_a_parallel_commands_progress_is_printed_and_ctrl_c_ends_it(capfd, monke
         gong.touch()
     said = capfd.readouterr().out
     assert "Cooking…" in said and said.index("Setting the table… ") < said.index("Cooking… ")
-    with (
-        pytest.raises(KeyboardInterrupt),
-        run_command.beside(lambda: run_command.run([*pause, "600"], "Waiting")),
-    ):
+    threads = []
+
+    def wait_forever():
+        threads.append(threading.current_thread())
+        run_command.run([*pause, "600"], "Waiting")
+
+    with pytest.raises(KeyboardInterrupt), run_command.beside(wait_forever):
         (child,) = until(lambda: run_command._running[:], "the program")
         raise KeyboardInterrupt
     assert child.poll() is not None
+    until(lambda: not threads[0].is_alive(), "the thread to end")  # or its last line lands in the next test
