@@ -24,4 +24,4 @@ def run_from_top_to_bottom(name, notebook, folder, request):
             line += f" ({TOO_BUSY}: {', '.join(undecided)})"
         request.node.user_properties.append((PROPERTY, line))
     assert [cell.id for cell in ran] == [cell.id for cell in code_cells]
-    assert problems(notebook) == []
+    assert not problems(notebook), problems(notebook)  # pytest shows no values in a helper module
