@@ -1,6 +1,7 @@
 """The lab as a package: a wheel, installed into a fresh environment, used in a folder that is no checkout."""
 
 import os
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -16,10 +17,19 @@ from labkit.setup import python_packages
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.own_broker]
 BIN = "Scripts" if os.name == "nt" else "bin"
+# What the lessons and Python leave in a checkout that has been used.
+LEFTOVERS = [
+    "notebooks/worker.py",
+    "notebooks/orders.db",
+    "notebooks/runs/first.json",
+    "notebooks/.ipynb_checkpoints/00_start_here-checkpoint.ipynb",
+    "labkit/__pycache__/log.cpython-311.pyc",
+]
 
 
-def untracked():
-    return subprocess.run(["git", "status", "--short"], cwd=ROOT, capture_output=True, text=True).stdout
+def tracked(*paths):
+    command = ["git", "ls-files", *paths]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
 
 
 @pytest.fixture(scope="module")
@@ -31,29 +41,44 @@ def uv():
 
     def run(*arguments):
         command = [python_packages.UV_PROGRAM, *arguments, *options]
-        subprocess.run(command, check=True, capture_output=True, env=os.environ | variables)
+        done = subprocess.run(command, capture_output=True, text=True, env=os.environ | variables)
+        assert done.returncode == 0, done.stderr
 
     return run
 
 
 @pytest.fixture(scope="module")
 def wheel(uv, tmp_path_factory):
-    """The wheel of this checkout, in which the build leaves nothing."""
-    folder, before = tmp_path_factory.mktemp("wheel"), untracked()
-    uv("build", "--wheel", f"--out-dir={folder}", str(ROOT))
-    assert untracked() == before
+    """The wheel of a used copy of this checkout, in which the build leaves nothing."""
+    checkout = tmp_path_factory.mktemp("used")
+    for name in [*tracked(), *LEFTOVERS]:
+        (checkout / name).parent.mkdir(parents=True, exist_ok=True)
+        if name in LEFTOVERS:
+            (checkout / name).touch()
+        else:
+            shutil.copyfile(ROOT / name, checkout / name)
+    before = set(checkout.rglob("*"))
+    folder = tmp_path_factory.mktemp("wheel")
+    uv("build", "--wheel", f"--out-dir={folder}", str(checkout))
+    assert set(checkout.rglob("*")) == before
     return next(folder.glob("labkit-*.whl"))
 
 
-def test_the_wheel_has_every_module_the_lessons_and_the_compose_file(wheel):
-    inside = set(zipfile.ZipFile(wheel).namelist())
-    tracked = subprocess.run(
-        ["git", "ls-files", "labkit"], cwd=ROOT, capture_output=True, text=True, check=True
-    )
+def test_the_wheel_has_every_module_the_lessons_and_the_compose_file_and_nothing_else(wheel):
+    inside = {name for name in zipfile.ZipFile(wheel).namelist() if ".dist-info/" not in name}
     # That file describes the smaller package, which is built from the same folder.
-    assert set(tracked.stdout.splitlines()) - {"labkit/pyproject.toml"} <= inside
-    lessons = {f"labkit/notebooks/{path.name}" for path in (ROOT / "notebooks").glob("*.ipynb")}
-    assert lessons | {"labkit/compose.yaml", "labkit/notebooks/images/path-of-a-message.svg"} <= inside
+    package = set(tracked("labkit")) - {"labkit/pyproject.toml"}
+    beside = {f"labkit/{name}" for name in tracked("notebooks", "docs/teaching.md", "compose.yaml")}
+    assert "labkit/notebooks/images/path-of-a-message.svg" in beside
+    assert inside == package | beside
+
+
+def test_an_editable_installation_counts_as_the_checkout(uv, tmp_path):
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path], check=True)
+    uv("pip", "install", f"--python={tmp_path}", "--no-deps", f"--editable={ROOT}")
+    code = "from labkit.location import INSTALLED, ROOT; print(INSTALLED, ROOT)"
+    printed = subprocess.check_output([tmp_path / BIN / "python", "-I", "-c", code], cwd=tmp_path, text=True)
+    assert printed.strip() == f"False {ROOT}"
 
 
 def test_a_lesson_runs_with_the_installed_package_outside_a_checkout(uv, wheel, tmp_path):
