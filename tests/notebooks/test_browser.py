@@ -52,8 +52,8 @@ def page(browser, request):
 @pytest.fixture
 def lesson_00():
     """The core of lesson 00 as a notebook of its own; all lessons have the same parts."""
-    with stored(core(bootstrap.ROOT / "notebooks" / "00_start_here.ipynb")) as name:
-        yield name
+    with stored(core(bootstrap.ROOT / "notebooks" / "00_start_here.ipynb")) as path:
+        yield path
 
 
 @pytest.mark.timeout(600)
@@ -177,8 +177,8 @@ def steps(page, jupyterlab):
         new_cell = nbformat.v4.new_markdown_cell if "text" in name else nbformat.v4.new_code_cell
         cells.append(new_cell(source, metadata={"jupyter": {"source_hidden": "folded" in name}}))
     page.set_viewport_size({"width": 1280, "height": 720})
-    with stored(nbformat.v4.new_notebook(cells=cells)) as name:
-        open_notebook(page, jupyterlab, name)
+    with stored(nbformat.v4.new_notebook(cells=cells)) as path:
+        open_notebook(page, jupyterlab, path)
         page.locator(".jp-Cell .jp-InputPrompt").first.click()
         yield {name: page.locator(".jp-Notebook .jp-Cell").nth(index) for index, name in enumerate(STEPS)}
 
@@ -265,9 +265,9 @@ SCROLLS = """() => [...document.querySelectorAll(".jp-OutputArea, .jp-OutputArea
 
 @pytest.fixture
 def live_notebook():
-    """The name of a notebook with a live view, in the folder that JupyterLab shows."""
-    with notebook_of(LIVE) as name:
-        yield name
+    """The path of a notebook with a live view, in the folder that JupyterLab shows."""
+    with notebook_of(LIVE) as path:
+        yield path
 
 
 PAGE = """
@@ -281,8 +281,8 @@ charts.timeline(recorded("06-pager"))
 
 @pytest.mark.timeout(300)
 def test_a_choice_reaches_the_kernel_and_a_task_on_a_chart_opens_by_mouse_and_keyboard(page, jupyterlab):
-    with notebook_of(PAGE) as name:
-        open_notebook(page, jupyterlab, name)
+    with notebook_of(PAGE) as path:
+        open_notebook(page, jupyterlab, path)
         run_all(page)
         page.get_by_role("radio", name="Ben").click(timeout=READY)
         page.get_by_text("Your prediction: Ben").wait_for(timeout=READY)
@@ -313,8 +313,8 @@ lesson.predict("How many?", number=True)
 @pytest.mark.timeout(300)
 def test_letters_choose_from_a_menu_and_shift_enter_goes_on_from_a_text_field(page, jupyterlab):
     """JupyterLab's own shortcuts would turn the cell into text, and not see Shift+Enter."""
-    with notebook_of(FIELDS) as name:
-        open_notebook(page, jupyterlab, name)
+    with notebook_of(FIELDS) as path:
+        open_notebook(page, jupyterlab, path)
         run_all(page)
         menu = page.locator(".jp-OutputArea select")
         menu.focus(timeout=READY)

@@ -33,7 +33,7 @@ def present(page):
     def present(notebook):
         options = [*presentation.options(), EXPOSED]
         keep_notebooks_as_they_are(presentation.SETTINGS)
-        lesson = f"lab/tree/notebooks/{stack.enter_context(stored(notebook))}.ipynb"
+        lesson = f"lab/tree/{stack.enter_context(stored(notebook))}"
         server = stack.enter_context(jupyter_servers.jupyterlab(None, False, lesson, options))
         page.set_viewport_size({"width": 1280, "height": 720})
         page.goto(jupyter_servers.wait_until_ready(server, lesson), timeout=READY)

@@ -406,7 +406,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
 @pytest.mark.night
 @pytest.mark.timeout(900)
 def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, site, broker):
-    open_notebook(page, site.replace("voila/render", "lab/tree"), "playground")
+    open_notebook(page, site.replace("voila/render", "lab/tree"), "notebooks/playground.ipynb")
     run_all(page)
     press(page, "▶ Run")
     page.locator("button:enabled", has_text=re.compile("^Kill$")).wait_for(timeout=RUN)

@@ -1,8 +1,13 @@
 """JupyterLab in a browser: a notebook opened, run and looked through."""
 
+import atexit
 import contextlib
+import functools
 import re
+import shutil
+import tempfile
 import uuid
+from pathlib import Path
 
 import nbformat
 
@@ -27,19 +32,17 @@ def keep_notebooks_as_they_are(settings="settings"):
     setting.write_text('{"autosave": false}')
 
 
-def open_notebook(page, url, name):
-    """Open a notebook, alone, and wait until its kernel is idle.
+def open_notebook(page, url, path):
+    """Open the notebook at this path in the checkout, alone, and wait until its kernel is idle.
 
     Loading JupyterLab takes a browser ten seconds of processor time: a page that shows it already opens another tab.
     """
     if page.evaluate("'jupyterapp' in window"):
-        page.evaluate(OPEN, f"notebooks/{name}.ipynb")
-    else:
-        page.goto(
-            url.replace("00_start_here", name) + "&reset", timeout=READY
-        )  # without the tabs of the test before
+        page.evaluate(OPEN, path)
+    else:  # "reset" leaves out the tabs of the test before
+        page.goto(url.replace("notebooks/00_start_here.ipynb", path) + "&reset", timeout=READY)
     # JupyterLab adds the cells one by one, whenever the browser has nothing else to do.
-    cells = nbformat.read(bootstrap.ROOT / "notebooks" / f"{name}.ipynb", as_version=4).cells
+    cells = nbformat.read(bootstrap.ROOT / path, as_version=4).cells
     page.locator(".jp-Notebook .jp-Cell").nth(len(cells) - 1).wait_for(state="attached", timeout=READY)
     # The status bar's word: the indicator in the toolbar says "idle" before there is a kernel, too.
     page.get_by_text("| Idle").first.wait_for(timeout=READY)
@@ -59,22 +62,33 @@ def run_all(page):
 
 
 def notebook_of(source):
-    """Store a notebook of one cell for the duration of the block; return its name."""
+    """Store a notebook of one cell for the duration of the block; return its path."""
     return stored(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(source)]))
+
+
+@functools.cache
+def own_folder():
+    """Return the folder for this process's notebooks: other tests take everything in ``notebooks`` for a lesson.
+
+    It stays until the process exits, because JupyterLab opens a dialog when the folder that it shows disappears.
+    """
+    folder = Path(tempfile.mkdtemp(prefix="browser-test-", dir=bootstrap.ROOT))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    shutil.copytree(bootstrap.ROOT / "notebooks" / "images", folder / "images")
+    return folder
 
 
 @contextlib.contextmanager
 def stored(notebook):
-    """Store the notebook where JupyterLab finds it, for the duration of the block; return its name.
+    """Store the notebook where JupyterLab finds it, for the duration of the block; return its path in the checkout.
 
     Each has another name, because JupyterLab gives a notebook of the same name the same kernel again.
     """
-    name = f"browser-test-{uuid.uuid4().hex[:8]}"
     notebook.metadata["kernelspec"] = {"name": "python3", "display_name": "Python 3", "language": "python"}
-    path = bootstrap.ROOT / "notebooks" / f"{name}.ipynb"
+    path = own_folder() / f"{uuid.uuid4().hex[:8]}.ipynb"
     nbformat.write(notebook, path)
     try:
-        yield name
+        yield path.relative_to(bootstrap.ROOT).as_posix()
     finally:
         path.unlink()
 
