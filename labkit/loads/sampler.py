@@ -52,6 +52,8 @@ class LoadSampler(threading.Thread):
         samples: The samples so far.
         problem: Why the last sample failed, or "" if it didn't.
         extra_queues: A function that is called before every sample and returns more queues to watch.
+        history: For how many seconds samples and closed channels are kept, or None to keep all of them. Set it
+            for a sampler that runs indefinitely. A worker's totals then leave out the channels that were dropped.
     """
 
     def __init__(
@@ -68,6 +70,8 @@ class LoadSampler(threading.Thread):
         self.samples: list[Sample] = []
         self.problem = ""
         self.extra_queues: Callable[[], Iterable[str]] = tuple  # called before every sample
+        self.history: float | None = None
+        self._statistics_age: float | None = None
         self._management = management.copy()
         self._queues = list(queues)
         self._ledger = ledger
@@ -114,7 +118,15 @@ class LoadSampler(threading.Thread):
                 return None
             self.problem = ""
             self.samples.append(sample)
+            if self.history is not None:
+                self._forget(sample.time, self.history)
             return sample
+
+    def so_far(self) -> Loads:
+        """Return the samples so far, and the latest counts, without waiting for the API or for the counts to settle."""
+        samples = list(self.samples)
+        latest = {load.worker: load for sample in samples[-1:] for load in sample.loads}
+        return Loads(latest, samples, None, False, self.problem, self._statistics_age or DEFAULT_AGE)
 
     def final(self, timeout: float | None = None) -> Loads:
         """Wait until the counts match the ledger or stop changing, and return them. Call this before stopping workers.
@@ -168,16 +180,28 @@ class LoadSampler(threading.Thread):
 
     def _age(self) -> float:
         """Return how old this broker's counts may be, in seconds."""
-        try:
-            with self._lock:
-                return self._management.overview().statistics_age
-        except (BrokerError, ManagementError):
-            logger.debug("Could not read the age of the broker's statistics", exc_info=True)
-            return DEFAULT_AGE
+        with self._lock:
+            self._read_age()
+        return self._statistics_age or DEFAULT_AGE
+
+    def _read_age(self) -> None:
+        if self._statistics_age is None:
+            with ignoring(BrokerError, ManagementError):  # the next sample asks again
+                self._statistics_age = self._management.overview().statistics_age
+
+    def _forget(self, now: float, history: float) -> None:
+        """Drop the samples and the closed channels that are more than ``history`` seconds old."""
+        self.samples = [sample for sample in self.samples if sample.time >= now - history]
+        self._channel_totals = {
+            name: running
+            for name, running in self._channel_totals.items()
+            if running.present or running.age <= history
+        }
 
     def _read(self) -> Sample:
         self._queues += set(self.extra_queues()).difference(self._queues)
         self._read_channels()
+        self._read_age()
         queues, api_depth = self._read_queues()
         for name, queue in queues.items():
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
