@@ -14,6 +14,11 @@ IMPORT = re.compile(r'^import \{[^}]*\} from "\./([\w.]+)";\n', re.MULTILINE)
 NAMED_EXPORT = re.compile(r"^export (?!default)", re.MULTILINE)
 
 
+def read(name: str) -> str:
+    """Return one file of the folder."""
+    return package_files.read_text(FOLDER / name)
+
+
 @functools.cache
 def script(entry: str) -> str:
     """Return a module joined with all that it imports, because neither a widget nor a saved page can load files."""
@@ -21,7 +26,7 @@ def script(entry: str) -> str:
 
     def add(name: str) -> None:
         if name not in sources:
-            source = package_files.read_text(FOLDER / name)
+            source = read(name)
             for imported in IMPORT.findall(source):
                 add(imported)
             sources[name] = NAMED_EXPORT.sub("", IMPORT.sub("", source))
@@ -33,4 +38,4 @@ def script(entry: str) -> str:
 @functools.cache
 def style() -> str:
     """Return the style sheet."""
-    return task_history.STYLE + package_files.read_text(FOLDER / "picture.css")
+    return task_history.STYLE + read("picture.css")

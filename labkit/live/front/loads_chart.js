@@ -1,0 +1,185 @@
+// The scrolling load chart. Each frame from live_loads.py has the whole window, and the chart moves it to the left
+// until the next one arrives.
+import { add, clamp, setAttribute, setStyle, setText } from "./dom.js";
+
+const SCROLL_INTERVAL = 100;  // ms between two drawings
+const LANE_FILL = 0.86;       // the share of a lane that the highest value takes
+const DIGIT_WIDTH = 0.62;     // em
+const MIN_LABELED_LANE = 2.3; // em; a lane of this height has room for a number on each step
+const TICK_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];  // seconds
+const MIN_TICK_DISTANCE = 6.5;  // em
+
+// Keep exactly `count` children in `parent`, and return them.
+function pool(parent, count, create) {
+  while (parent.children.length > count) parent.lastChild.remove();
+  while (parent.children.length < count) create();
+  return [...parent.children];
+}
+
+function addShape(parent, tag, attributes) {
+  const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  return parent.appendChild(element);
+}
+
+function agoText(seconds) {
+  if (!seconds) return "";
+  return seconds % 60 ? `${seconds} s ago` : `${seconds / 60} min ago`;
+}
+
+class LoadLane {
+  constructor(parent) {
+    this.element = add(parent, "div", { class: "lk-load-lane", role: "row" });
+    this.name = add(this.element, "div", { class: "lk-load-name", role: "rowheader" });
+    this.plot = add(this.element, "div", { class: "lk-load-plot", "aria-hidden": "true" });
+    this.gaps = add(this.plot, "div", { class: "lk-load-gaps" });
+    const svg = addShape(this.plot, "svg", {});
+    this.area = addShape(svg, "path", { class: "lk-load-area" });
+    this.line = addShape(svg, "path", { class: "lk-load-line" });
+    this.labels = add(this.plot, "div", { class: "lk-load-labels" });
+    this.remark = add(this.plot, "div", { class: "lk-load-remark" });
+    this.current = add(this.element, "div", { class: "lk-load-current", role: "cell" });
+  }
+
+  // `view` has the plot's size, the font size, `x(time)`, and the period for which a sample is `overdue`, if any.
+  draw(lane, view) {
+    const isGone = lane.gone !== null;
+    setText(this.name, lane.name);
+    setAttribute(this.name, "title", lane.name);
+    const isUnknown = lane.current === null || view.overdue;
+    setText(this.current, isGone ? "✕" : isUnknown ? "?" : lane.current.toLocaleString("en-US"));
+    this.element.classList.toggle("gone", isGone);
+    const y = (value) => view.height * (1 - LANE_FILL * value / lane.top) - 1;
+    const steps = lane.steps.map(([start, end, value]) => ({ left: view.x(start), right: view.x(end), y: y(value), value }));
+    this.#drawCurve(steps.filter(({ left, right }) => right > left), y(0));
+    this.#drawGaps(view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
+    this.#drawLabels(steps, lane.top, view);
+    this.#drawRemark(lane, view);
+  }
+
+  #drawCurve(steps, baseline) {
+    let line = "";
+    let area = "";
+    steps.forEach(({ left, right, y }, index) => {
+      const continues = steps[index - 1]?.right === left;
+      line += `${continues ? "L" : "M"}${left} ${y.toFixed(1)}H${right}`;
+      area += `M${left} ${baseline}V${y.toFixed(1)}H${right}V${baseline}Z`;
+    });
+    setAttribute(this.line, "d", line);
+    setAttribute(this.area, "d", area);
+  }
+
+  #drawGaps(gaps, view) {
+    const spans = gaps.map((gap) => gap.map(view.x)).filter(([left, right]) => right > left);
+    pool(this.gaps, spans.length, () => add(this.gaps, "div")).forEach((element, index) => {
+      const [left, right] = spans[index];
+      setStyle(element, `left:${left}px;width:${right - left}px`);
+    });
+  }
+
+  #drawLabels(steps, top, view) {
+    const fits = ({ left, right, value }) => right - left >= (value.toLocaleString("en-US").length * DIGIT_WIDTH + 0.15) * view.em;
+    const labeled = view.height >= MIN_LABELED_LANE * view.em ? steps.filter((step) => step.value && fits(step)) : [];
+    pool(this.labels, labeled.length, () => add(this.labels, "b")).forEach((element, index) => {
+      const { left, right, y, value } = labeled[index];
+      const inside = value / top > 0.55;
+      setText(element, value.toLocaleString("en-US"));
+      setStyle(element, `left:${left}px;width:${right - left}px;top:${inside ? y + 1 : y - 1.2 * view.em}px`);
+    });
+  }
+
+  #drawRemark(lane, view) {
+    this.remark.classList.toggle("trouble", lane.gone !== null);
+    if (lane.gone === null) {
+      setText(this.remark, lane.automatic ? "auto-ack hides the load" : "");
+      setStyle(this.remark, "right:0");
+      return;
+    }
+    const left = view.x(lane.gone);
+    const room = (view.width - left) / view.em;
+    setText(this.remark, room > 8 ? "✕ disconnected" : room > 1.2 ? "✕" : "");
+    setStyle(this.remark, `left:${left}px`);
+  }
+}
+
+export class LoadsChart {
+  #frame = null;
+  #arrived = 0;
+  #lanes = [];
+  #timer = null;
+  #reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+
+  constructor(parent) {
+    this.root = add(parent, "div", { class: "lk-live lk-loads" });
+    this.body = add(this.root, "div", { class: "lk-body" });
+    const heading = add(this.body, "div", { class: "lk-load-heading" });
+    this.title = add(heading, "b");
+    add(heading, "span", { class: "ready" }, "ready");
+    add(heading, "span", { class: "unacked" }, "unacknowledged");
+    add(heading, "span", { class: "no-data" }, "no data");
+    this.table = add(this.body, "div", { class: "lk-load-table", role: "table", "aria-label": "Load per worker" });
+    const header = add(this.table, "div", { class: "lk-load-header", role: "row" });
+    add(header, "div", { role: "columnheader" });
+    this.axis = add(header, "div", { class: "lk-load-axis", "aria-hidden": "true" });
+    add(header, "div", { role: "columnheader" }, "latest");
+    this.note = add(this.body, "div", { class: "lk-load-note" });
+    this.resizes = new ResizeObserver(() => this.draw());
+    this.resizes.observe(this.root);
+  }
+
+  show(frame) {
+    if (!frame.queue) return;
+    this.#frame = frame;
+    this.#arrived = performance.now();
+    const lanes = 1 + frame.workers.length;
+    while (this.#lanes.length > lanes) this.#lanes.pop().element.remove();
+    while (this.#lanes.length < lanes) this.#lanes.push(new LoadLane(this.table));
+    this.#lanes[0].element.classList.add("queue");
+    const laneHeight = clamp(20 / lanes, 2.4, 5);
+    setStyle(this.table, `grid-template-rows:auto repeat(${lanes},minmax(0,${frame.height ? "1fr" : `${laneHeight}em`}))`);
+    setStyle(this.body, frame.height ? `height:${frame.height}px` : "");
+    this.root.classList.toggle("sized", Boolean(frame.height));
+    setText(this.title, frame.title);
+    setText(this.note, frame.note);
+    clearInterval(this.#timer);
+    if (!frame.final) this.#timer = setInterval(() => this.draw(), this.#reducedMotion.matches ? 1000 : SCROLL_INTERVAL);
+    this.draw();
+  }
+
+  draw() {
+    const frame = this.#frame;
+    if (!frame || document.hidden) return;
+    const { clientWidth: width, clientHeight: height } = this.#lanes[0].plot;
+    if (!width) return;
+    const latest = frame.latest ?? 0;
+    const age = frame.age + (performance.now() - this.#arrived) / 1000;
+    // The right edge trails the samples by one interval, so that the curves reach it.
+    const now = frame.final ? latest : latest + age - frame.interval;
+    const view = {
+      width,
+      height,
+      em: parseFloat(getComputedStyle(this.table).fontSize),
+      overdue: !frame.final && age > frame.overdue ? [latest, now] : null,
+      x: (time) => Math.round(10 * clamp(width * (1 - (now - time) / frame.window), 0, width)) / 10,
+    };
+    [frame.queue, ...frame.workers].forEach((lane, index) => this.#lanes[index].draw(lane, view));
+    this.#drawAxis(frame, view);
+  }
+
+  #drawAxis({ window, final }, { width, em }) {
+    const step = TICK_STEPS.find((seconds) => seconds / window * width >= MIN_TICK_DISTANCE * em) ?? window;
+    // The last label needs room to the left of its tick.
+    const count = 1 + Math.floor(window * (1 - 2 * em / width) / step);
+    pool(this.axis, Math.max(1, count), () => add(this.axis, "span")).forEach((element, index) => {
+      const text = agoText(index * step);
+      setText(element, final ? text.replace("ago", "earlier") : text);
+      setStyle(element, `right:${(100 * index * step / window).toFixed(2)}%`);
+    });
+    setStyle(this.root, `--lk-tick:${(step / window * width).toFixed(2)}px`);
+  }
+
+  close() {
+    clearInterval(this.#timer);
+    this.resizes.disconnect();
+  }
+}

@@ -1,0 +1,193 @@
+"""Show the load chart live: it scrolls as the management API reports. ``front/loads_chart.js`` draws it."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+import json
+import statistics
+import threading
+import time
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from labkit import checks
+from labkit.live import front_end
+from labkit.loads import Loads
+from labkit.loads.load import Load
+from labkit.loads.series import MIN_GAP, Curve, LoadSeries
+from labkit.words import natural, plural
+
+WINDOW = 30.0  # seconds
+MAX_WORKER_LANES = 8
+TITLE = "Load per worker"
+MIN_TOP = 2  # messages at the top of a lane, so that a single message doesn't fill it
+# The workers' lanes share the queue's scale up to the larger of these; a longer queue would flatten their curves.
+MAX_SHARED_TOP = 20  # messages
+MAX_SCALE_RATIO = 4  # times the highest load of a worker
+
+Frame = dict[str, Any]
+
+
+@functools.cache
+def _widget_class() -> Any:
+    """Return the widget's class. It is defined on first use, because importing anywidget is slow."""
+    import anywidget
+    import traitlets
+
+    class LoadsView(anywidget.AnyWidget):
+        """Each frame replaces the previous one, so neither the kernel nor the browser keeps a history."""
+
+        _esm = front_end.script("loads_widget.js")
+        _css = front_end.style() + front_end.read("loads_chart.css")
+        frame = traitlets.Unicode("{}").tag(sync=True)
+
+    return LoadsView
+
+
+class LiveLoads:
+    """A load chart that scrolls, with a lane for the queue's ready messages and one for each worker.
+
+    Args:
+        window: How much time the chart shows, in seconds.
+        title: The heading above the lanes.
+        max_lanes: The number of workers that get a lane. If there are more, the busiest ones are shown, and a note
+            summarizes the others.
+        height: The chart's height in pixels. By default, it depends on the number of lanes.
+
+    Attributes:
+        widget: The chart, to display or to put inside another widget.
+        frame: What the chart currently shows, as plain data.
+
+    Raises:
+        UsageError: If ``window`` or ``max_lanes`` isn't positive.
+    """
+
+    def __init__(
+        self,
+        window: float = WINDOW,
+        *,
+        title: str = TITLE,
+        max_lanes: int = MAX_WORKER_LANES,
+        height: int | None = None,
+    ) -> None:
+        if not 0 < window < float("inf"):
+            raise checks.refused("window", window, "Use a positive number of seconds.")
+        if max_lanes < 1:
+            raise checks.refused("max_lanes", max_lanes, "Use 1 or more.")
+        self.window = window
+        self.title = title
+        self.frame: Frame = {}
+        self.widget = _widget_class()()
+        self.widget.layout.width = "100%"
+        self._max_lanes = max_lanes
+        self._height = height
+        self._lock = threading.Lock()
+        self._closed = False
+        self._latest_arrived = time.monotonic()
+        self.update(Loads())
+
+    def update(self, loads: Loads, *, final: bool = False) -> None:
+        """Show the end of these samples. You can call this from any thread, and it does nothing after ``close()``.
+
+        The chart keeps scrolling between updates, and hatches the time for which a sample is overdue. With
+        ``final=True``, it stops at the last sample instead.
+        """
+        with self._lock:
+            if self._closed:
+                return
+            shown = [lane["name"] for lane in self.frame.get("workers", ())]
+            frame = loads_frame(loads, self.window, self._max_lanes, shown)
+            if frame["latest"] != self.frame.get("latest"):
+                self._latest_arrived = time.monotonic()
+            age = round(time.monotonic() - self._latest_arrived, 2)
+            self.frame = {**frame, "title": self.title, "height": self._height, "age": age, "final": final}
+            self.widget.frame = json.dumps(self.frame)
+
+    def close(self) -> None:
+        """Remove the chart from the page. It is safe to call this again."""
+        with self._lock:
+            if not self._closed:
+                self._closed = True
+                self.widget.layout.close()
+                self.widget.close()
+
+
+def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[str] = ()) -> Frame:
+    """Return the last ``window`` seconds of the samples as plain data, with times on the samples' clock.
+
+    Of equally busy workers, those that are already ``shown`` keep their lanes.
+    """
+    times = [sample.time for sample in loads.samples]
+    latest = max(times, default=0.0)
+    recent = sorted(moment for moment in times if moment >= latest - window)
+    intervals = [later - earlier for earlier, later in itertools.pairwise(recent)]
+    interval = statistics.median(intervals or [0.5])
+    # The chart trails the latest sample by one interval, so its left edge needs the samples just before the window.
+    origin = max(min(times, default=0.0), latest - window - 2 * interval)
+    series = LoadSeries(loads, origin)
+    curves = {name: curve for name, curve in series.workers.items() if not _left_long_ago(curve)}
+    by_load = sorted(curves, key=lambda name: (-curves[name].peak, name not in shown, natural(name)))
+    names = sorted(by_load[:max_lanes], key=natural)
+    worker_peak = max([MIN_TOP, *(curves[name].peak for name in names)])
+    ready_top = max(worker_peak, series.ready.peak)
+    worker_top = min(ready_top, max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak))
+    notes = [_source(series) if times else "Waiting for RabbitMQ's management API…"]
+    if ready_top != worker_top:
+        notes.append("The queue has its own scale.")
+    if len(curves) > max_lanes:
+        notes.append(_others(len(names), [curves[name] for name in by_load[max_lanes:]]))
+    return {
+        "latest": round(latest, 2) if times else None,
+        "window": window,
+        "interval": round(interval, 2),
+        "overdue": round(max(MIN_GAP, 3 * interval), 2),
+        "queue": _lane("Queue", series.ready, origin, ready_top),
+        "workers": [
+            _worker_lane(name, curves[name], origin, worker_top, loads.final.get(name)) for name in names
+        ],
+        "note": " ".join(notes),
+    }
+
+
+def _left_long_ago(curve: Curve) -> bool:
+    """Return True for a worker that had disconnected before the chart's first sample."""
+    return curve.gone_at is not None and not curve.steps and curve.gone_at <= min(curve.times, default=0.0)
+
+
+def _lane(name: str, curve: Curve, origin: float, top: int) -> Frame:
+    def moment(seconds: float) -> float:
+        return round(origin + seconds, 2)
+
+    current = None
+    if curve.steps and curve.steps[-1].end >= curve.times[-1]:
+        current = curve.steps[-1].value
+    return {
+        "name": name,
+        "top": top,
+        "steps": [[moment(step.start), moment(step.end), step.value] for step in curve.steps],
+        "gaps": [[moment(start), moment(end)] for start, end in curve.gaps],
+        "gone": None if curve.gone_at is None else moment(curve.gone_at),
+        "current": current,
+    }
+
+
+def _worker_lane(name: str, curve: Curve, origin: float, top: int, load: Load | None) -> Frame:
+    # With automatic acknowledgement, a flat lane says nothing about how busy the worker is.
+    automatic = load is not None and load.automatic > 0 and not curve.peak
+    return {**_lane(name, curve, origin, top), "automatic": automatic}
+
+
+def _source(series: LoadSeries) -> str:
+    lag = "5–10 s" if series.slow_statistics else "1–2 s"
+    return f"Source: RabbitMQ's management API, which lags by {lag}."
+
+
+def _others(shown: int, others: Sequence[Curve]) -> str:
+    """Return a summary of the workers that have no lane."""
+    busiest = "the busiest" if shown == 1 else f"the {shown} busiest"
+    text = f"Showing {busiest} of {shown + len(others):,} workers."
+    if not any(curve.steps for curve in others):
+        return f"{text} The API has no numbers for the rest."
+    peak = max(curve.peak for curve in others)
+    return f"{text} The highest load reported for the rest is {plural(peak, 'message')}."

@@ -1,0 +1,94 @@
+"""The scrolling load chart: what a frame holds, and how a browser draws it."""
+
+import json
+
+import pytest
+from support.sampled_runs import automatic, crash, crowd, no_limit, sampled
+
+from labkit.errors import UsageError
+from labkit.live import front_end
+from labkit.live.live_loads import LiveLoads, loads_frame
+from labkit.loads import Loads
+from labkit.loads.series import LoadSeries
+
+
+def names(frame):
+    return [lane["name"] for lane in frame["workers"]]
+
+
+def test_the_lanes_are_the_curves_of_the_series():
+    loads = no_limit().loads
+    frame = loads_frame(loads, window=30, max_lanes=8)
+    series = LoadSeries(loads)
+    assert names(frame) == ["Ada", "Ben"]
+    for lane in frame["workers"]:
+        curve = series.workers[lane["name"]]
+        assert lane["steps"] == [pytest.approx(list(step[:3]), abs=0.01) for step in curve.steps]
+        assert lane["gaps"] == [pytest.approx(list(gap), abs=0.01) for gap in curve.gaps]
+        assert lane["top"] == 8
+
+
+def test_a_frame_has_only_the_window_however_long_the_history_is():
+    loads = sampled(Ada=[1 + second % 3 for second in range(1000)]).loads
+    (lane,) = loads_frame(loads, window=20, max_lanes=8)["workers"]
+    assert 977 <= lane["steps"][0][0] <= 979
+    assert lane["current"] == 1
+
+
+def test_a_worker_that_left_keeps_its_lane_until_it_has_scrolled_out():
+    assert loads_frame(crash().loads, window=30, max_lanes=8)["workers"][1]["gone"] == 4
+    assert names(loads_frame(crash().loads, window=2, max_lanes=8)) == ["Ada"]
+
+
+def test_of_200_workers_the_busiest_get_lanes_and_the_rest_a_summary():
+    frame = loads_frame(crowd(200).loads, window=30, max_lanes=8)
+    assert names(frame) == [f"worker-{number}" for number in range(192, 200)]
+    assert "8 busiest of 200" in frame["note"]
+    assert "191 messages" in frame["note"]
+
+
+def test_equally_busy_workers_keep_their_lanes():
+    loads = sampled(Ada=[1] * 9, Ben=[1] * 9, Cy=[1] * 9).loads
+    assert names(loads_frame(loads, window=30, max_lanes=1, shown=["Cy"])) == ["Cy"]
+
+
+def test_a_flat_lane_of_an_auto_ack_worker_is_marked():
+    assert loads_frame(automatic().loads, window=30, max_lanes=8)["workers"][0]["automatic"]
+    assert not loads_frame(no_limit().loads, window=30, max_lanes=8)["workers"][0]["automatic"]
+
+
+def test_it_starts_empty_and_ignores_updates_once_closed():
+    chart = LiveLoads()
+    chart.update(Loads())
+    chart.close()
+    chart.close()
+    chart.update(no_limit().loads)
+    assert chart.frame["workers"] == []
+    with pytest.raises(UsageError):
+        LiveLoads(window=0)
+
+
+def show(page, frame):
+    script = front_end.script("loads_chart.js")
+    style = front_end.style() + front_end.read("loads_chart.css")
+    page.set_content(f"<style>{style}</style><script>{script}</script>")
+    page.evaluate("(frame) => new LoadsChart(document.body).show(frame)", json.loads(json.dumps(frame)))
+
+
+def test_a_browser_scrolls_the_lanes_and_hatches_the_time_without_samples(page):
+    chart = LiveLoads(window=20)
+    chart.update(sampled(**{"<i>Ada</i>": [3] * 30}).loads)
+    chart.close()
+    show(page, {**chart.frame, "overdue": 3600})
+    lane = page.locator(".lk-load-lane").last
+    assert lane.locator(".lk-load-name").inner_text() == "<i>Ada</i>"
+    assert lane.locator(".lk-load-current").inner_text() == "3"
+    assert lane.locator(".lk-load-gaps div").count() == 0
+
+    page.goto("about:blank")
+    show(page, {**chart.frame, "age": 5})
+    assert lane.locator(".lk-load-current").inner_text() == "?"
+    width = lane.locator(".lk-load-gaps div").bounding_box()["width"]
+    page.wait_for_function(
+        "(was) => document.querySelector('.lk-load-gaps div').offsetWidth > was + 2", arg=width
+    )
