@@ -104,12 +104,12 @@ def quiet_pika() -> None:
 def check_publishing(connection: pika.BlockingConnection) -> None:
     """Raise ResourceAlarmError if the broker blocks publishers.
 
-    This publishes to a queue that does not exist, and waits for the confirm: as many seconds as the connection's
-    ``blocked_connection_timeout``.
+    This publishes a message in a transaction that is never committed, so the broker doesn't count it as unroutable.
+    It waits for as many seconds as the connection's ``blocked_connection_timeout``.
     """
     try:
         channel = connection.channel()
-        channel.confirm_delivery()
+        channel.tx_select()
         # With an alarm, the broker reads the first message and nothing after it, not even the close of the channel.
         channel.basic_publish("", f"labkit-nowhere-{os.getpid()}", b"")
         channel.close()
