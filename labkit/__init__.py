@@ -2,6 +2,7 @@
 
 Start with ``Lab``, which declares queues, starts workers and publishes ``Task`` objects. ``Lab.finish`` returns a
 ``Run``, the record of what happened to every task, and ``Lab.compare`` races one ``Strategy`` against another.
+``watch_queue`` shows and diagnoses the workers of your own system.
 
 Example:
     >>> from labkit import Lab, tasks
@@ -30,12 +31,13 @@ from labkit.compat import import_hook
 from labkit.lazy import lazy_attributes
 
 __version__ = "0.5.0"
-__all__ = ["Lab", "Run", "Strategy", "Task"]
+__all__ = ["Lab", "Run", "Strategy", "Task", "watch_queue"]
 
 if TYPE_CHECKING:
     from labkit.compare import Strategy
     from labkit.lab import Lab
     from labkit.lab import survival as survival
+    from labkit.live.queue_view import watch_queue
     from labkit.results import Run
     from labkit.results import tables as tables
     from labkit.tasks import Task
@@ -49,6 +51,7 @@ else:
             "Task": "labkit.tasks:Task",
             "survival": "labkit.lab.survival:",
             "tables": "labkit.results.tables:",
+            "watch_queue": "labkit.live.queue_view:watch_queue",
         },
     )
 

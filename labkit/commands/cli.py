@@ -33,6 +33,7 @@ COMMANDS = {
     "worker": "process messages in this terminal",
     "shell": "open a shell in which your own programs use the lab's Python and broker",
     "metrics": "print a snapshot of the queues, workers and counters, with any alerts",
+    "loads": "watch the load of a queue's workers on any broker, and diagnose their problems",
     "tap": "watch the traffic of any AMQP program, and inject faults",
     "judge": "test your own worker program under real faults",
     "compare": "run several dispatch strategies on the same tasks and compare the results",
@@ -47,7 +48,7 @@ COMMANDS = {
     "test": "install the test dependencies and run the tests with pytest",
 }
 
-WITHOUT_JUPYTER = ("broker", "doctor", "judge", "metrics", "plan", "send", "shell", "tap", "worker")
+WITHOUT_JUPYTER = ("broker", "doctor", "judge", "loads", "metrics", "plan", "send", "shell", "tap", "worker")
 
 
 class Terminated(KeyboardInterrupt):

@@ -6,12 +6,13 @@ import argparse
 import contextlib
 import re
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NoReturn
 
 from labkit.typed_commands import lab_command
 
 # At the start of a usage line, or of an indented example in a description.
 _PROGRAM_NAME = re.compile(r"^( *)labkit\b", re.MULTILINE)
+_LOGIN = re.compile(r"(?<=://)\S*@")  # in a URL
 
 
 class Parser(argparse.ArgumentParser):
@@ -26,6 +27,10 @@ class Parser(argparse.ArgumentParser):
         """Return the text of ``--help``."""
         with self._with_typed_command():
             return super().format_help(*args, **kwargs)
+
+    def error(self, message: str) -> NoReturn:
+        """Print a usage error and exit. It may quote a misplaced URL, so leave out any password."""
+        super().error(_LOGIN.sub("", message))
 
     @contextlib.contextmanager
     def _with_typed_command(self) -> Iterator[None]:

@@ -1,4 +1,4 @@
-"""Show a broker's queues, workers and counters, and any alerts that would be raised."""
+"""Show a broker's queues, workers and counters, any problems with the workers, and any alerts that would be raised."""
 
 from __future__ import annotations
 
@@ -30,16 +30,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_option(parser, "--queue Q", "show only this queue (default: all queues)", arguments.name)
     duration = (
         "how long to watch; allow more time than your longest task takes"
-        " (default: 3, or up to 15 if a queue seems stuck)"
+        " (default: 3, or up to 20 to confirm a problem)"
     )
     arguments.add_option(parser, "--seconds S", duration, arguments.above_zero)
 
 
 def run(args: argparse.Namespace) -> int:
-    """Print the state; return 1 if an alert would be raised, else 0."""
+    """Print the state; return 1 if an alert would be raised, else 0. The findings don't affect the status."""
     bootstrap.ensure_environment(args.argv)
     from labkit.alerts import named
     from labkit.brokers.remote_broker import RemoteBroker
+    from labkit.commands.metrics_findings import QueueFindings
 
     broker = arguments.running_broker(args.url)
     if isinstance(broker, RemoteBroker):
@@ -49,7 +50,9 @@ def run(args: argparse.Namespace) -> int:
         looks = [stack.enter_context(Look(broker, name, args.queue)) for name in names]
         if args.queue and not any(look.earlier for look in looks):
             looks[0].api.queue(args.queue)  # QueueMissingError
+        findings = QueueFindings([(look.api, look.earlier) for look in looks], only_shared=not args.queue)
         before = _together(looks)
+        stack.enter_context(findings)
         time.sleep(args.seconds or DEFAULT_SECONDS)
         now = _together(looks)
         stuck = named(STUCK).queues(before, now)
@@ -57,10 +60,12 @@ def run(args: argparse.Namespace) -> int:
             now, stuck = _wait_for_long_tasks(looks, before, now, stuck)
         queues = {name: queue for look in looks for name, queue in look.queues().items()}
         workers = [channel for look in looks for channel in look.api.channels() if channel.consumer_count]
-    if args.queue:
-        workers = [worker for worker in workers if args.queue in worker.queues]
-    _print_tables(queues, workers, before, now)
-    return 1 if _print_alerts(before, now, stuck) else 0
+        if args.queue:
+            workers = [worker for worker in workers if args.queue in worker.queues]
+        _print_tables(queues, workers, before, now)
+        findings.finish(may_wait=args.seconds is None)
+    findings.print()
+    return 1 if _print_alerts(before, now, stuck, has_warnings=findings.has_warnings) else 0
 
 
 def _wait_for_long_tasks(
@@ -118,7 +123,7 @@ def _print_tables(
     say("\n" + text_table([_counted(name, before, now) for name in COUNTERS], heads, align=_align(1, 2)))
 
 
-def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str]) -> bool:
+def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str], *, has_warnings: bool) -> bool:
     """Print the alerts that would be raised, each with its queues. Return True if there are any."""
     from labkit.alerts import RULES
     from labkit.words import listed, plural
@@ -132,6 +137,8 @@ def _print_alerts(before: Snapshot, now: Snapshot, stuck: list[str]) -> bool:
             lines.append(f" [!] {rule.name} (broker-wide): {rule.sentence}")
     if lines:
         say(f"\nIf these conditions persisted, they would raise {plural(len(lines), 'alert')}:")
+    elif has_warnings:
+        say("\nNone of the alert rules would fire for this, so the exit status is 0.")
     else:
         say("\nNothing here would raise an alert.")
     for line in lines:

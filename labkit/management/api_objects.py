@@ -39,6 +39,8 @@ class Overview:
         node: The name of the node that responded.
         statistics_age: How old the management API's statistics can be, in seconds.
         exchange_types: The available exchange types, including any that plugins add.
+        counts_messages: False if ``management.rates_mode`` is ``none``, so that deliveries and acknowledgements
+            aren't counted.
     """
 
     rabbitmq_version: str
@@ -47,6 +49,7 @@ class Overview:
     node: str
     statistics_age: float
     exchange_types: tuple[str, ...] = ()
+    counts_messages: bool = True
 
     @classmethod
     def read(cls, row: Row) -> Overview:
@@ -61,6 +64,7 @@ class Overview:
             # no more than a minute.
             statistics_age=FRESH_AGE if max(spans) <= 60 else DEFAULT_AGE,
             exchange_types=tuple(string_at(kind, "name") for kind in row.get("exchange_types") or ()),
+            counts_messages=row.get("rates_mode") != "none",
         )
 
 
@@ -276,6 +280,7 @@ class Consumer:
         acknowledges: True for manual acknowledgement, False for auto-ack.
         prefetch: The prefetch count, where 0 means no limit.
         active: False if the consumer is on standby, as with a single active consumer.
+        priority: The consumer's priority. RabbitMQ only delivers to it while all those with a higher one are busy.
     """
 
     tag: str
@@ -284,6 +289,7 @@ class Consumer:
     acknowledges: bool
     prefetch: int
     active: bool
+    priority: int = 0
 
     @classmethod
     def read(cls, row: Row) -> Consumer:
@@ -295,6 +301,7 @@ class Consumer:
             acknowledges=bool(row.get("ack_required", True)),
             prefetch=integer_at(row, "prefetch_count"),
             active=bool(row.get("active", True)),
+            priority=integer_at(row, "arguments", "x-priority"),
         )
 
 

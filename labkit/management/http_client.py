@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 import requests
 from requests.adapters import HTTPAdapter
+from requests.auth import HTTPBasicAuth
 from urllib3.util import Retry
 
 from labkit.log import logger
@@ -35,7 +36,10 @@ class HttpClient:
 
     def __init__(self, url: str, *, accept: str, auth: tuple[str, str] | None = None) -> None:
         self._session = requests.Session()
-        self._session.auth = auth
+        if auth is not None:
+            # RabbitMQ expects UTF-8, but requests would encode strings as Latin-1.
+            username, password = (part.encode("utf-8", "surrogateescape") for part in auth)
+            self._session.auth = HTTPBasicAuth(username, password)
         for scheme in ("http://", "https://"):
             self._session.mount(scheme, HTTPAdapter(max_retries=RETRIES))
         self._session.headers["Accept"] = accept

@@ -150,7 +150,7 @@ class Management(ApiClient):
             "name,type,durable,exclusive,auto_delete,arguments,effective_policy_definition,leader,node,"
             "members,online,messages_ready,messages_unacknowledged,consumers,message_stats"
         )
-        rows = self._pages(f"queues/{self._vhost}", name=prefix, use_regex="false", columns=columns)
+        rows = self.pages(f"queues/{self._vhost}", name=prefix, use_regex="false", columns=columns)
         return self._with_policies([row for row in rows if row.get("name", "").startswith(prefix)])
 
     def queue(self, name: str) -> Queue:
@@ -383,8 +383,8 @@ class Management(ApiClient):
             raise self.not_rabbitmq()
         return [row for row in answer if isinstance(row, dict)]
 
-    def _pages(self, path: str, **params: str) -> Iterator[dict[str, Any]]:
-        """Yield the rows of a listing that comes in pages."""
+    def pages(self, path: str, **params: str) -> Iterator[dict[str, Any]]:
+        """Yield the rows of the paginated listing at ``/api/PATH``, with ``params`` as its query parameters."""
         page, pages = 1, 1
         while page <= pages:
             try:

@@ -14,6 +14,7 @@ LONGEST = (
     "test_any_order.py",
     "test_brokers_node.py",
     "test_production_worker.py",
+    "test_own_system.py",
     "test_browser.py",
     "test_fresh_clone.py",
     "test_node_data.py",

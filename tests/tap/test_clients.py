@@ -1,8 +1,6 @@
 """Every client library works through the tap without changes, and the tap's counts equal the broker's."""
 
 import contextlib
-import os
-import shutil
 import subprocess
 import sys
 import threading
@@ -10,6 +8,7 @@ from pathlib import Path
 
 import pika
 import pytest
+from support.node_packages import install_amqplib
 from support.terminal import Program
 from support.waiting import FOREVER, PATIENCE, until
 
@@ -20,23 +19,12 @@ from labkit.tap.connection_observer import ConnectionObserver
 
 PROGRAMS = Path(__file__).parent / "programs"
 COUNT = 6  # tasks
-AMQPLIB = "amqplib@2.3.1"
-INSTALL_LIMIT = 180  # seconds
 
 
 @pytest.fixture(scope="session")
 def node_modules(tmp_path_factory):
     """The folder of amqplib. If it cannot be installed, the test fails in CI and is skipped elsewhere."""
-    folder = tmp_path_factory.mktemp("node")
-    npm, node = shutil.which("npm"), shutil.which("node")
-    problem = "" if npm and node else "There is no Node with npm."
-    if not problem:
-        install = [npm, "install", "--no-audit", "--no-fund", "--ignore-scripts", AMQPLIB]
-        answer = subprocess.run(install, cwd=folder, capture_output=True, text=True, timeout=INSTALL_LIMIT)
-        problem = answer.stderr if answer.returncode else ""
-    if problem:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(problem)
-    return folder / "node_modules"
+    return install_amqplib(tmp_path_factory.mktemp("node"))
 
 
 @pytest.fixture

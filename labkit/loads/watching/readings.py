@@ -1,0 +1,260 @@
+"""Turn the management API's reports on a queue into readings: each worker's counts since the watch began.
+
+A worker is a connection. If it consumes from the queue on several channels, their counts are added up.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from labkit.loads.load import Balance, Load, RunningTotal, total
+from labkit.management import Queue
+from labkit.management.queue_reader import ConsumingChannel, QueueReport
+from labkit.words import natural, plain
+
+# By default, a channel reports every 5 s, and the management plugin collects the reports every 5 s.
+MAX_LAG = 10.0  # seconds
+HISTORY = 320.0  # seconds of readings that are kept for the diagnosis
+MAX_DEPARTED = 50  # disconnected workers whose totals are kept
+
+
+@dataclass(frozen=True)
+class Silence:
+    """The start of a period in which a worker has held messages without acknowledging or rejecting any."""
+
+    since: float
+    load: Load
+
+
+@dataclass(frozen=True)
+class WorkerReading:
+    """One connected worker at one moment.
+
+    Attributes:
+        load: Its counts since the watch began.
+        address: Its host and port, as the broker sees them.
+        library: The name of its client library, such as ``"amqplib"``.
+        automatic: True if it consumes with automatic acknowledgement.
+        standby: True if RabbitMQ passes it over on purpose, in favor of a single active consumer or one with a higher
+            priority, or if it has canceled its subscription.
+        shared: True if its counts include other queues, because one channel consumes from several.
+        has_acknowledged: True if it has acknowledged anything since its channel opened.
+        silence: None unless it's holding messages.
+    """
+
+    load: Load
+    address: str = ""
+    library: str = ""
+    automatic: bool = False
+    standby: bool = False
+    shared: bool = False
+    has_acknowledged: bool = False
+    silence: Silence | None = None
+
+
+@dataclass(frozen=True)
+class Reading:
+    """A queue and its workers at one moment.
+
+    Attributes:
+        time: Seconds since the watch began.
+        queue: The queue's settings and counts, or None if the user isn't allowed to see them.
+        consumers: The number of consumers.
+        workers: The connected workers, by name.
+        unlisted: The number of consumers that belong to none of the ``workers``, because the API lists no channel.
+    """
+
+    time: float
+    queue: Queue | None
+    consumers: int
+    workers: Mapping[str, WorkerReading]
+    unlisted: int = 0
+
+    @property
+    def ready(self) -> int | None:
+        """The number of ready messages, or None if it's unknown."""
+        return self.queue.ready if self.queue and self.queue.reported else None
+
+    def held_by(self, name: str) -> int:
+        """Return how many of this queue's messages the worker is holding at least."""
+        worker = self.workers[name]
+        if not worker.shared:
+            return worker.load.unacknowledged
+        if self.queue is None or self.unlisted or any(other.load.late for other in self.workers.values()):
+            return 0
+        # Whatever the other workers can't account for must be with this one.
+        others = sum(other.load.unacknowledged for other in self.workers.values() if other is not worker)
+        return max(0, min(worker.load.unacknowledged, self.queue.unacknowledged - others))
+
+
+@dataclass
+class _Totals:
+    """A worker's running totals: those of each open channel, and the sum of those that have closed."""
+
+    closed: Load
+    channels: dict[str, RunningTotal] = field(default_factory=dict)
+
+    @property
+    def load(self) -> Load:
+        return sum((running.load for running in self.channels.values()), self.closed)
+
+
+class ReadingHistory:
+    """The recent readings of one queue.
+
+    Attributes:
+        readings: The readings of the last few minutes, oldest first. They start again after a gap.
+        forgotten: How many disconnected workers have been dropped to save memory.
+    """
+
+    def __init__(self) -> None:
+        self.readings: list[Reading] = []
+        self.forgotten = 0
+        self._totals: dict[str, _Totals] = {}  # by worker, those who disconnected first at the front
+        self._names: dict[str, str] = {}  # by connection
+        self._connected: set[str] = set()
+        self._absent: dict[str, tuple[float, Load]] = {}  # by channel: since when, and its last counts
+        self._counts: dict[str, Load] = {}  # by channel: as the API last reported them
+        self._first_report: float | None = None
+        self._resumed_at: float | None = None
+
+    @property
+    def loads(self) -> dict[str, Load]:
+        """Each worker's latest counts, by name. Those of a disconnected worker are marked ``stale``."""
+        return {
+            name: replace(self._totals[name].load, stale=name not in self._connected)
+            for name in sorted(self._totals, key=natural)
+        }
+
+    def interrupt(self, time: float) -> None:
+        """Note that the API failed at this time, so that no finding reaches across the gap."""
+        self.readings = []
+        self._resumed_at = time
+
+    def add(self, time: float, report: QueueReport) -> Reading:
+        """Add the report that arrived ``time`` seconds after the watch began, and return its reading."""
+        if self._first_report is None:
+            self._first_report = time
+            self._absent = {channel.counts.name: (time, _counts(channel)) for channel in report.channels}
+        by_worker = self._by_worker(report.channels)
+        self._update_totals(time, by_worker)
+        top_priority = max((consumer.priority for consumer in report.consumers), default=0)
+        earlier = self.before(time - MAX_LAG)
+        workers = {}
+        for name in sorted(by_worker, key=natural):
+            worker = _worker(self._totals[name].load, by_worker[name], top_priority)
+            workers[name] = replace(worker, silence=self._silence(time, worker.load, earlier))
+        unlisted = len(report.consumers) - sum(len(channel.consumers) for channel in report.channels)
+        reading = Reading(time, self._queue(time, report.queue), len(report.consumers), workers, unlisted)
+        self.readings = [*(kept for kept in self.readings if kept.time >= time - HISTORY), reading]
+        return reading
+
+    def before(self, time: float) -> Reading | None:
+        """Return the last reading at or before this time, or None if there is none."""
+        return next((reading for reading in reversed(self.readings) if reading.time <= time), None)
+
+    def _queue(self, time: float, queue: Queue | None) -> Queue | None:
+        """Return the queue, marked as unreported if its zeros may be the placeholders that follow a restart."""
+        if queue is None or self._resumed_at is None:
+            return queue
+        if queue.ready or queue.unacknowledged or time - self._resumed_at > MAX_LAG:
+            self._resumed_at = None
+            return queue
+        return replace(queue, reported=False)
+
+    def _by_worker(self, channels: Sequence[ConsumingChannel]) -> dict[str, list[ConsumingChannel]]:
+        by_connection = defaultdict(list)
+        for channel in channels:
+            by_connection[channel.client.name].append(channel)
+        names = {connection: self._names[connection] for connection in by_connection.keys() & self._names}
+        chosen = {connection: _one_line(own[0].chosen_name) for connection, own in by_connection.items()}
+        uses = Counter(chosen.values())
+        for connection in sorted(by_connection.keys() - names):
+            channel = by_connection[connection][0]
+            name = chosen[connection]
+            # A worker that reconnects keeps its name, but replicas that share a name must be told apart.
+            if not name or uses[name] > 1 or name in names.values():
+                library = _one_line(channel.client.product).partition(" ")[0]
+                name = f"{name or library} {channel.address}".strip()
+            # Behind NAT, two nodes of a cluster can see the same address.
+            names[connection] = connection if name in names.values() else name
+        self._names = names
+        return {names[connection]: own for connection, own in by_connection.items()}
+
+    def _update_totals(self, time: float, by_worker: Mapping[str, list[ConsumingChannel]]) -> None:
+        for name, totals in self._totals.items():
+            still_open = {channel.counts.name for channel in by_worker.get(name, ())}
+            for closed in totals.channels.keys() - still_open:
+                last = totals.channels.pop(closed).load
+                totals.closed += replace(last, unacknowledged=0, late=False, prefetch=0, balance=None)
+                self._absent[closed] = (time, self._counts.pop(closed))
+        for name, channels in by_worker.items():
+            totals = self._totals.pop(name, _Totals(Load(name)))
+            self._totals[name] = totals
+            for channel in channels:
+                self._update_channel(totals, channel)
+        self._connected = set(by_worker)
+        self._absent = {name: entry for name, entry in self._absent.items() if time - entry[0] < HISTORY}
+        departed = len(self._totals) - len(by_worker)
+        for name in list(itertools.islice(self._totals, max(0, departed - MAX_DEPARTED))):
+            del self._totals[name]
+            self.forgotten += 1
+
+    def _update_channel(self, totals: _Totals, channel: ConsumingChannel) -> None:
+        name = channel.counts.name
+        counts = _counts(channel)
+        if name not in totals.channels:
+            # A channel may have been open before the watch began, or missing from a listing for a moment.
+            _, baseline = self._absent.pop(name, (0.0, Load("")))
+            is_same_channel = counts.delivered >= baseline.delivered
+            totals.channels[name] = RunningTotal(baseline if is_same_channel else Load(""))
+        totals.channels[name].update(counts)
+        self._counts[name] = counts
+
+    def _silence(self, time: float, load: Load, earlier: Reading | None) -> Silence | None:
+        if load.late or not load.unacknowledged:
+            return None
+        previous = self.readings[-1].workers.get(load.worker) if self.readings else None
+        if previous is None or previous.silence is None:
+            return Silence(time, load)
+        start = previous.silence.load
+        if load.acknowledged != start.acknowledged or load.unacknowledged < previous.load.unacknowledged:
+            return Silence(time, load)
+        # Rejections aren't counted, but they show as deliveries that the worker no longer holds. The number of held
+        # messages lags behind the deliveries, so it's compared with an earlier count of those.
+        then = earlier.workers.get(load.worker) if earlier else None
+        if then and _manual(then.load) - _manual(start) > load.unacknowledged - start.unacknowledged:
+            return Silence(time, load)
+        return previous.silence
+
+
+def _manual(load: Load) -> int:
+    return load.delivered - load.automatic
+
+
+def _counts(channel: ConsumingChannel) -> Load:
+    counts = channel.counts
+    balance = Balance(max(0, counts.delivered - counts.acknowledged - counts.automatic), counts.prefetch)
+    return replace(Load.of("", counts), late=not counts.reported, balance=balance)
+
+
+def _worker(load: Load, channels: Sequence[ConsumingChannel], top_priority: int) -> WorkerReading:
+    consumers = [consumer for channel in channels for consumer in channel.consumers]
+    limits = [channel.counts.prefetch for channel in channels if channel.consumers]
+    return WorkerReading(
+        load=replace(load, prefetch=sum(limits) if all(limits) else 0),
+        address=channels[0].address,
+        library=channels[0].client.product,
+        automatic=any(not consumer.acknowledges for consumer in consumers),
+        standby=not any(consumer.active and consumer.priority == top_priority for consumer in consumers),
+        shared=any(channel.shared for channel in channels),
+        has_acknowledged=total(map(_counts, channels)).acknowledged > 0,
+    )
+
+
+def _one_line(name: str) -> str:
+    """Return a name that a client chose, without anything that could disturb a terminal."""
+    return " ".join(plain(name).split())

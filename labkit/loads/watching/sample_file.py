@@ -1,0 +1,78 @@
+"""Write a watch's samples to a CSV file as they arrive, so that the file is complete however the watch ends."""
+
+from __future__ import annotations
+
+import csv
+from datetime import datetime, timezone
+from pathlib import Path
+
+from labkit.errors import UsageError
+from labkit.loads.watching.readings import Reading, WorkerReading
+
+SAMPLE_FILE = "samples.csv"
+CHART_FILES = ("worker-load.png", "worker-load.svg")
+COLUMNS = (
+    "time", "seconds", "queue_ready", "queue_unacknowledged", "consumers", "worker", "address", "unacknowledged",
+    "delivered", "acknowledged", "redelivered", "prefetch", "auto_ack", "includes_other_queues", "problem",
+)  # fmt: skip
+
+
+class SampleFile:
+    """A CSV file with a row for each worker in each sample. A number that the API didn't report is left empty.
+
+    Raises:
+        UsageError: The file can't be written.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._write([{column: column for column in COLUMNS}], mode="w")
+
+    def add(self, reading: Reading) -> None:
+        """Append a sample. If it has no workers, it gets one row for the queue."""
+        common = _times(reading.time) | {"consumers": reading.consumers}
+        if reading.queue is not None and reading.queue.reported:
+            common["queue_ready"] = reading.queue.ready
+            common["queue_unacknowledged"] = reading.queue.unacknowledged
+        self._write([common | _cells(worker) for worker in reading.workers.values()] or [common])
+
+    def add_gap(self, time: float, problem: str) -> None:
+        """Append a row that says why there is no sample ``time`` seconds into the watch."""
+        self._write([_times(time) | {"problem": _text(problem)}])
+
+    def _write(self, rows: list[dict[str, object]], mode: str = "a") -> None:
+        try:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            with self._path.open(mode, encoding="utf-8", errors="replace", newline="") as file:
+                csv.DictWriter(file, COLUMNS).writerows(rows)
+        except OSError as error:
+            raise UsageError(
+                f"The samples can't be written to {self._path}: {error.strerror}.",
+                do="Choose another folder.",
+            ) from error
+
+
+def _text(text: str) -> str:
+    """Return a name that a client chose so that a spreadsheet won't evaluate it as a formula."""
+    return f"'{text}" if text.startswith(("=", "+", "-", "@")) else text
+
+
+def _times(seconds: float) -> dict[str, object]:
+    return {"time": datetime.now(timezone.utc).isoformat(timespec="seconds"), "seconds": f"{seconds:.1f}"}
+
+
+def _cells(worker: WorkerReading) -> dict[str, object]:
+    load = worker.load
+    cells: dict[str, object] = {
+        "worker": _text(load.worker),
+        "address": _text(worker.address),
+        "prefetch": load.prefetch,
+        "auto_ack": int(worker.automatic),
+        "includes_other_queues": int(worker.shared),
+    }
+    if not load.late:
+        cells["unacknowledged"] = load.unacknowledged
+        cells["delivered"] = load.delivered
+        cells["acknowledged"] = load.acknowledged
+        cells["redelivered"] = load.redelivered
+    return cells
