@@ -1,4 +1,9 @@
-"""Define the eight scenarios: workloads, teams and faults that make different strategies win."""
+"""Define the eight scenarios: workloads, teams and faults that make different strategies win.
+
+Their durations suit the load chart. The management API has no numbers for the first second or two of a run, and it can
+miss a load that lasts less than a second. So a strategy runs for at least 10 seconds unless it is several times as fast
+as the slowest one, and a race takes about 20 seconds at most.
+"""
 
 from __future__ import annotations
 
@@ -69,46 +74,48 @@ def _account(number: int) -> str:
 
 
 def _uneven() -> list[Task]:
-    pair = ((1.0, LONG), (0.2, SHORT))
+    pair = ((3.0, LONG), (1.0, SHORT))
     return [
         _task(seconds, key=_account(number), task_class=task_class)
-        for number, (seconds, task_class) in enumerate(pair * 14)
+        for number, (seconds, task_class) in enumerate(pair * 12)
     ]
 
 
 def _steady_stream() -> list[Task]:
-    return [_task(0.2, key=_account(number), delay=0.1 if number else 0.0) for number in range(36)]
+    # A channel reports one second after a delivery wakes it up, so the API could miss every shorter task.
+    return [_task(1.2, key=_account(number), delay=0.6 if number else 0.0) for number in range(18)]
 
 
 def _tiny() -> list[Task]:
-    return [_task(0.005, key=_account(number)) for number in range(240)]
+    return [_task(0.02, key=_account(number)) for number in range(560)]
 
 
 def _short_behind_long() -> list[Task]:
     # Three accounts: with four, a queue per customer would happen to leave one worker free for the short tasks.
-    reports = [_task(1.0, key=_account(number % 3), task_class=LONG) for number in range(12)]
+    reports = [_task(4.0, key=_account(number % 3), task_class=LONG) for number in range(12)]
+    # One second after an email arrives, when its channel reports, a reserved worker is in the middle of a later one.
     emails = [
-        _task(0.02, key=_account(number % 3), task_class=SHORT, priority=URGENT, delay=0.05)
-        for number in range(60)
+        _task(0.2, key=_account(number % 3), task_class=SHORT, priority=URGENT, delay=0.3)
+        for number in range(40)
     ]
     return reports + emails
 
 
 def _flood() -> list[Task]:
-    flood = [_task(0.05, key="Megastore") for _ in range(200)]
-    others = [_task(0.05, key=customer, delay=0.1) for customer in ("Bakery", "Florist") * 10]
+    flood = [_task(0.25, key="Megastore") for _ in range(200)]
+    others = [_task(0.25, key=customer, delay=0.5) for customer in ("Bakery", "Florist") * 10]
     return flood + others
 
 
 def _account_updates() -> list[Task]:
-    # The seeds are fixed so that every run has the same tasks; 40 of them belong to the first account.
-    accounts = Random(383373).choices(ACCOUNTS, weights=[5.5] + [1] * 11, k=120)
-    durations = Random(111090)
-    return [_task(durations.randint(1, 10) / 100, key=account) for account in accounts]
+    # With this seed, 40 tasks belong to the first account, and hashing leaves each worker about 3 s of work or more.
+    random = Random(2436)
+    accounts = random.choices(ACCOUNTS, weights=[5.5] + [1] * 11, k=120)
+    return [_task(random.randint(1, 10) * 0.03, key=account) for account in accounts]
 
 
 def _backlog() -> list[Task]:
-    return [_task(0.4, key=_account(number)) for number in range(40)]
+    return [_task(1.4, key=_account(number)) for number in range(40)]
 
 
 def _strategies(*texts: str) -> tuple[Strategy, ...]:
@@ -123,7 +130,7 @@ SCENARIOS: dict[str, Scenario] = {
             "uneven",
             "Uneven tasks",
             "Every worker gets the same number of tasks. Does every worker get the same amount of work?",
-            "4 workers share 28 tasks that arrive all at once and alternate between 1 s and 0.2 s.",
+            "4 workers share 24 tasks that arrive all at once and alternate between 3 s and 1 s.",
             _uneven,
             _strategies("round-robin", "prefetch=4", "prefetch"),
         ),
@@ -131,25 +138,25 @@ SCENARIOS: dict[str, Scenario] = {
             "slow-worker",
             "A slow worker",
             "Three workers could keep up on their own. Can a fourth, slower one make things worse?",
-            "4 workers share 36 tasks of 0.2 s each, which arrive at 10 per second. One worker is five times slower.",
+            "4 workers share 18 tasks of 1.2 s each, which arrive 0.6 s apart. One worker is four times slower.",
             _steady_stream,
             _strategies("round-robin", "prefetch", "consumer-priorities"),
-            speeds=(1.0, 1.0, 1.0, 0.2),
+            speeds=(1.0, 1.0, 1.0, 0.25),
         ),
         Scenario(
             "latency",
             "Tiny tasks with network latency",
             "Is a prefetch count of 1 still the best choice when the broker is far away?",
-            "4 workers share a backlog of 240 tasks of 5 ms each. A round trip to the broker takes 50 ms.",
+            "4 workers share a backlog of 560 tasks of 20 ms each. A round trip to the broker takes 100 ms.",
             _tiny,
             _strategies("prefetch", "prefetch=5", "prefetch=20", "polling"),
-            latency=0.025,
+            latency=0.05,
         ),
         Scenario(
             "short-behind-long",
             "Short tasks behind long ones",
-            "How long does a 20 ms task wait while every worker is busy with a long one?",
-            "4 workers start on a backlog of 12 long tasks (1 s). Then 60 short tasks (20 ms) arrive, one every 50 ms.",
+            "How long does a 0.2 s task wait while every worker is busy with a long one?",
+            "4 workers start on a backlog of 12 long tasks (4 s). Then 40 short tasks (0.2 s) arrive, one every 0.3 s.",
             _short_behind_long,
             _strategies("round-robin", "prefetch", "priority-queue", "reserved-workers"),
             focus="class",
@@ -158,8 +165,8 @@ SCENARIOS: dict[str, Scenario] = {
             "flood",
             "A customer floods the queue",
             "How do you stop one customer from starving the rest?",
-            "One customer floods 4 workers with 200 tasks of 50 ms each. Two other customers each publish a task"
-            " every 0.2 s.",
+            "One customer floods 4 workers with 200 tasks of 0.25 s each. Two other customers each publish a task"
+            " every second.",
             _flood,
             _strategies("prefetch", "queue-per-customer"),
             focus="key",
@@ -168,7 +175,7 @@ SCENARIOS: dict[str, Scenario] = {
             "order",
             "Order per account",
             "Each account's updates must be applied in order. How many workers can you still keep busy?",
-            "4 workers share a backlog of 120 tasks (10 to 100 ms) for 12 accounts. One account has a third of the"
+            "4 workers share a backlog of 120 tasks (30 to 300 ms) for 12 accounts. One account has a third of the"
             " tasks.",
             _account_updates,
             _strategies("prefetch", "single-active-consumer", "queue-per-worker"),
@@ -178,21 +185,21 @@ SCENARIOS: dict[str, Scenario] = {
             "crash",
             "A worker crashes",
             "What happens to the tasks meant for a worker that crashes?",
-            "4 workers share a backlog of 40 tasks of 0.4 s each. After 1.4 s, worker-1 crashes.",
+            "4 workers share a backlog of 40 tasks of 1.4 s each. After 5 s, worker-1 crashes.",
             _backlog,
             _strategies("round-robin,ack=automatic", "round-robin", "prefetch", "queue-per-worker"),
             focus="safety",
-            faults=(Fault("crash", "worker-1", after=1.4),),
+            faults=(Fault("crash", "worker-1", after=5.0),),
         ),
         Scenario(
             "join",
             "A worker joins",
             "You add a worker to clear a backlog. Does it get anything to do?",
-            "3 workers share a backlog of 40 tasks of 0.4 s each. After 1 s, a fourth worker joins.",
+            "3 workers share a backlog of 40 tasks of 1.4 s each. After 3 s, a fourth worker joins.",
             _backlog,
             _strategies("round-robin", "prefetch=12", "prefetch"),
             speeds=(1.0, 1.0, 1.0),
-            faults=(Fault(JOIN, after=1.0),),
+            faults=(Fault(JOIN, after=3.0),),
         ),
     )
 }

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import math
+from statistics import fmean
+
 from labkit import lesson
 from labkit.exercises import lesson_05b
 from labkit.lab import Lab
@@ -31,7 +34,7 @@ def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
             "with a plain queue, the emails waited behind the reports": Timed((overtaking[:2], [0, 0])),
             "with a priority queue, emails jumped ahead of the reports": Timed(overtaking[2] > 0),
             "with a reserved worker, emails jumped ahead of the reports": Timed(overtaking[3] > 0),
-            "every task was done": all(result.done == 72 for result in comparison),
+            "every task was done": all(result.done == 52 for result in comparison),
         },
     )
 
@@ -115,20 +118,26 @@ def ask_ui_question(lab: Lab) -> None:
 
 def reveal_tiny(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
     """Show the outcome for “Tiny tasks and a distant broker”."""
+    # Copies of this lesson from earlier releases pass a different latency.
+    facts = comparison[0].facts
+    round_trip = 2 * facts.conditions.latency
+    work = fmean(task.cost for task in facts.tasks) * facts.conditions.seconds_per_dot
+    round_trips = len(facts.tasks) // len(facts.workers)
     prediction.reveal(
         max(comparison, key=lambda result: result.makespan).name,
         f"The first run took {comparison[0].makespan:.1f} s and the last one {comparison[-1].makespan:.1f}"
-        " s. With a prefetch of 1, a worker works for 5 ms and then waits 50 ms for its ack to reach"
-        " RabbitMQ and the next task to come back. Set the prefetch count to the number of tasks a worker"
-        " can process in one round trip, plus one. Here, that's 11.",
+        f" s. With a prefetch of 1, a worker works for {work * 1000:.0f} ms and then waits"
+        f" {round_trip * 1000:.0f} ms for its ack to reach RabbitMQ and the next task to come back. Set the"
+        " prefetch count to the number of tasks a worker can process in one round trip, plus one. Here,"
+        f" that's {math.ceil(round(round_trip / work, 3)) + 1}.",
     )
     lesson.claims(
         lab,
         {
-            "with a prefetch of 1, 60 round trips per worker took at least 3 s": (
-                comparison[0].makespan >= 3
+            f"with a prefetch of 1, each worker had to wait for about {round_trips} round trips": (
+                comparison[0].makespan >= round_trips * round_trip
             ),
-            "every task was done": all(result.done == 240 for result in comparison),
+            "every task was done": all(result.done == 560 for result in comparison),
         },
     )
 

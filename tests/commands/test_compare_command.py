@@ -123,7 +123,12 @@ def test_options_that_are_given_override_the_scenario(planned):
 
 @pytest.mark.parametrize(
     ("options", "races"),
-    [(["latency"], False), (["latency", "--race"], True), (["flood"], True), (["flood", "--in-turn"], False)],
+    [
+        (["latency", "--seconds-per-dot", "0.025"], False),
+        (["latency", "--seconds-per-dot", "0.025", "--race"], True),
+        (["flood"], True),
+        (["flood", "--in-turn"], False),
+    ],
 )
 def test_the_command_says_whether_strategies_race_and_why_not(planned, options, races):
     plan, printed = planned("--scenario", *options)

@@ -121,13 +121,13 @@ def test_strategies_that_would_disturb_each_other_run_in_turn_unless_they_are_ma
     assert forced.races and forced.in_turn == ""
 
 
-def test_all_scenarios_race_except_the_one_with_tiny_tasks():
-    assert [name for name in SCENARIOS if not plan_comparison(scenario=name, broker=OLD).races] == ["latency"]
+def test_all_scenarios_race_even_on_an_old_broker():
+    assert [name for name in SCENARIOS if not plan_comparison(scenario=name, broker=OLD).races] == []
 
 
 @pytest.mark.parametrize(
     ("scenario", "seconds"),
-    [("short-behind-long", [3.3, 3.3, 3.3, 4.0]), ("flood", [2.8, 2.8]), ("order", [1.6, 6.3, 3.5])],
+    [("short-behind-long", [14, 14, 14, 16]), ("flood", [13.8, 13.8]), ("order", [5.3, 20.7, 10.7])],
 )
 def test_the_estimate_follows_each_strategy_s_queues(scenario, seconds):
     plan = plan_comparison(scenario=scenario)
@@ -138,12 +138,12 @@ def test_the_estimate_follows_each_strategy_s_queues(scenario, seconds):
 def test_a_changed_scenario_is_described_as_it_really_runs():
     assert plan_comparison(scenario="crash").description == SCENARIOS["crash"].description
     changed = plan_comparison(scenario="crash", workers=2, speed_up=2)
-    assert changed.description.startswith("2 workers process 40 tasks of 400 ms each, published all at once.")
-    assert changed.faults == (Fault("crash", "worker-1", after=0.7),)
+    assert changed.description.startswith("2 workers process 40 tasks of 1.4 s each, published all at once.")
+    assert changed.faults == (Fault("crash", "worker-1", after=2.5),)
 
 
 def test_a_speed_up_shortens_the_latency_too():
-    assert plan_comparison(scenario="latency", speed_up=5).latency == 0.005
+    assert plan_comparison(scenario="latency", speed_up=5).latency == 0.01
 
 
 @pytest.mark.parametrize(

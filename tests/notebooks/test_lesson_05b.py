@@ -71,11 +71,11 @@ def test_the_scenarios_have_the_tasks_that_the_text_describes():
     def count(scenario, attribute):
         return Counter(getattr(task, attribute) for task in SCENARIOS[scenario].tasks())
 
-    assert count("short-behind-long", "cost") == {10: 12, 0.2: 60}
+    assert count("short-behind-long", "cost") == {40: 12, 2: 40}
     assert count("flood", "key") == {"Megastore": 200, "Bakery": 10, "Florist": 10}
     accounts = count("order", "key")
     assert (accounts.total(), len(accounts), max(accounts.values())) == (120, 12, 40)
-    assert count("latency", "cost") == {0.05: 240}
+    assert count("latency", "cost") == {0.2: 560}
 
 
 def test_the_incident_shows_one_overloaded_worker():

@@ -13,7 +13,7 @@ from support.terminal import labkit
 from labkit.compare import SCENARIOS, STRATEGIES
 from labkit.site import public_names
 
-pytestmark = pytest.mark.timeout(2400)  # all lessons run in the first test
+pytestmark = pytest.mark.timeout(3000)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do
 
 
@@ -46,7 +46,7 @@ def site(broker, request, tmp_path_factory):
         root / "queues",
         "--repository",
         "https://github.com/owner/lab",
-        timeout=2300,
+        timeout=2900,
         **ports,
     )
     assert answer.returncode == 0, answer.stdout + answer.stderr  # a Sphinx warning also fails the build

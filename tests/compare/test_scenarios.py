@@ -1,0 +1,98 @@
+"""Each built-in scenario makes its point in about 20 seconds, and lasts long enough for the load chart."""
+
+from collections import Counter
+
+import pytest
+
+from labkit.compare import SCENARIOS, plan_comparison
+from labkit.loads.series import LoadSeries
+
+MAX_RACE_SECONDS = 21.5
+MIN_RUN_SECONDS = 10
+MIN_WORK_SECONDS = 2.5  # of a worker that has its own queue
+MANY_TIMES = 3  # a strategy that is this many times as fast as the slowest one may be too short for the chart
+MAX_HATCHED = 0.15
+
+# The strategies that win or, if it's a trade-off, the one that leads. All others must lose.
+BEST = {
+    "uneven": {"prefetch 1"},
+    "slow-worker": {"consumer priorities"},
+    "latency": {"prefetch 5", "prefetch 20"},
+    "short-behind-long": {"reserved workers"},
+    "flood": {"queue per customer"},
+    "order": {"queue per worker"},
+    "crash": {"round-robin", "prefetch 1"},
+    "join": {"prefetch 1"},
+}
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_a_scenario_is_short_enough_to_watch_and_long_enough_to_chart(name):
+    plan = plan_comparison(scenario=name)
+    assert plan.races
+    assert plan.seconds <= MAX_RACE_SECONDS
+    charted = [entry.seconds for entry in plan.entries if entry.seconds * MANY_TIMES > plan.seconds + 0.1]
+    assert len(charted) >= 2
+    assert min(charted) >= MIN_RUN_SECONDS
+
+
+@pytest.mark.quick
+def test_hashing_gives_every_worker_enough_work_to_show():
+    plan = plan_comparison(["queue-per-worker"], scenario="order")
+    seconds = Counter()
+    for task in plan.tasks:
+        seconds[plan.entries[0].layout.destinations[task.id].queue] += task.cost * plan.pace
+    assert len(seconds) == 4
+    assert min(seconds.values()) >= MIN_WORK_SECONDS
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_the_description_has_the_number_of_tasks(name):
+    scenario = SCENARIOS[name]
+    tasks = scenario.tasks()
+    if scenario.focus == "class":
+        counts = Counter(task.task_class for task in tasks).values()
+    elif scenario.focus == "key":
+        counts = [max(Counter(task.key for task in tasks).values())]
+    else:
+        counts = [len(tasks)]
+    assert all(f" {count} " in scenario.description for count in counts)
+
+
+def chart_problems(comparison):
+    """Return what is wrong with the load chart: too much hatching, or a worker whose load doesn't show."""
+    slowest = max(result.makespan for result in comparison)
+    problems = []
+    hatched_seconds = 0
+    seconds = 0
+    for result in comparison:
+        if result.makespan * MANY_TIMES <= slowest:
+            continue
+        ledger = result.run.ledger
+        series = LoadSeries(result.run.loads, ledger.first_task_time())
+        hatched_seconds += series.unknown_share * series.duration
+        seconds += series.duration
+        for worker in result.run.workers:
+            has_load = bool(ledger.delivered_to(worker)) and result.settings.get("ack") != "automatic"
+            peak = series.workers[worker].peak
+            if has_load != (peak > 0):
+                problems.append(f"with {result.name}, the peak of {worker} is {peak}")
+    if hatched_seconds > MAX_HATCHED * seconds:
+        problems.append(f"{hatched_seconds / seconds:.0%} of the chart is hatched")
+    return problems
+
+
+@pytest.mark.realtime
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab):
+    comparison = lab.compare(scenario=name)
+    problems = chart_problems(comparison)
+    trade_off = comparison.verdict.trade_off
+    leaders = [trade_off.leader] if trade_off else comparison.winners
+    if not leaders or any(result.name not in BEST[name] for result in leaders):
+        problems.append(comparison.text)
+    if problems and any(result.facts.conditions.busy for result in comparison):
+        pytest.skip(f"this computer is too busy to tell: {problems}")
+    assert problems == []
