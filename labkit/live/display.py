@@ -66,15 +66,15 @@ class EmbeddedView:
     """The picture as a ``widget`` to put inside another one; it shows ``caption`` until something is drawn.
 
     ``press(fault, target)`` is called when a fault button is pressed. The ``ledger`` has the history of a task that is
-    clicked; in a race, ``lane_ledgers`` has one for each lane.
+    clicked; in a race, ``lane_ledgers`` has one for each lane. The ``reel`` keeps the scenes for late browsers.
     """
 
-    def __init__(self, caption: str = "") -> None:
+    def __init__(self, caption: str = "", reel: SceneStore | None = None) -> None:
         self.widget = _widget_class()()
         self.ledger = Ledger()
         self.lane_ledgers: Sequence[Ledger] = ()
         self.press: Callable[[str, str], object] = lambda fault, name: None
-        self._reel = SceneStore()
+        self._reel = reel or SceneStore()
         self._cue: dict[str, Any] | None = None
         empty = Picture(RunState(self.ledger), now=0.0).scene()
         self.widget.scene = self._reel.add(Film().stamp({**empty, "caption": caption or empty["caption"]}))
@@ -85,11 +85,13 @@ class EmbeddedView:
         if "fault" in message:
             self.press(message["fault"], message["target"])
         elif "task" in message:
-            lane = message.get("lane", -1)
-            ledger = self.lane_ledgers[lane] if lane in range(len(self.lane_ledgers)) else self.ledger
-            self.widget.send({"history": history(ledger, message["task"])})
+            self.widget.send({"history": self._history(message["task"], message.get("lane", -1))})
         else:
             self.widget.send({"scenes": self._reel.to_json(), "cue": self._cue})
+
+    def _history(self, task: int | str, lane: int) -> str:
+        ledger = self.lane_ledgers[lane] if lane in range(len(self.lane_ledgers)) else self.ledger
+        return history(ledger, task)
 
     def draw(self, scene: Scene, text: Text) -> None:
         """Send the next scene to the browser. Works in any thread, and while a cell runs."""

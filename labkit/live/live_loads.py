@@ -14,8 +14,8 @@ from typing import Any
 from labkit import checks
 from labkit.live import front_end
 from labkit.loads import Loads
-from labkit.loads.load import Load
-from labkit.loads.series import MIN_GAP, Curve, LoadSeries
+from labkit.loads.curve import MIN_GAP, Curve
+from labkit.loads.series import LoadSeries
 from labkit.words import natural, plural
 
 WINDOW = 30.0  # seconds
@@ -125,13 +125,18 @@ def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[s
     interval = statistics.median(intervals or [0.5])
     # The chart trails the latest sample by one interval, so its left edge needs the samples just before the window.
     origin = max(min(times, default=0.0), latest - window - 2 * interval)
-    series = LoadSeries(loads, origin)
-    curves = {name: curve for name, curve in series.workers.items() if not _left_long_ago(curve)}
+    series = LoadSeries(loads, origin, scrolls=True)
+    curves = {
+        name: curve
+        for name, curve in series.workers.items()
+        if curve.gone_at is None or origin + curve.gone_at > latest - window
+    }
     by_load = sorted(curves, key=lambda name: (-curves[name].peak, name not in shown, natural(name)))
     names = sorted(by_load[:max_lanes], key=natural)
     worker_peak = max([MIN_TOP, *(curves[name].peak for name in names)])
     ready_top = max(worker_peak, series.ready.peak)
     worker_top = min(ready_top, max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak))
+    automatic = _last_automatic_deliveries(loads, origin)
     notes = [_source(series) if times else "Waiting for RabbitMQ's management API…"]
     if ready_top != worker_top:
         notes.append("The queue has its own scale.")
@@ -144,43 +149,47 @@ def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[s
         "overdue": round(max(MIN_GAP, 3 * interval), 2),
         "queue": _lane("Queue", series.ready, origin, ready_top),
         "workers": [
-            _worker_lane(name, curves[name], origin, worker_top, loads.final.get(name)) for name in names
+            _lane(name, curves[name], origin, worker_top) | {"automatic": automatic.get(name)}
+            for name in names
         ],
         "note": " ".join(notes),
     }
-
-
-def _left_long_ago(curve: Curve) -> bool:
-    """Return True for a worker that had disconnected before the chart's first sample."""
-    return curve.gone_at is not None and not curve.steps and curve.gone_at <= min(curve.times, default=0.0)
 
 
 def _lane(name: str, curve: Curve, origin: float, top: int) -> Frame:
     def moment(seconds: float) -> float:
         return round(origin + seconds, 2)
 
+    certain = curve.certain_steps
     current = None
-    if curve.steps and curve.steps[-1].end >= curve.times[-1]:
-        current = curve.steps[-1].value
+    if certain and certain[-1].end >= curve.times[-1]:
+        current = certain[-1].value
     return {
         "name": name,
         "top": top,
         "steps": [[moment(step.start), moment(step.end), step.value] for step in curve.steps],
         "gaps": [[moment(start), moment(end)] for start, end in curve.gaps],
+        "brief": [[moment(start), moment(end)] for start, end in curve.brief],
+        "automatic": None,
         "gone": None if curve.gone_at is None else moment(curve.gone_at),
         "current": current,
     }
 
 
-def _worker_lane(name: str, curve: Curve, origin: float, top: int, load: Load | None) -> Frame:
-    # With automatic acknowledgement, a flat lane says nothing about how busy the worker is.
-    automatic = load is not None and load.automatic > 0 and not curve.peak
-    return {**_lane(name, curve, origin, top), "automatic": automatic}
+def _last_automatic_deliveries(loads: Loads, origin: float) -> dict[str, float]:
+    """Return when each worker last received a message with automatic acknowledgement, which never shows as load."""
+    counts: dict[str, int] = {}
+    latest: dict[str, float] = {}
+    for sample in loads.samples:
+        for load in sample.loads:
+            if sample.time >= origin and load.automatic > counts.get(load.worker, load.automatic):
+                latest[load.worker] = round(sample.time, 2)
+            counts[load.worker] = load.automatic
+    return latest
 
 
 def _source(series: LoadSeries) -> str:
-    lag = "5–10 s" if series.slow_statistics else "1–2 s"
-    return f"Source: RabbitMQ's management API, which lags by {lag}."
+    return f"Source: the management API, which lags by up to {series.lag.gauges:.0f}\N{NO-BREAK SPACE}s."
 
 
 def _others(shown: int, others: Sequence[Curve]) -> str:
@@ -190,4 +199,6 @@ def _others(shown: int, others: Sequence[Curve]) -> str:
     if not any(curve.steps for curve in others):
         return f"{text} The API has no numbers for the rest."
     peak = max(curve.peak for curve in others)
+    if not peak:
+        return f"{text} The API never caught the rest holding a message."
     return f"{text} The highest load reported for the rest is {plural(peak, 'message')}."

@@ -3,12 +3,12 @@
 import json
 
 import pytest
-from support.sampled_runs import automatic, crash, crowd, no_limit, sampled
+from support.sampled_runs import crash, crowd, no_limit, sampled
 
 from labkit.errors import UsageError
 from labkit.live import front_end
 from labkit.live.live_loads import LiveLoads, loads_frame
-from labkit.loads import Loads
+from labkit.loads import Load, Loads, Sample
 from labkit.loads.series import LoadSeries
 
 
@@ -19,24 +19,26 @@ def names(frame):
 def test_the_lanes_are_the_curves_of_the_series():
     loads = no_limit().loads
     frame = loads_frame(loads, window=30, max_lanes=8)
-    series = LoadSeries(loads)
+    series = LoadSeries(loads, loads.samples[0].time, scrolls=True)
     assert names(frame) == ["Ada", "Ben"]
     for lane in frame["workers"]:
         curve = series.workers[lane["name"]]
-        assert lane["steps"] == [pytest.approx(list(step[:3]), abs=0.01) for step in curve.steps]
-        assert lane["gaps"] == [pytest.approx(list(gap), abs=0.01) for gap in curve.gaps]
+        durations = [(pytest.approx(step.end - step.start), step.value) for step in curve.steps]
+        assert [(end - start, value) for start, end, value in lane["steps"]] == durations
+        assert lane["steps"][-1][1] == loads.samples[-1].time
         assert lane["top"] == 8
 
 
 def test_a_frame_has_only_the_window_however_long_the_history_is():
     loads = sampled(Ada=[1 + second % 3 for second in range(1000)]).loads
     (lane,) = loads_frame(loads, window=20, max_lanes=8)["workers"]
-    assert 977 <= lane["steps"][0][0] <= 979
+    assert 20 <= loads.samples[-1].time - lane["steps"][0][0] <= 23
     assert lane["current"] == 1
 
 
 def test_a_worker_that_left_keeps_its_lane_until_it_has_scrolled_out():
-    assert loads_frame(crash().loads, window=30, max_lanes=8)["workers"][1]["gone"] == 4
+    ben = loads_frame(crash().loads, window=30, max_lanes=8)["workers"][1]
+    assert ben["gone"] >= ben["steps"][-1][1] and ben["current"] is None
     assert names(loads_frame(crash().loads, window=2, max_lanes=8)) == ["Ada"]
 
 
@@ -52,9 +54,13 @@ def test_equally_busy_workers_keep_their_lanes():
     assert names(loads_frame(loads, window=30, max_lanes=1, shown=["Cy"])) == ["Cy"]
 
 
-def test_a_flat_lane_of_an_auto_ack_worker_is_marked():
-    assert loads_frame(automatic().loads, window=30, max_lanes=8)["workers"][0]["automatic"]
-    assert not loads_frame(no_limit().loads, window=30, max_lanes=8)["workers"][0]["automatic"]
+def test_a_lane_is_marked_while_an_automatic_delivery_is_in_the_window():
+    counts = [0, 0, 4, 4, 9, *[9] * 20]
+    samples = [
+        Sample(second, (Load("Ada", count, automatic=count),), 0, 0) for second, count in enumerate(counts)
+    ]
+    assert loads_frame(Loads(samples=samples), window=30, max_lanes=8)["workers"][0]["automatic"] == 4
+    assert loads_frame(Loads(samples=samples), window=10, max_lanes=8)["workers"][0]["automatic"] is None
 
 
 def test_it_starts_empty_and_ignores_updates_once_closed():

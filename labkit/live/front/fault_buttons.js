@@ -1,10 +1,11 @@
 // The buttons that inject faults. If Kill is the only fault, each worker's card has its own button; otherwise they
-// are in a menu.
+// are in a menu, unless the state asks for them `onCards`.
 import { add, setStyle, setText } from "./dom.js";
 import { rectangleCss } from "./stage.js";
 
 const ANSWER_TIMEOUT = 1500;  // ms without an answer from the kernel after which the user is told why
 const NOTICE_TIME = 4000;     // ms
+const BUTTON_GAP = 3;         // px
 
 export class FaultButtons {
   #state = {};
@@ -84,26 +85,34 @@ export class FaultButtons {
     this.#shown = layout;
     const { faults = [], targets = [] } = layout ? this.#state : {};
     const routes = [...(layout?.routes ?? [])];
-    const onCards = layout?.routes !== undefined && faults.length === 1 && faults[0][0] === "kill" && routes.every(([, route]) => route.button);
-    const usable = targets.filter(([, , possible]) => possible.length).map(([name]) => name);
-    this.toggle.hidden = onCards || !usable.length;
+    const belongOnCards = this.#state.onCards || (faults.length === 1 && faults[0][0] === "kill");
+    const onCards = layout?.routes !== undefined && belongOnCards && routes.every(([, route]) => route.button);
+    const usable = new Map(targets.filter(([, , possible]) => possible.length).map(([name, , possible]) => [name, possible]));
+    this.toggle.hidden = onCards || !usable.size;
     if (this.toggle.hidden) this.#open(false);
 
-    const cards = new Map(onCards ? routes.filter(([name]) => usable.includes(name)) : []);
-    this.layer.parentNode.classList.toggle("has-buttons", cards.size > 0);
-    for (const [name, button] of this.#onCards) {
-      if (cards.has(name)) continue;
-      button.remove();
-      this.#onCards.delete(name);
+    const wanted = new Map();
+    for (const [name, route] of onCards ? routes : []) {
+      faults.forEach(([fault, label, title], index) => {
+        const x = route.button.x - (faults.length - 1 - index) * (route.button.w + BUTTON_GAP);
+        if (usable.get(name)?.includes(fault)) wanted.set(`${fault} ${name}`, { name, fault, label, title, place: { ...route.button, x } });
+      });
     }
-    for (const [name, route] of cards) {
-      if (!this.#onCards.has(name)) {
-        const [fault, label, title] = faults[0];
-        const button = add(this.layer, "button", { type: "button", class: "lk-kill", title, "aria-label": `${label} ${name}` }, label);
+    this.layer.parentNode.classList.toggle("has-buttons", wanted.size > 0);
+    this.layer.parentNode.classList.toggle("two-buttons", faults.length === 2);
+    for (const [key, button] of this.#onCards) {
+      if (wanted.has(key)) continue;
+      button.remove();
+      this.#onCards.delete(key);
+    }
+    for (const [key, { name, fault, label, title, place }] of wanted) {
+      if (!this.#onCards.has(key)) {
+        const attributes = { type: "button", class: fault === "kill" ? "lk-kill" : "lk-stop", title, "aria-label": `${label} ${name}` };
+        const button = add(this.layer, "button", attributes, label);
         button.addEventListener("click", () => this.#inject(fault, name));
-        this.#onCards.set(name, button);
+        this.#onCards.set(key, button);
       }
-      setStyle(this.#onCards.get(name), rectangleCss(route.button));
+      setStyle(this.#onCards.get(key), rectangleCss(place));
     }
   }
 }

@@ -8,6 +8,8 @@ const NARROW_HEIGHT = 264;
 const LABEL_HEIGHT = 19;
 const TUBE_HEIGHT = 34;
 const BIN_HEIGHT = 48;
+const QUEUE_BAND = 56;
+const ROOMY_PITCH = 54;
 const MIN_ROW_HEIGHT = 19;
 const MAX_WORKER_ROWS = 8;
 
@@ -15,10 +17,16 @@ export function stageHeight(width) {
   return width < NARROW_BELOW ? NARROW_HEIGHT : WIDE_HEIGHT;
 }
 
+// The height at which every worker's card has room for its buttons, if the queue is above the workers.
+export function stackedHeight(scene) {
+  return QUEUE_BAND + 12 + ROOMY_PITCH * scene.workers.length + (hasBinsBelow(scene) ? BIN_HEIGHT + 4 : 0);
+}
+
 // Returns rectangles for everything, and `wire(queue, worker)`: the points of the way from one to the other.
-// `smallCards` leaves more room for the finished tasks.
-export function floorPlan(scene, width, smallCards) {
-  const plan = (width < NARROW_BELOW ? narrowPlan : widePlan)(scene, width, smallCards);
+// `smallCards` leaves more room for the finished tasks. With a `height`, the queue is above the workers at any width.
+export function floorPlan(scene, width, smallCards, height = null) {
+  const isStacked = height !== null || width < NARROW_BELOW;
+  const plan = isStacked ? narrowPlan(scene, width, smallCards, height ?? NARROW_HEIGHT) : widePlan(scene, width, smallCards);
   const below = scene.bins.filter((bin) => bin.beside === null);
   plan.bins = scene.bins.map((bin) => {
     if (bin.beside !== null) {
@@ -101,9 +109,9 @@ function widePlan(scene, width, smallCards) {
   };
 }
 
-function narrowPlan(scene, width, smallCards) {
-  const bottom = NARROW_HEIGHT - (hasBinsBelow(scene) ? BIN_HEIGHT + 4 : 0);
-  const band = queuesOnly(scene) ? bottom : Math.min(56 * scene.queues.length, 120);
+function narrowPlan(scene, width, smallCards, height) {
+  const bottom = height - (hasBinsBelow(scene) ? BIN_HEIGHT + 4 : 0);
+  const band = queuesOnly(scene) ? bottom : Math.min(QUEUE_BAND * scene.queues.length, 120);
   const tubeWidth = queuesOnly(scene) ? Math.round((width - 76) * 0.45) : width - 76 - 18;
   const queues = tubes(scene.queues.length, 76, tubeWidth, 0, band);
   const workerArea = { x: 24, y: band + 12, w: width - 24, h: bottom - band - 12 };

@@ -7,7 +7,7 @@ const ROOMY_CARD = 46;  // px of height from which a card has a line of its own 
 const SLOT_WIDTH = 22;
 const BUFFER_LABEL_WIDTH = 44;
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
-const HALTED = ["paused", "frozen", "stopped"];
+const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
 export function toToken([task, label, cost, look, deliveries, row, group]) {
   return { task, label, cost, look, deliveries, row, group };
@@ -31,11 +31,11 @@ export function inset({ x, y, w, h }, dx, dy) {
 }
 
 // At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers.
-export function layOut(scene, width) {
-  const layout = new Layout(scene, width, floorPlan(scene, width, false));
+export function layOut(scene, width, height = null) {
+  const layout = new Layout(scene, width, floorPlan(scene, width, false, height));
   const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.waiting);
   const cramped = [...layout.tasks.values()].some((task) => task.zone === "tray" && task.look.includes("sliver"));
-  return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true)) : layout;
+  return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true, height)) : layout;
 }
 
 export class Layout {
@@ -161,7 +161,7 @@ export class Layout {
     this.part(`worker ${name}`, `lk-worker ${state}`, card);
     if (roomy) {
       const header = { x: card.x + 8, y: card.y + 3, w: card.w - 16, h: 18 };
-      this.part(`name ${name}`, `lk-label ${state} header`, header, name, worker.setting, worker.status);
+      this.part(`name ${name}`, `lk-label ${state} header${worker.status === "reconnecting" ? " recovering" : ""}`, header, name, worker.setting, worker.status);
     } else {
       const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
       const count = tray || nameWidth < 60 ? "" : `✓${worker.finished}`;

@@ -6,8 +6,9 @@ const SCROLL_INTERVAL = 100;  // ms between two drawings
 const LANE_FILL = 0.86;       // the share of a lane that the highest value takes
 const DIGIT_WIDTH = 0.62;     // em
 const MIN_LABELED_LANE = 2.3; // em; a lane of this height has room for a number on each step
+const AUTOMATIC_REMARKS = [["auto-ack hides the load", 10.6], ["auto-ack", 4.2]];  // with their widths in em
 const TICK_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];  // seconds
-const MIN_TICK_DISTANCE = 6.5;  // em
+const MIN_TICK_DISTANCE = 5;  // em
 
 // Keep exactly `count` children in `parent`, and return them.
 function pool(parent, count, create) {
@@ -33,11 +34,13 @@ class LoadLane {
     this.name = add(this.element, "div", { class: "lk-load-name", role: "rowheader" });
     this.plot = add(this.element, "div", { class: "lk-load-plot", "aria-hidden": "true" });
     this.gaps = add(this.plot, "div", { class: "lk-load-gaps" });
+    this.brief = add(this.plot, "div", { class: "lk-load-brief" });
     const svg = addShape(this.plot, "svg", {});
     this.area = addShape(svg, "path", { class: "lk-load-area" });
     this.line = addShape(svg, "path", { class: "lk-load-line" });
     this.labels = add(this.plot, "div", { class: "lk-load-labels" });
-    this.remark = add(this.plot, "div", { class: "lk-load-remark" });
+    this.automatic = add(this.plot, "div", { class: "lk-load-remark" });
+    this.gone = add(this.plot, "div", { class: "lk-load-remark trouble" });
     this.current = add(this.element, "div", { class: "lk-load-current", role: "cell" });
   }
 
@@ -52,9 +55,10 @@ class LoadLane {
     const y = (value) => view.height * (1 - LANE_FILL * value / lane.top) - 1;
     const steps = lane.steps.map(([start, end, value]) => ({ left: view.x(start), right: view.x(end), y: y(value), value }));
     this.#drawCurve(steps.filter(({ left, right }) => right > left), y(0));
-    this.#drawGaps(view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
+    this.#drawPeriods(this.gaps, view.overdue && !isGone ? [...lane.gaps, view.overdue] : lane.gaps, view);
+    this.#drawPeriods(this.brief, lane.brief, view);
     this.#drawLabels(steps, lane.top, view);
-    this.#drawRemark(lane, view);
+    this.#drawRemarks(lane, steps, view);
   }
 
   #drawCurve(steps, baseline) {
@@ -69,9 +73,9 @@ class LoadLane {
     setAttribute(this.area, "d", area);
   }
 
-  #drawGaps(gaps, view) {
-    const spans = gaps.map((gap) => gap.map(view.x)).filter(([left, right]) => right > left);
-    pool(this.gaps, spans.length, () => add(this.gaps, "div")).forEach((element, index) => {
+  #drawPeriods(layer, periods, view) {
+    const spans = periods.map((period) => period.map(view.x)).filter(([left, right]) => right > left);
+    pool(layer, spans.length, () => add(layer, "div")).forEach((element, index) => {
       const [left, right] = spans[index];
       setStyle(element, `left:${left}px;width:${right - left}px`);
     });
@@ -88,17 +92,19 @@ class LoadLane {
     });
   }
 
-  #drawRemark(lane, view) {
-    this.remark.classList.toggle("trouble", lane.gone !== null);
-    if (lane.gone === null) {
-      setText(this.remark, lane.automatic ? "auto-ack hides the load" : "");
-      setStyle(this.remark, "right:0");
-      return;
-    }
-    const left = view.x(lane.gone);
-    const room = (view.width - left) / view.em;
-    setText(this.remark, room > 8 ? "✕ disconnected" : room > 1.2 ? "✕" : "");
-    setStyle(this.remark, `left:${left}px`);
+  #drawRemarks(lane, steps, view) {
+    const end = lane.gone === null ? view.width : view.x(lane.gone);
+    const room = (view.width - end) / view.em;
+    setText(this.gone, room > 8 ? "✕ disconnected" : room > 1.2 ? "✕" : "");
+    setStyle(this.gone, `left:${end}px`);
+    // The remark goes where the worker last received such a message, and never on top of a load.
+    const at = lane.automatic === null ? 0 : view.x(lane.automatic);
+    const loaded = steps.filter((step) => step.value);
+    const from = Math.max(0, ...loaded.filter((step) => step.left < at).map((step) => step.right));
+    const until = Math.min(end, ...loaded.filter((step) => step.left >= at).map((step) => step.left));
+    const [text, width] = AUTOMATIC_REMARKS.find(([, needed]) => at && until - from >= needed * view.em) ?? ["", 0];
+    setText(this.automatic, text);
+    setStyle(this.automatic, `left:${Math.min(Math.max(at, from), until - width * view.em)}px`);
   }
 }
 
@@ -114,9 +120,11 @@ export class LoadsChart {
     this.body = add(this.root, "div", { class: "lk-body" });
     const heading = add(this.body, "div", { class: "lk-load-heading" });
     this.title = add(heading, "b");
-    add(heading, "span", { class: "ready" }, "ready");
-    add(heading, "span", { class: "unacked" }, "unacknowledged");
-    add(heading, "span", { class: "no-data" }, "no data");
+    const legend = add(heading, "div");
+    add(legend, "span", { class: "ready" }, "ready");
+    add(legend, "span", { class: "unacked" }, "unacked");
+    add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "too brief");
+    add(legend, "span", { class: "no-data" }, "no data");
     this.table = add(this.body, "div", { class: "lk-load-table", role: "table", "aria-label": "Load per worker" });
     const header = add(this.table, "div", { class: "lk-load-header", role: "row" });
     add(header, "div", { role: "columnheader" });
@@ -136,7 +144,7 @@ export class LoadsChart {
     while (this.#lanes.length < lanes) this.#lanes.push(new LoadLane(this.table));
     this.#lanes[0].element.classList.add("queue");
     const laneHeight = clamp(20 / lanes, 2.4, 5);
-    setStyle(this.table, `grid-template-rows:auto repeat(${lanes},minmax(0,${frame.height ? "1fr" : `${laneHeight}em`}))`);
+    setStyle(this.table, `grid-template-rows:auto repeat(${lanes},minmax(0,${frame.height ? "1fr" : `var(--lk-lane,${laneHeight}em)`}))`);
     setStyle(this.body, frame.height ? `height:${frame.height}px` : "");
     this.root.classList.toggle("sized", Boolean(frame.height));
     setText(this.title, frame.title);

@@ -3,7 +3,8 @@
 import { Controls } from "./controls.js";
 import { add, setStyle, setText } from "./dom.js";
 import { FaultButtons } from "./fault_buttons.js";
-import { NARROW_BELOW, stageHeight } from "./floor_plan.js";
+import { NARROW_BELOW, stackedHeight, stageHeight } from "./floor_plan.js";
+import { claimKeys } from "./keys.js";
 import { layOut } from "./layout.js";
 import { Legend } from "./legend.js";
 import { Motion } from "./motion.js";
@@ -17,12 +18,13 @@ const MIN_WIDTH = 320;           // px; below that, the picture is scaled down
 // The ms between two frames of a race, by the playhead's mode. A live race has to leave the processor to its workers.
 const RACE_FRAME_TIMES = { following: 45, playing: 28 };
 const ANNOUNCE_INTERVAL = 4000;  // ms between two sentences for a screen reader
-const OWN_KEYS = ["Enter", " ", "Escape", "Home", "End", "ArrowLeft", "ArrowRight", "ArrowUp", "ArrowDown"];
 
 export class Picture {
   playhead = new Playhead();
   #motion = null;
-  #width = 0;
+  #size = "";
+  #endless = false;
+  #minHeight = 1;  // px that an endless picture needs for its workers
   #board = null;  // the lanes, once there has been a race
   #isRace = false;
   #drawn = -Infinity;
@@ -49,35 +51,24 @@ export class Picture {
     this.faults = new FaultButtons(places, (fault, target) => send({ fault, target }));
     this.spoken = add(body, "div", { class: "lk-hidden", role: "status" });
 
-    // JupyterLab and slide shows would take these keys for themselves; Shift+Enter still has to run the next cell.
-    addEventListener("keydown", this.#claimKey, true);
-    this.root.addEventListener("keydown", (event) => {
-      if (this.#isOwnKey(event)) event.stopPropagation();
-    });
+    this.releaseKeys = claimKeys(this.root);
     this.resizes = new ResizeObserver(() => this.#resize());
     this.resizes.observe(this.root);
     this.#resize();
   }
 
-  #isOwnKey(event) {
-    return !event.shiftKey && !event.ctrlKey && (OWN_KEYS.includes(event.key) || event.target.matches("input"));
-  }
-
-  #claimKey = (event) => {
-    if (!this.root.isConnected) return;
-    const claimed = this.root.contains(event.target) && this.#isOwnKey(event);
-    if (claimed) this.root.setAttribute("data-lm-suppress-shortcuts", "true");
-    else this.root.removeAttribute("data-lm-suppress-shortcuts");
-  };
-
   close() {
     this.resizes.disconnect();
-    removeEventListener("keydown", this.#claimKey, true);
+    this.releaseKeys();
   }
 
   // Give a race a `height` in px, or "100%" of the parent; without one, it takes the height that it needs.
-  // `heading: false` leaves out the title and the caption.
-  configure({ height = null, heading = true }) {
+  // `heading: false` leaves out the title and the caption. An `endless` experiment can't be replayed, and its picture
+  // fills the height, with the queue above the workers.
+  configure({ height = null, heading = true, endless = false }) {
+    this.#endless = endless;
+    this.playhead.keepsPast = !endless;
+    this.root.classList.toggle("endless", endless);
     this.root.classList.toggle("fixed", height !== null);
     this.root.classList.toggle("no-heading", !heading);
     this.root.style.height = typeof height === "number" ? `${height}px` : height ?? "";
@@ -87,20 +78,28 @@ export class Picture {
   #resize() {
     const room = this.frame.clientWidth;
     if (!room) return;
-    const scale = Math.min(parseFloat(getComputedStyle(this.frame).fontSize) / BASE_FONT_SIZE, room / MIN_WIDTH);
+    let scale = Math.min(parseFloat(getComputedStyle(this.frame).fontSize) / BASE_FONT_SIZE, room / MIN_WIDTH);
+    let filled = null;
+    if (this.#endless) {
+      this.root.classList.add("narrow");
+      setStyle(this.frame, "");
+      if (!this.frame.clientHeight) return;
+      scale = Math.min(scale, this.frame.clientHeight / this.#minHeight);
+      filled = Math.floor(this.frame.clientHeight / scale);
+    }
     const width = Math.floor(room / scale);
-    const height = stageHeight(width);
-    this.root.classList.toggle("narrow", width < NARROW_BELOW);
+    const height = filled ?? stageHeight(width);
+    this.root.classList.toggle("narrow", this.#endless || width < NARROW_BELOW);
     if (this.#isRace) {
       const fixed = this.root.classList.contains("fixed");
       if (fixed) setStyle(this.frame, "");
       this.#board.resize({ width: room, height: fixed ? this.frame.clientHeight : null, scale });
-    } else {
+    } else if (!this.#endless) {
       setStyle(this.frame, `height:${height * scale}px`);
     }
     setStyle(this.stage.element, `width:${width}px;height:${height}px;transform:scale(${scale})`);
-    if (width !== this.#width) this.#motion = new Motion((scene) => layOut(scene, width));
-    this.#width = width;
+    if (`${width} ${filled}` !== this.#size) this.#motion = new Motion((scene) => layOut(scene, width, filled));
+    this.#size = `${width} ${filled}`;
     this.redraw();
   }
 
@@ -109,7 +108,9 @@ export class Picture {
     const isRace = scene.lanes !== undefined;
     if (isRace) this.#board ??= new RaceBoard(this.frame, this.history);
     const legendChanged = this.legend.show(scene.legend ?? []);
-    if (isRace === this.#isRace && !legendChanged) return;
+    const minHeight = this.#endless ? stackedHeight(scene) : 1;
+    if (isRace === this.#isRace && !legendChanged && minHeight === this.#minHeight) return;
+    this.#minHeight = minHeight;
     this.#isRace = isRace;
     this.root.classList.toggle("race", isRace);
     this.#resize();

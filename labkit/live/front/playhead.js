@@ -4,6 +4,7 @@ import { clamp } from "./dom.js";
 import { unfold } from "./race_film.js";
 
 const MAX_SCENES = 2000;  // a longer film is thinned out
+const RECENT = 5;        // seconds of film that moving tasks may depend on
 const MAX_DRIFT = 0.25;   // seconds between the position and the live run that are evened out gradually
 
 export class Playhead {
@@ -11,6 +12,7 @@ export class Playhead {
   position = 0;       // seconds of film
   mode = "following"; // or "playing", "paused"
   speed = 1;
+  keepsPast = true;
   #arrived = 0;       // when the newest scene came, in seconds of the browser's clock
   #ticked = null;
 
@@ -41,6 +43,7 @@ export class Playhead {
     while (this.newest?.t >= scene.t) this.scenes.pop();
     if (this.scenes.length >= MAX_SCENES) this.scenes = this.scenes.filter((kept, index) => index % 2 === 0 || kept.final);
     this.scenes.push(scene);
+    while (!this.keepsPast && this.scenes[1]?.t < scene.t - RECENT) this.scenes.shift();
     this.#arrived = performance.now() / 1000;
   }
 

@@ -1,0 +1,62 @@
+// The hands-on panel's toolbar, as the front end of an anywidget. It also tells the kernel whether anyone is looking.
+import { add, setAttribute } from "./dom.js";
+import { claimKeys } from "./keys.js";
+
+const HEARTBEAT_INTERVAL = 15000;  // ms
+
+function render({ model, el }) {
+  const view = Math.random().toString(36).slice(2);
+  const send = (action, value = "") => model.send({ action, value, view });
+  const root = add(el, "div", { class: "lkh-toolbar" });
+  const buttons = new Map();
+  el.classList.add("lkh-host");
+  const { questions } = JSON.parse(model.get("state"));
+  if (questions.length) {
+    const box = add(el, "div", { class: "lkh-questions" });
+    add(box, "b", {}, "Questions to try");
+    const list = add(box, "ol");
+    for (const question of questions) add(list, "li", {}, question);
+  }
+
+  // The buttons are created once, so that they keep the focus. Only their state changes.
+  for (const groups of JSON.parse(model.get("state")).rows) {
+    const row = add(root, "div", { class: "lkh-row" });
+    for (const { label, look = "", buttons: members } of groups) {
+      const group = add(row, "div", { class: `lkh-group ${look}`, role: "group", "aria-label": label || "Actions" });
+      if (label) add(group, "span", {}, label);
+      for (const { label: text, action, value } of members) {
+        const button = add(group, "button", { type: "button" }, text);
+        button.addEventListener("click", () => send(action, value));
+        buttons.set(`${action} ${value}`, button);
+      }
+    }
+  }
+
+  function show() {
+    const { rows, on } = JSON.parse(model.get("state"));
+    root.classList.toggle("off", !on);
+    for (const { action, value, hint, available, pressed } of rows.flat().flatMap((group) => group.buttons)) {
+      const button = buttons.get(`${action} ${value}`);
+      setAttribute(button, "title", hint);
+      // It can still be clicked, and the picture then says why nothing happens.
+      setAttribute(button, "aria-disabled", String(!available));
+      if (pressed !== undefined) setAttribute(button, "aria-pressed", String(pressed));
+    }
+  }
+
+  model.on("change:state", show);
+  show();
+  const releaseKeys = claimKeys(root);
+  const heartbeat = setInterval(() => send("here"), HEARTBEAT_INTERVAL);
+  const leave = () => send("gone");
+  addEventListener("pagehide", leave);
+  send("here");
+  return () => {
+    clearInterval(heartbeat);
+    removeEventListener("pagehide", leave);
+    releaseKeys();
+    leave();
+  };
+}
+
+export default { render };
