@@ -1,27 +1,47 @@
 """Show the lessons' *Try it* panels, where you change a few settings and run a real experiment on the broker.
 
-Each function takes the lesson's ``Lab``, shows a panel and returns immediately. Nothing runs until you press Run. The
-experiment then runs in the background in a separate lab, so it doesn't disturb the lesson's queues or workers. Outside
-a notebook, the functions print the panel's questions instead.
+Each function takes the lesson's ``Lab``, shows a panel and returns immediately. In most panels, nothing runs until you
+press Run; ``work_queue`` and ``hands_on`` react to every click instead. The experiment runs in the background in a
+separate lab, so it doesn't disturb the lesson's queues or workers. Outside a notebook, the functions print the panel's
+questions instead.
 
 Every function raises ``UsageError`` if its argument isn't a ``Lab``.
 """
 
 # ``experiment`` defines what a panel consists of, ``runner`` runs it in the background, and ``panel`` is the widget.
+# The hands-on panel has the same three parts in ``hands_on_setup``, ``workbench`` and ``hands_on_panel``.
 
 from labkit.lab import Lab
-from labkit.panels import crashes, dispatch, failing_tasks, restart
-from labkit.panels.showing import show
+from labkit.panels import crashes, dispatch, failing_tasks, hands_on_setup, restart
+from labkit.panels.showing import show, show_hands_on
 
 __all__ = [
     "acknowledgements",
     "durability",
     "fair_dispatch",
+    "hands_on",
     "lost_messages",
     "rejections",
     "retries",
     "round_robin",
+    "work_queue",
 ]
+
+
+def work_queue(lab: Lab) -> None:
+    """Show lesson 00's hands-on panel, with the picture next to a scrolling load chart.
+
+    You publish tasks with a click, and stop and start the only worker.
+    """
+    show_hands_on(lab, hands_on_setup.FIRST_STEPS)
+
+
+def hands_on(lab: Lab) -> None:
+    """Show the hands-on panel with all of its controls, as in the playground's Hands-on tab.
+
+    You publish tasks, add, stop and kill workers, change their settings and the queue's, and restart the broker.
+    """
+    show_hands_on(lab, hands_on_setup.EVERYTHING)
 
 
 def round_robin(lab: Lab) -> None:

@@ -24,7 +24,7 @@ def questions(experiment: Experiment) -> str:
 def result(experiment: Experiment, values: Values, measured: Measurement, *, outdated: bool = False) -> str:
     """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
     label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
-    settings = f"{label} {html.escape(experiment.describe(values))}"
+    settings = f"{label} {html.escape(experiment.describe(values))}" if experiment.settings else ""
     return f'<p role="status"><b>{html.escape(measured.sentence)}</b> <small>{settings}</small></p>'
 
 

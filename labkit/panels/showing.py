@@ -6,17 +6,28 @@ import functools
 import html
 import os
 import threading
+from collections.abc import Callable
 from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+from weakref import WeakSet
 
 from labkit import notebook
 from labkit.errors import LabError, UsageError
-from labkit.lab import Lab
+from labkit.lab import Lab, open_labs
+from labkit.ledger import Ledger
 from labkit.live import display, html_player
 from labkit.panels import markup
 from labkit.panels.experiment import Experiment
-from labkit.panels.runner import Runner
+from labkit.panels.hands_on_setup import Edition
+from labkit.panels.runner import STOP_TIMEOUT, Runner
+
+if TYPE_CHECKING:
+    from labkit.panels.hands_on_panel import HandsOnPanel
 
 NEEDS_LAB = "To use the controls, start the lab with python3 -m labkit, open this lesson, and run this cell."
+
+
+_hands_on: dict[str, HandsOnPanel] = {}  # the latest panel of each lesson
 
 
 def show(lab: Lab, experiment: Experiment) -> None:
@@ -24,6 +35,21 @@ def show(lab: Lab, experiment: Experiment) -> None:
 
     When the website is being built, run the default settings instead, and show the recording.
     """
+
+    def create_widget() -> Any:
+        from labkit.panels.panel import Panel
+
+        return Panel(lab, experiment, _cell_running().is_set).widget
+
+    _show(lab, experiment, create_widget)
+
+
+def show_hands_on(lab: Lab, edition: Edition) -> None:
+    """Show the hands-on panel like ``show``. The website gets a recording of a burst."""
+    _show(lab, edition.demonstration, lambda: open_hands_on(lab, edition, _cell_running().is_set).widget)
+
+
+def _show(lab: Lab, experiment: Experiment, create_widget: Callable[[], Any]) -> None:
     if not isinstance(lab, Lab):
         raise UsageError(f"Expected a Lab, got {lab!r}.", do="Pass the lab that the setup cell created.")
     text = "\n".join(
@@ -35,9 +61,31 @@ def show(lab: Lab, experiment: Experiment) -> None:
     elif os.environ.get(display.PLAYABLE_VARIABLE):
         notebook.show(text, static + recording(lab, experiment))
     else:
-        from labkit.panels.panel import Panel
+        notebook.show_widget(create_widget(), text, static)
 
-        notebook.show_widget(Panel(lab, experiment, _cell_running().is_set).widget, text, static)
+
+def open_hands_on(lab: Lab, edition: Edition, cell_running: Callable[[], bool] = bool) -> HandsOnPanel:
+    """Return a hands-on panel that replaces the lesson's previous one, and turns off when the lesson moves on."""
+    from labkit.panels.hands_on_panel import HandsOnPanel
+
+    if (previous := _hands_on.pop(lab.lesson, None)) is not None:
+        previous.close(STOP_TIMEOUT)
+    # The panel keeps working after the lesson's last cell has deleted the lesson's virtual host.
+    broker = lab.broker.in_vhost(lab.broker.default_vhost)
+    panel = HandsOnPanel(f"{lab.lesson}-hands-on", broker, edition, cell_running, shows_questions=True)
+    _hands_on[lab.lesson] = panel
+    followed = WeakSet[Ledger]()  # one for each of the lesson's experiments
+
+    def turn_off_with_experiment() -> None:
+        # The lesson has a new lab if its setup cell has run again.
+        for current in open_labs.labs():
+            if current.lesson == lab.lesson and current.ledger not in followed:
+                followed.add(current.ledger)
+                current.at_end(lambda: panel.turn_off(STOP_TIMEOUT))
+
+    panel.on_start = turn_off_with_experiment
+    turn_off_with_experiment()
+    return panel
 
 
 def recording(lab: Lab, experiment: Experiment) -> str:

@@ -15,12 +15,14 @@ from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
 from labkit.words import duration
 
 FOLDER = Path(__file__).with_name("front")
+HANDS_ON = "hands-on"
 TABS = {
     "setup": "Setup",
     "strategies": "Strategy settings",
     "workload": "Workload & faults",
     "python": "Python",
     "results": "Results",
+    HANDS_ON: "Hands-on",
     "help": "Help",
 }
 RACE = "Race"  # the first tab of the results; the charts follow
@@ -57,6 +59,7 @@ def _layout() -> jinja2.Template:
         COSTS=workload.COSTS,
         FILE=workload.FILE,
         FILE_TYPES=workload.FILE_TYPES,
+        HANDS_ON=HANDS_ON,
         MAX_FAULTS=MAX_FAULTS,
         OPTIONS=OPTIONS,
         OWN_WORKLOAD=OWN_WORKLOAD,

@@ -14,10 +14,12 @@ from labkit.compare import Comparison, Strategy
 from labkit.errors import LabError, UsageError
 from labkit.log import ignoring, logger
 from labkit.notebook import show_widget
+from labkit.panels.hands_on_panel import HandsOnPanel
+from labkit.panels.hands_on_setup import EVERYTHING
 from labkit.playground import banner, fault_menu, markup
 from labkit.playground.chart_gallery import ChartGallery
 from labkit.playground.form import Form
-from labkit.playground.markup import RACE, TABLE
+from labkit.playground.markup import HANDS_ON, RACE, TABLE
 from labkit.playground.playground import Playground
 from labkit.playground.saved_comparison import saved_folders
 from labkit.playground.settings import Settings
@@ -43,6 +45,7 @@ class Page:
         self.race = live.RaceView(height=None, caption=INVITATION, faults=[], heading=False)
         self.widget = PageWidget(self.race.widget, self.receive)
         self.gallery: ChartGallery | None = None
+        self.hands_on: HandsOnPanel | None = None  # only while its tab is open
         self.tab = "setup"
         self.result_tab = RACE
         self.target = "worker-1"  # of the fault buttons
@@ -98,7 +101,7 @@ class Page:
                 self.result_tab = value
             case "set" if message["name"] == "target":
                 self.target = value
-            case "run":
+            case "run" if self.tab != HANDS_ON:
                 self._run()
             case "stop" if self.playground.running:
                 self._stopping = True
@@ -192,7 +195,20 @@ class Page:
                 self._run_begins()
             elif not playground.running:
                 self._run_ends()
+            self._open_or_close_hands_on()
             self._display()
+
+    def _open_or_close_hands_on(self) -> None:
+        playground = self.playground
+        if self.tab == HANDS_ON and self.hands_on is None:
+            self.hands_on = HandsOnPanel(
+                "playground-hands-on", playground._broker, EVERYTHING, lambda: playground.running
+            )
+            self.widget.set_panel(self.hands_on.widget)
+        elif self.tab != HANDS_ON and self.hands_on is not None:
+            self.widget.set_panel(None)
+            self.hands_on.close()
+            self.hands_on = None
 
     def _run_begins(self) -> None:
         self._run_in_progress = self.playground.last_settings

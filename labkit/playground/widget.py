@@ -30,12 +30,16 @@ class PageWidget(anywidget.AnyWidget):
     def __init__(self, race: Any, receive: Callable[[Message, Sequence[bytes]], object]) -> None:
         super().__init__()
         self._handled: dict[str, int] = {}
-        stage = ipywidgets.Box([race])
-        stage.add_class("lkp-race")
-        self.frame = ipywidgets.Box([self, stage])
+        self._stage = ipywidgets.Box([race])
+        self._stage.add_class("lkp-race")
+        self.frame = ipywidgets.Box([self, self._stage])
         self.frame.add_class("lkp")
         heard_at_once(self)
         self.on_msg(lambda _, message, buffers: receive(message, buffers))
+
+    def set_panel(self, panel: Any) -> None:
+        """Show this widget below the tabs, or remove the previous one if ``panel`` is None."""
+        self.frame.children = [self, self._stage] if panel is None else [self, self._stage, panel]
 
     def acknowledge(self, message: Message) -> None:
         """Note that the next ``display`` accounts for this message."""

@@ -1,0 +1,93 @@
+"""Define what the hands-on panel offers: its tasks, its settings, and its two editions."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from labkit.clients.worker_settings import Ack
+from labkit.lab import Lab
+from labkit.panels.experiment import NAMES, Experiment, Measurement, Setting, emails
+
+QUEUE = "hands-on"  # no lesson uses this name, which matters on a broker with only one virtual host
+SECONDS_PER_DOT = 0.5
+SHORT = 2  # dots
+LONG = 8
+# The costs that each button publishes. With two workers, round-robin gives all of a burst's long tasks to the same one.
+BATCHES = {"short": (SHORT,), "long": (LONG,), "burst": (LONG, SHORT) * 4}
+MAX_UNFINISHED = 64  # tasks
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The current position of the panel's switches."""
+
+    prefetch: int | None = None
+    ack: Ack = "manual"
+    durable: bool = True
+    persistent: bool = True
+
+
+SWITCHES = (
+    Setting("prefetch", "Prefetch", {1: "1", 3: "3", None: "no limit"}, Setup.prefetch),
+    Setting("ack", "Acks", {"manual": "manual", "automatic": "auto-ack"}, Setup.ack),
+    Setting("durable", "Queue", {True: "durable", False: "non-durable"}, Setup.durable),
+    Setting("persistent", "Messages", {True: "persistent", False: "transient"}, Setup.persistent),
+)
+
+
+def switch_value(name: str, label: str) -> Any:
+    """Return the value that a switch has in the position with this label. Raises KeyError if there is none."""
+    options = {switch.name: switch.options for switch in SWITCHES}[name]
+    return {text: value for value, text in options.items()}[label]
+
+
+@dataclass(frozen=True)
+class Edition:
+    """One version of the panel. Only an ``advanced`` one has the switches, Kill and Restart."""
+
+    names: tuple[str, ...]  # of the possible workers
+    first_workers: int
+    setup: Setup
+    advanced: bool
+    questions: tuple[str, ...]
+
+    @property
+    def demonstration(self) -> Experiment:
+        """A click on Burst as an experiment, which can be recorded for readers without a kernel."""
+        return Experiment((), self.questions, self._burst, shows_load=True)
+
+    def _burst(self, lab: Lab) -> Measurement:
+        names = self.names[: self.first_workers]
+        lab.queue(QUEUE)
+        lab.workers(
+            len(names), QUEUE, names=names, prefetch=self.setup.prefetch, seconds_per_dot=SECONDS_PER_DOT
+        )
+        run = lab.run(emails(BATCHES["burst"]), QUEUE)
+        done = f"{run.counts.done} of {run.counts.total}"
+        return Measurement(f"After one click on Burst, {done} tasks were done.", f"{done} done", run)
+
+
+# With prefetch 1, the backlog stays in the queue, which is the only place that lesson 00 has introduced.
+FIRST_STEPS = Edition(
+    names=NAMES[:1],
+    first_workers=1,
+    setup=Setup(prefetch=1),
+    advanced=False,
+    questions=(
+        "Publish a burst. Where do the tasks wait while Ada is busy?",
+        "Stop Ada, publish a few tasks, and start her again. Does she miss any?",
+        "How fast can you publish short tasks before the queue starts to grow?",
+    ),
+)
+EVERYTHING = Edition(
+    names=NAMES,
+    first_workers=2,
+    setup=Setup(),
+    advanced=True,
+    questions=(
+        "Publish a burst with no prefetch limit, and another with prefetch 1. When is a worker idle?",
+        "Kill a busy worker, once with manual acknowledgements and once with auto-ack. Where do its tasks go?",
+        "Which combination of queue and messages survives a restart?",
+    ),
+)
