@@ -27,7 +27,7 @@ ANYTHING = (
         "classroom/teacher_page.py",
         "pytest_plugin.py",
     ),
-    "bench/picture.py",  # Playwright is installed only for the tests
+    "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
     "compare/saving.py",  # charts

@@ -10,6 +10,8 @@
 ``race``           racing strategies compared with running them in turn
 ``live_view``      throughput with and without the live view
 ``picture``        how smoothly a browser draws the live view
+``hands_on``       how quickly a click shows in the hands-on panel
+``browser``        starts Chromium for those two
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line
 ``verdict``        how long the judge takes for all of its trials

@@ -7,11 +7,11 @@ from statistics import median, quantiles
 from typing import Any
 
 from labkit import tasks
+from labkit.bench.browser import chromium, missing_browser
 from labkit.bench.results import Measure, Section
 from labkit.lab import Lab
 from labkit.live import front_end
 from labkit.live.html_player import scenes_of
-from labkit.setup import system_packages
 
 TASKS = 200
 WORKERS = 8
@@ -44,20 +44,14 @@ FEED = """(scenes) => new Promise((resolve) => {
 
 def measure(lab: Lab, scale: float, rounds: int) -> Section:
     """Record a run and show it in Chromium, as a notebook would."""
-    chromium = system_packages.browser()
-    try:
-        from playwright.sync_api import sync_playwright
-    except ImportError:
-        return Section(note="Skipped: this section needs Playwright (pip install playwright) and Chromium.")
-    if chromium is None:
-        return Section(note="Skipped: this section needs Chromium.")
+    if reason := missing_browser():
+        return Section(note=reason)
     queue = lab.queue("picture")
     lab.workers(WORKERS, queue, prefetch=3, loads=False, seconds_per_dot=SECONDS_PER_DOT)
     run = lab.run(tasks.random(max(WORKERS, int(TASKS * scale)), seed=1), queue)
     scenes = [(scene["t"], json.dumps(scene)) for scene in scenes_of(run)]
     section = Section()
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=str(chromium), args=["--disable-gpu"])
+    with chromium() as browser:
         for name, slowdown in (("picture", 1), (f"picture, browser slowed {SLOWDOWN} times", SLOWDOWN)):
             shows = [_show(browser, scenes, slowdown) for _ in range(rounds)]
             delay = median(quantiles(show["delays"], n=20)[-1] for show in shows)
@@ -65,7 +59,6 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
                 Measure(f"{name}, frame rate", median(show["fps"] for show in shows), "frames/s")
             )
             section.found.append(Measure(f"{name}, 95th-percentile delay", delay, "s", MAX_DELAY))
-        browser.close()
     return section
 
 

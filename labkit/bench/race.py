@@ -11,6 +11,7 @@ from labkit.compare import SCENARIOS, Result, Strategy
 from labkit.lab import Lab
 
 SCENARIO = SCENARIOS["short-behind-long"]
+SPEED_UP = 4  # the scenario is long enough for the load chart, which this section doesn't need
 MAX_ROUNDS = 3
 MAX_TIME_RATIO = 1.7
 MAX_DIFFERENCE = 3.0  # percent
@@ -22,7 +23,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
 
     def timed(strategies: Sequence[Strategy]) -> tuple[float, list[Result]]:
         began = time.perf_counter()
-        comparison = lab.compare(strategies, scenario=SCENARIO, speed_up=1 / scale, in_turn=False)
+        comparison = lab.compare(strategies, scenario=SCENARIO, speed_up=SPEED_UP / scale, in_turn=False)
         return time.perf_counter() - began, list(comparison)
 
     time_ratios = []

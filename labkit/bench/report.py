@@ -21,6 +21,7 @@ from labkit.bench import (
     cluster,
     consumers,
     dispatch,
+    hands_on,
     live_view,
     overhead,
     picture,
@@ -244,6 +245,7 @@ WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "race": ("Racing strategies side by side, compared with running them one after another", race.measure),
     "live": ("Throughput with the live view, relative to throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
+    "hands-on": ("The time from a click in the hands-on panel until the picture shows it", hands_on.measure),
     "cluster": ("Throughput and failover in a three-node cluster", cluster.measure),
     "overhead": (
         "The speed of charts, task parsing and the command line, each compared with a baseline",

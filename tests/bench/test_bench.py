@@ -64,6 +64,12 @@ def test_the_race_section_compares_a_race_with_turns(bench):
     assert total_time["limit"] == wait["limit"] == 3
 
 
+@pytest.mark.night
+def test_the_hands_on_section_times_every_kind_of_click(bench):
+    found = bench("hands-on")["found"]
+    assert len(found) == 6 and all(result["value"] > 0 and result["limit"] == 0.3 for result in found)
+
+
 def test_the_live_section_compares_runs_with_and_without_the_view(bench):
     ratio, frames, cpu = bench("live")["found"]
     assert ratio.keys() == RATIO_KEYS

@@ -17,6 +17,7 @@ from support.live_frames import Replay
 from support.waiting import until
 
 from labkit import management, tasks
+from labkit.bench import hands_on
 from labkit.commands import jupyter_servers
 from labkit.commands import playground_command as command
 from labkit.compare import SCENARIOS, Strategy
@@ -401,6 +402,35 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     open_tab(page, "Table")
     page.get_by_role("columnheader", name="prefetch 1").wait_for(timeout=RUN)
     until(lambda: not left_behind(broker), "nothing is left")
+
+
+@pytest.mark.timeout(600)
+def test_every_click_in_the_hands_on_tab_shows_and_leaving_it_cleans_up(page, broker):
+    page.locator(".lkp-header").wait_for(timeout=READY)
+    open_tab(page, "Hands-on")
+    page.get_by_role("button", name="Kill Ben").wait_for(timeout=RUN)
+    assert page.get_by_role("button", name="▶ Run").count() == 0
+    # The benchmark waits for each click's effect in the picture.
+    assert len(list(hands_on.time_clicks(page))) == len(hands_on.CLICKS)
+
+    for name in ("Add worker", "Add worker", "auto-ack"):
+        press(page, name)
+    page.locator(".lk-label.header", has_text="auto-ack").nth(3).wait_for(timeout=RUN)
+    for name in (*["Burst"] * 8, "Kill Ada"):
+        press(page, name)
+    page.locator(".lkh .lk-task.lost").first.wait_for(timeout=RUN)
+    page.locator(".lk-load-name", has_text="Dev").wait_for(timeout=RUN)
+    page.get_by_role("button", name="Stop Dev").wait_for(timeout=RUN)
+    too_large = OUTSIDE.replace(
+        ".lkp, .lkp-race, .lkp-page *", ".lkh, .lkh :not(.lk-task, .lk-answer, .lk-answer *)"
+    )
+    until(lambda: not page.evaluate(too_large), lambda: f"these to fit: {page.evaluate(too_large)}")
+
+    with management.of(broker) as api:
+        assert "lab-playground-hands-on" in api.vhosts()
+        open_tab(page, "Setup")
+        until(lambda: "lab-playground-hands-on" not in api.vhosts(), "its virtual host to be deleted")
+    assert page.locator(".lkh").count() == 0
 
 
 @pytest.mark.night
