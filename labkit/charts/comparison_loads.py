@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
 
-from labkit.charts import loads_findings, loads_text
+from labkit.charts import loads_findings, loads_peaks, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, value_range, with_names
 from labkit.charts.colours import ALARM, BLUE, GREY, INK, OCHRE, ORANGE, PALE
@@ -25,17 +26,18 @@ from labkit.charts.comparison_frame import (
     time_scale,
     wrapped_names,
 )
-from labkit.charts.loads_lanes import LANE_FILL, NO_DATA, READY, outline, peak_text
+from labkit.charts.loads_lanes import BRIEF, BRIEF_FILL, LANE_FILL, NO_DATA, READY, has_brief_tasks, outline
 from labkit.charts.text_metrics import FONT, SMALL, names_in, width_of
 from labkit.charts.timeline_styles import CROSS
-from labkit.loads.series import Curve, LoadSeries
+from labkit.loads.curve import Curve
+from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import one_line, quoted, time_text
 from labkit.words import listed, plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
-LAG = "The API's numbers change once per second and lag by 1 to 2 s{real_time}."
+LAG = "The API's numbers change once per second and lag by up to 2 s{real_time}."
 MIN_RUN = 3.5  # seconds; the API's lag hides half or more of a shorter run
 MAX_IN_ROW = 5  # strategies side by side
 MAX_NUMBERED_LANES = 17  # a full-size chart grows until this many lanes have room for a number each
@@ -87,6 +89,8 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
         NO_DATA,
         Line2D([], [], linestyle="", label="number = peak"),
     ]
+    if has_brief_tasks(series):
+        entries.insert(2, replace(BRIEF, label="too brief"))
     if not compact and any(curve.gone_at for course in series for curve in course.workers.values()):
         entries.insert(-1, Line2D([], [], label="disconnected", markersize=11, **CROSS))
     chart.key(entries)
@@ -95,7 +99,9 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     duration = max(course.duration for course in series)
     held_top = max(1, *(course.worker_peak for course in series))
     ready_top = max(1, *(course.ready.peak for course in series))
-    widest = f"{max(held_top, ready_top):,}" if grid.has_text else _highest_label(max(held_top, ready_top))
+    widest = f"≥{max(held_top, ready_top):,}"
+    if not grid.has_text:
+        widest = f"max {widest}"
     label_width = width_of(widest, bold=True) + LABEL_GAP
     tick_gap = TICK_GAP if scale.factor == 1 else CONVERTED_TICK_GAP
     for panel, course in zip(grid.panels, series, strict=True):
@@ -103,16 +109,15 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
         panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
         panel.spines["bottom"].set_bounds(0, duration)
         scale.set_ticks(panel, duration, max(2, int(width / tick_gap)), zero="0")
-        _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration, has_text=True)
+        _draw_curve(panel, course.ready, 0, QUEUED, ready_top, duration)
+        panel.label(duration, 0.55, loads_peaks.queue_label(course.ready))
         for lane, worker in enumerate(workers, start=1):
-            if worker in course.workers:
-                _draw_curve(panel, course.workers[worker], lane, HELD, held_top, duration, grid.has_text)
+            if curve := course.workers.get(worker):
+                _draw_curve(panel, curve, lane, HELD, held_top, duration)
+                if grid.has_text:
+                    panel.label(duration, lane + 0.55, loads_peaks.label(curve.real_peak), weight="bold")
         if not grid.has_text:
-            label = (
-                _highest_label(course.worker_peak)
-                if course.worker_peak or loads_findings.is_drawable(course)
-                else "?"
-            )
+            label = f"max {loads_peaks.label(course.real_worker_peak)}"
             panel.label(duration, (1 + len(grid.lanes)) / 2, label, weight="bold")
     return chart
 
@@ -229,9 +234,7 @@ def _grid(chart: Chart, runs: Sequence[ChartInput], lanes: list[str], time_axis:
     return grid
 
 
-def _draw_curve(
-    panel: Panel, curve: Curve, lane: int, style: Style, top: int, duration: float, has_text: bool
-) -> None:
+def _draw_curve(panel: Panel, curve: Curve, lane: int, style: Style, top: int, duration: float) -> None:
     baseline = lane + 1
     times, values = outline(curve.steps)
     heights = [baseline - LANE_FILL * value / top for value in values]
@@ -242,29 +245,19 @@ def _draw_curve(
     )
     gaps = [(start, end - start) for start, end in curve.gaps]
     panel.broken_barh(gaps, (baseline - LANE_FILL, LANE_FILL), **{**NO_DATA.patch_style(), "linewidth": 0})
+    brief = [(start, end - start) for start, end in curve.brief]
+    panel.broken_barh(brief, (baseline - BRIEF_FILL, BRIEF_FILL), **{**BRIEF.patch_style(), "linewidth": 0})
     if curve.gone_at is not None:
         panel.plot(curve.gone_at, lane + 0.55, markersize=11, zorder=5, **CROSS)
-    if has_text:
-        panel.label(duration, lane + 0.55, peak_text(curve), weight="bold" if style is HELD else "normal")
 
 
 def _load_title(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
     """Return how many tasks a single worker held. Runs in which the API saw none held (auto-ack) have no say."""
     if len(runs) == 1:
         return loads_findings.finding(runs[0], series[0])
-    peaks = [
-        (course.worker_peak, run.name) for run, course in zip(runs, series, strict=True) if course.worker_peak
-    ]
-    if not peaks:
-        return loads_findings.NOTHING_HELD
-    low, low_name = min(peaks, key=lambda pair: pair[0])
-    high, high_name = max(peaks, key=lambda pair: pair[0])
-    if low == high:
-        return f"RabbitMQ never reported more than {plural(high, 'unacknowledged task')} per worker"
-    return (
-        f"RabbitMQ reported up to {high:,} tasks per worker with {quoted(high_name)},"
-        f" but at most {low:,} with {quoted(low_name)}"
-    )
+    peaks = map(loads_findings.held_peak, runs, series)
+    named = [(quoted(run.name), peak) for run, peak in zip(runs, peaks, strict=True)]
+    return loads_peaks.of_runs(named, max_named=2)
 
 
 def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | None]]) -> str:
@@ -323,7 +316,12 @@ def _load_caveat(runs: Sequence[ChartInput], series: Sequence[LoadSeries], real_
         return "The management API stopped responding before the runs ended."
     if any(course.slow_statistics for course in series):
         return "This broker refreshes its statistics only every 5 s, so short peaks are missed."
-    shortest = min(run.facts.times.total or course.duration for run, course in zip(runs, series, strict=True))
-    if shortest < MIN_RUN:
+    lengths = [
+        run.facts.times.total or course.duration
+        for run, course in zip(runs, series, strict=True)
+        if not loads_findings.is_drawable(course)
+        or not all(curve.peak_is_known for curve in course.workers.values())
+    ]
+    if (shortest := min(lengths, default=MIN_RUN)) < MIN_RUN:
         return f"A run of {time_text(shortest)}{real_time} is too short for the API's one-second statistics."
     return ""

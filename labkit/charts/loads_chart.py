@@ -23,7 +23,8 @@ def loads(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     """Draw each worker's load over time, next to its totals and below the number of ready messages.
 
     A worker's load is its number of unacknowledged messages. All numbers come from RabbitMQ's management API, which
-    lags by a second or two, so a run should last at least five seconds. Periods without data are hatched.
+    lags by up to two seconds, so a run should last at least five seconds. Periods without data are hatched, and a peak
+    that may have been higher between two reports is marked with "≥".
 
     If the run is too short or the broker's statistics are too slow, the chart says so. If there is no data over time,
     or if there are more than 20 workers, it shows only the totals.
@@ -50,9 +51,9 @@ def loads(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     if isinstance(runs, Comparison):
         return comparison_loads(runs, compact=compact)
     given = chart_inputs(runs)
-    if not any(run.loads.final for run in given):
-        return empty_chart("There is no load data to show", _why_empty(given))
     series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in given]
+    if not any(run.loads.final for run in given) and not any(map(loads_findings.is_drawable, series)):
+        return empty_chart("There is no load data to show", _why_empty(given))
     caveat = _caveat(given, series)
     is_crowded = any(len(run.workers) > MAX_LANES for run in series)
     if is_crowded:

@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from labkit.charts import loads_findings
+from labkit.charts import loads_findings, loads_peaks
 from labkit.charts.chart import Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names
 from labkit.charts.colours import (
@@ -24,12 +24,15 @@ from labkit.charts.colours import (
 from labkit.charts.loads_text import count_prefix, is_unknown
 from labkit.charts.text_metrics import names_in, width_of
 from labkit.charts.time_scale import TimeScale
-from labkit.loads.series import Curve, LoadSeries, Step
+from labkit.loads.curve import Curve, Step
+from labkit.loads.series import LoadSeries
 
 READY = Style("ready in the queue", LIGHT_BLUE, edge=BLUE)
 UNACKED = Style("unacknowledged at the worker", LIGHT_ORANGE, edge=OCHRE)
 NO_DATA = Style("no data", PAPER, "//", edge=SHADE)
+BRIEF = Style("too brief to measure", PAPER, "....", edge=OCHRE)
 RUN_ENDED = "run ended"
+NOT_CONNECTED = "not connected"
 
 # All in inches
 ALL_LANES_HEIGHT = 2.8  # with which the chart fits on a 720-pixel screen
@@ -43,6 +46,7 @@ LABEL_MARGIN = 0.05
 
 MIN_SCALE = 0.85  # how far the lanes may shrink so that a chart with much text fits on the screen
 LANE_FILL = 0.86  # the share of a lane that the highest value takes
+BRIEF_FILL = 0.2  # the share of a lane that marks tasks that were too brief to measure
 # The workers' lanes share the queue's scale up to the larger of these; a longer queue would flatten their curves.
 MAX_SHARED_TOP = 20  # messages
 MAX_SCALE_RATIO = 4  # times the highest load of a worker
@@ -79,8 +83,7 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
         headings.append("redelivered")
     columns = _column_widths(headings, tables)
     scale = _scale(chart, series, sum(lane_counts), columns)
-    curves = [curve for course in series for curve in (course.ready, *course.workers.values())]
-    if not all(_shows_peak(curve, scale) for curve in curves):
+    if not all(_shows_peaks(course, scale) for course in series):
         columns = _column_widths(["peak", *headings], tables)
         scale = _scale(chart, series, sum(lane_counts), columns)
     time_scale = TimeScale(run.facts for run in runs)
@@ -96,7 +99,10 @@ def draw(chart: Chart, runs: Sequence[ChartInput], series: Sequence[LoadSeries])
         source = _source(series, scale, time_scale)
         panels[-1].foot(source, chart.get_figwidth() - scale.name_width - 2 * COLUMN_GAP)
     unacked = replace(UNACKED, label="unacknowledged") if chart.compact else UNACKED
-    chart.key([READY, unacked, NO_DATA])
+    if has_brief_tasks(series):
+        chart.key([replace(READY, label="ready"), replace(UNACKED, label="unacknowledged"), BRIEF, NO_DATA])
+    else:
+        chart.key([READY, unacked, NO_DATA])
     return scale.lane_height * sum(lane_counts)
 
 
@@ -118,14 +124,27 @@ def _scale(chart: Chart, series: Sequence[LoadSeries], lanes: int, columns: Mapp
     )
 
 
+def has_brief_tasks(series: Sequence[LoadSeries]) -> bool:
+    """Return True if some worker had tasks that came and went between two reports."""
+    return any(curve.brief for course in series for curve in course.workers.values())
+
+
+def _shows_peaks(series: LoadSeries, scale: _Scale) -> bool:
+    """Return True if the labels on the curves say everything that a column of peaks would."""
+    workers = series.workers.values()
+    is_exact = all(curve.real_peak == (curve.peak, curve.peak) for curve in workers)
+    return is_exact and all(_shows_peak(curve, scale) for curve in (series.ready, *workers))
+
+
 def _shows_peak(curve: Curve, scale: _Scale) -> bool:
     return not curve.peak or any(step.value == curve.peak and scale.has_label(step) for step in curve.steps)
 
 
 def _source(series: Sequence[LoadSeries], scale: _Scale, time_scale: TimeScale) -> str:
     """Return the axis label, which also says where the numbers come from."""
-    lag = "5–10 s" if any(course.slow_statistics for course in series) else "1–2 s"
-    text = f"Time since the first task. Source: RabbitMQ's management API, which lags by {lag}{time_scale.real_time}."
+    lag = f"up to {max(course.lag.gauges for course in series):.0f} s{time_scale.real_time}"
+    origin = "the first task" if all(course.has_origin for course in series) else "sampling began"
+    text = f"Time since {origin}. Source: RabbitMQ's management API, which lags by {lag}."
     if not all(course.ready_from_api for course in series):
         text += " The ready count was read over AMQP."
     if scale.ready_top != scale.worker_top:
@@ -144,8 +163,10 @@ def _draw_run(panel: Panel, run: ChartInput, series: LoadSeries, scale: _Scale) 
     panel.grid(axis="x", color=FAINT)
     panel.hlines(baselines, 0, scale.duration, PALE, linewidth=1, zorder=1)
     _draw_lane(panel, series.ready, baselines[0], READY, scale.ready_top, scale)
+    requeued = series.handover.requeued if series.handover else {}
     for name, baseline in zip(workers, baselines[1:], strict=True):
         _draw_lane(panel, series.workers[name], baseline, UNACKED, scale.worker_top, scale)
+        _draw_absence(panel, series.workers[name], baseline, requeued.get(name, 0), scale)
     if scale.fits(RUN_ENDED, scale.duration - series.duration):
         panel.axvline(series.duration, color=GREY, linestyle=":", linewidth=1.5)
         panel.write(series.duration, len(baselines) - 1 + LANE_FILL / 2, RUN_ENDED, right=0.1, color=GREY)
@@ -161,15 +182,24 @@ def _draw_lane(panel: Panel, curve: Curve, baseline: int, style: Style, top: int
     )
     gaps = [(start, end - start) for start, end in curve.gaps]
     panel.broken_barh(gaps, (baseline, LANE_FILL), **{**NO_DATA.patch_style(), "linewidth": 0})
-    for step in filter(scale.has_label, curve.steps):
+    brief = [(start, end - start) for start, end in curve.brief]
+    panel.broken_barh(brief, (baseline, BRIEF_FILL), **{**BRIEF.patch_style(), "linewidth": 0})
+    for step in filter(scale.has_label, curve.certain_steps):
         height = baseline + LANE_FILL * step.value / top
         inside = step.value / top > 0.55  # otherwise the number goes above the line
         middle = (step.start + step.end) / 2
         panel.write(
             middle, height, f"{step.value:,}", up=-0.13 if inside else 0.13, ha="center", weight="bold"
         )
+
+
+def _draw_absence(panel: Panel, curve: Curve, baseline: int, held: int, scale: _Scale) -> None:
+    """Label the time before a worker connected, and after it disconnected with ``held`` tasks unacknowledged."""
+    if scale.fits(NOT_CONNECTED, curve.begins_at):
+        panel.write(curve.begins_at / 2, baseline + LANE_FILL / 2, NOT_CONNECTED, ha="center", color=GREY)
     if curve.gone_at is not None:
-        options = ("✕ disconnected", "✕ gone", "✕")
+        with_count = [f"✕ disconnected, {held:,} requeued", f"✕ {held:,} requeued"] if held else []
+        options = [*with_count, "✕ disconnected", "✕ gone", "✕"]
         text = next((text for text in options if scale.fits(text, scale.duration - curve.gone_at)), "✕")
         panel.write(curve.gone_at, baseline + LANE_FILL / 2, text, right=0.03, color=ALARM, weight="bold")
 
@@ -211,22 +241,22 @@ def _column_widths(headings: Sequence[str], tables: Sequence[_Table]) -> dict[st
 
 def _table(run: ChartInput, series: LoadSeries) -> _Table:
     workers = [_totals(run, name, series.workers[name]) for name in run.in_order(series.workers)]
-    return [{"peak": peak_text(series.ready)}, *workers]
-
-
-def peak_text(curve: Curve) -> str:
-    """Return a curve's highest value, or "?" if the API reported too little to trust a zero."""
-    return f"{curve.peak:,}" if curve.peak or curve.known_seconds >= loads_findings.MIN_KNOWN else "?"
+    return [{"peak": loads_peaks.queue_label(series.ready)}, *workers]
 
 
 def _totals(run: ChartInput, name: str, curve: Curve) -> dict[str, str]:
     """Return a worker's row of the table, by column."""
     load = run.loads.final.get(name)
     if load is None or is_unknown(run, load):
-        return {"peak": peak_text(curve), "delivered": "?", "acked": "?", "redelivered": "?"}
+        return {
+            "peak": loads_peaks.label(curve.real_peak),
+            "delivered": "?",
+            "acked": "?",
+            "redelivered": "?",
+        }
     at_least = count_prefix(run)
     return {
-        "peak": peak_text(curve),
+        "peak": loads_peaks.label(curve.real_peak),
         "delivered": f"{at_least}{load.delivered:,}",
         "acked": "auto" if load.automatic and not load.acknowledged else f"{at_least}{load.acknowledged:,}",
         "redelivered": f"{at_least}{load.redelivered:,}",

@@ -22,12 +22,6 @@ def is_unknown(run: ChartInput, load: Load) -> bool:
     return load.late and not accounted_for
 
 
-def is_gone(run: ChartInput, load: Load) -> bool:
-    """Return True if this worker disconnected and, according to the last sample, did not come back."""
-    last_loads = run.loads.samples[-1].loads if run.loads.samples else ()
-    return load.stale and not any(last.worker == load.worker and not last.stale for last in last_loads)
-
-
 def interruption(run: ChartInput) -> str:
     """Return after what the API's counters are incomplete, such as "a broker restart"; "" if nothing happened.
 
@@ -37,12 +31,21 @@ def interruption(run: ChartInput) -> str:
         return "a broker restart"
     loads = run.loads.final.values()
     # Without the lab's record, a reconnect still shows as a closed channel of a worker that is there.
-    if run.facts.reconnected or any(load.stale and not is_gone(run, load) for load in loads):
+    if run.facts.reconnected or any(load.stale and not run.loads.is_gone(load) for load in loads):
         return "a reconnect"
-    recorded = {name: record.delivered for name, record in run.facts.records.items()}
-    if any(load.stale and not load.late and load.delivered < recorded.get(load.worker, 0) for load in loads):
+    behind = [load for load in loads if not load.late and _is_behind(run, load)]
+    if any(load.stale for load in behind):
         return "a disconnect"
-    return ""
+    return "a delay in the broker's statistics" if behind and not run.loads.settled else ""
+
+
+def _is_behind(run: ChartInput, load: Load) -> bool:
+    """Return True if the API has counted less for this worker than it did, or may have."""
+    record = run.facts.records.get(load.worker)
+    if record is not None:
+        return load.delivered < record.delivered or load.acknowledged < record.acknowledged
+    queues = run.loads.total
+    return load.stale and (queues is None or not queues.agrees(total(run.loads.final.values())))
 
 
 def incomplete_counters(run: ChartInput) -> str:
@@ -113,7 +116,7 @@ def sentence(run: ChartInput) -> str:
         if others := rest[MOST_NAMED - 1 :]:
             clauses.append(f"{plural(len(others), 'other worker')} held {total(others).unacknowledged:,}")
         sentences.append(f"At the end, {listed(clauses)}.")
-    if gone := [called(load.worker) for load in rows if is_gone(run, load)]:
+    if gone := [called(load.worker) for load in rows if run.loads.is_gone(load)]:
         sentences.append(f"{some(gone, MOST_NAMED)} disconnected before the run ended.")
     if unknown := _unknown(run):
         sentences.append(f"There are no totals for {some(unknown, MOST_NAMED)}.")

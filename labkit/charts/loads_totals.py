@@ -10,7 +10,7 @@ from labkit.charts import loads_text
 from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names, with_names
 from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
-from labkit.charts.loads_text import count_prefix, is_gone, is_unknown, loads_of
+from labkit.charts.loads_text import count_prefix, is_unknown, loads_of
 from labkit.charts.text_metrics import LARGE, fit
 from labkit.loads import Load
 
@@ -52,7 +52,7 @@ def draw(chart: Chart, given: list[ChartInput]) -> float:
     room = HEAD_WIDTH if len(given) == 1 else WIDTH / columns - width - 0.5
     for at, (panel, rows) in enumerate(zip(panels, parts, strict=False)):
         run = given[min(at, len(given) - 1)]  # a single run may fill several panels
-        names = [f"{load.worker} (gone)" if is_gone(run, load) else load.worker for load in rows]
+        names = [f"{load.worker} (gone)" if run.loads.is_gone(load) else load.worker for load in rows]
         panel.rows(names, most, width=width)
         panel.set_ylim(lines[at // columns] - 0.5, -0.5)
         known = {row: load for row, load in enumerate(rows) if not is_unknown(run, load)}

@@ -8,11 +8,26 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from typing import NamedTuple
+
+from labkit.management.api_objects import Channel
 
 #: The ``Load`` attributes that channels, queues and the ledger all count.
 COUNTED = ("delivered", "acknowledged", "redelivered")
 ALL_COUNTS = (*COUNTED, "unacknowledged", "automatic")  # what queues do not count as well
+
+
+class Balance(NamedTuple):
+    """What the counters of a worker's open channels say about its load.
+
+    ``outstanding`` is their deliveries minus their acknowledgements. RabbitMQ doesn't count rejections, so this is the
+    load plus every message that the worker has rejected. ``limit`` is the most that its consumers may hold together,
+    or 0 if there is no such limit.
+    """
+
+    outstanding: int
+    limit: int = 0
 
 
 @dataclass(frozen=True)
@@ -29,6 +44,8 @@ class Load:
         stale: True if one of the worker's channels has closed, so its counts are the last ones that were reported.
         late: True if the broker hasn't reported on this worker yet, so the zeros aren't real counts.
         prefetch: The prefetch count of the worker's consumers, or 0 if it is unlimited or unknown.
+        balance: The ``outstanding`` deliveries and the total prefetch ``limit`` of the worker's open channels, or None
+            if they are unknown.
     """
 
     worker: str
@@ -40,20 +57,38 @@ class Load:
     stale: bool = False
     late: bool = False
     prefetch: int = 0
+    balance: Balance | None = field(default=None, compare=False, repr=False)
 
     @classmethod
     def of(cls, worker: str, source: object, prefetch: int = 0) -> Load:
         """Create a load from any object that has the counts as attributes, such as a channel."""
         return cls(worker, **{count: getattr(source, count) for count in ALL_COUNTS}, prefetch=prefetch)
 
+    @classmethod
+    def of_channel(cls, channel: Channel) -> Load:
+        """Create a load from everything that the API reports about a channel."""
+        outstanding = channel.delivered - channel.acknowledged - channel.automatic
+        balance = Balance(max(outstanding, 0), channel.prefetch * channel.consumer_count)
+        load = cls.of(channel.worker, channel, channel.prefetch)
+        return replace(load, late=not channel.reported, balance=balance)
+
     def __add__(self, other: Load) -> Load:
         sums = {count: getattr(self, count) + getattr(other, count) for count in ALL_COUNTS}
         stale, late = self.stale or other.stale, self.late or other.late
-        return replace(self, **sums, stale=stale, late=late, prefetch=max(self.prefetch, other.prefetch))
+        prefetch = max(self.prefetch, other.prefetch)
+        balance = _joint_balance(self.balance, other.balance)
+        return replace(self, **sums, stale=stale, late=late, prefetch=prefetch, balance=balance)
 
     def agrees(self, other: Load, counts: tuple[str, ...] = COUNTED) -> bool:
         """Return True if both loads have the same value for each attribute named in ``counts``."""
         return all(getattr(self, count) == getattr(other, count) for count in counts)
+
+
+def _joint_balance(first: Balance | None, second: Balance | None) -> Balance | None:
+    if first is None or second is None:
+        return first or second
+    limit = first.limit + second.limit if first.limit and second.limit else 0
+    return Balance(first.outstanding + second.outstanding, limit)
 
 
 class RunningTotal:
@@ -81,7 +116,7 @@ class RunningTotal:
     def update(self, counts: Load, *, restarted: bool = False) -> None:
         """Record the latest counts. The counters are treated as reset if they went down or if ``restarted`` is True."""
         if restarted or counts.delivered < self._now.delivered:
-            self._before += replace(self._now, unacknowledged=0, late=False)
+            self._before += replace(self._now, unacknowledged=0, late=False, balance=None)
         self._now = counts
         self._updated_at = time.monotonic()
 
@@ -95,7 +130,7 @@ class RunningTotal:
         """The total so far."""
         load = self._before + self._now
         # What a closed channel had not acknowledged was requeued.
-        return load if self.present else replace(load, unacknowledged=0, stale=True)
+        return load if self.present else replace(load, unacknowledged=0, stale=True, balance=None)
 
 
 def total(loads: Iterable[Load]) -> Load:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, astuple, dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger
-from labkit.loads.load import Load
+from labkit.loads.load import Balance, Load
 from labkit.loads.reconcile import Reconciliation, expected_loads, reconcile
 
 
@@ -59,6 +59,7 @@ class Loads:
         problem: Why the last sample failed, or "" if it didn't.
         statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
             releases, whose samples also have no ``api_depth``.
+        note: Anything else that a reader of these numbers has to know. A chart prints it below its title.
     """
 
     final: dict[str, Load] = field(default_factory=dict)
@@ -67,6 +68,7 @@ class Loads:
     settled: bool = True
     problem: str = ""
     statistics_age: float | None = None
+    note: str = ""
 
     def reconcile(self, ledger: Ledger) -> Reconciliation:
         """Check the broker's final counts against the lab's own record, which is ``run.ledger``."""
@@ -77,18 +79,26 @@ class Loads:
             self.final, expected_loads(ledger), self.total, self.settled, reconnected=reconnected
         )
 
+    def is_gone(self, load: Load) -> bool:
+        """Return True if the worker with this final load disconnected, and wasn't back in the last sample."""
+        last_loads = self.samples[-1].loads if self.samples else ()
+        return load.stale and not any(last.worker == load.worker and not last.stale for last in last_loads)
+
     def to_dict(self) -> dict[str, Any]:
         """Return the counts as dictionaries and lists that can be saved as JSON."""
         return {
-            "final": [asdict(load) for load in self.final.values()],
-            "total": asdict(self.total) if self.total else None,
+            "final": [_counts(load) for load in self.final.values()],
+            "total": _counts(self.total) if self.total else None,
             "settled": self.settled,
             "problem": self.problem,
             "statistics_age": self.statistics_age,
+            "note": self.note,
             "api_depths": [sample.api_depth for sample in self.samples],
+            "balances": [[load.balance for load in sample.loads] for sample in self.samples],
             "samples": [
                 [
-                    sample.time, sample.ready, sample.unacknowledged, [list(astuple(load)) for load in sample.loads],
+                    sample.time, sample.ready, sample.unacknowledged,
+                    [list(_counts(load).values()) for load in sample.loads],
                     *([sample.leader, sample.term, sample.committed, *sample.online] if sample.leader else []),
                 ]
                 for sample in self.samples
@@ -106,6 +116,8 @@ class Loads:
             finals = [_load(**load) for load in saved["final"]]
             samples = [_sample(*row) for row in saved["samples"]]
             depths = saved.get("api_depths", [None] * len(samples))
+            if "balances" in saved:
+                samples = [_with_balances(*pair) for pair in zip(samples, saved["balances"], strict=True)]
             age = saved.get("statistics_age")
             return cls(
                 final={load.worker: load for load in finals},
@@ -114,11 +126,19 @@ class Loads:
                 settled=bool(saved.get("settled", True)),
                 problem=str(saved.get("problem", "")),
                 statistics_age=None if age is None else float(age),
+                note=str(saved.get("note", "")),
             )
         except (KeyError, TypeError, ValueError, OverflowError) as error:
             raise SavedRunError(
                 "The broker's counts in this saved run are corrupted.", do="Save the run again."
             ) from error
+
+
+def _counts(load: Load) -> dict[str, Any]:
+    """Return a load's fields without its balance, which is saved apart so that the rows keep their format."""
+    counts = asdict(replace(load, balance=None))
+    del counts["balance"]
+    return counts
 
 
 def _sample(
@@ -136,8 +156,20 @@ def _with_depth(sample: Sample, depth: Sequence[int] | None) -> Sample:
     return sample if depth is None else replace(sample, api_depth=Depth(*map(int, depth)))
 
 
+def _with_balances(sample: Sample, balances: Sequence[Sequence[int] | None]) -> Sample:
+    """Return a sample of a saved run with the ``balance`` of each load."""
+    loads = tuple(
+        load if balance is None else replace(load, balance=Balance(*map(int, balance)))
+        for load, balance in zip(sample.loads, balances, strict=True)
+    )
+    return replace(sample, loads=loads)
+
+
 def _load(worker: str, *counts: Any, **more: Any) -> Load:
     """Return a load of a saved run; TypeError for anything but a name and its counts."""
     if not isinstance(worker, str) or not all(isinstance(each, int) for each in (*counts, *more.values())):
         raise TypeError("a load must consist of a name and whole numbers")
-    return Load(worker, *counts, **more)
+    load = Load(worker, *counts, **more)
+    if load.balance is not None:
+        raise TypeError("a load has too many numbers")
+    return load

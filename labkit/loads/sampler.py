@@ -205,7 +205,9 @@ class LoadSampler(threading.Thread):
         queues, api_depth = self._read_queues()
         for name, queue in queues.items():
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
-            counted = Load("", queue.delivered, queue.acknowledged, queue.redelivered)
+            counted = Load(
+                "", queue.delivered, queue.acknowledged, queue.redelivered, automatic=queue.automatic
+            )
             running = self._queue_totals.setdefault(name, RunningTotal(counted))
             restarted = self._has_restarted(queue.leader, running.age)
             running.update(counted, restarted=restarted)
@@ -283,8 +285,7 @@ class LoadSampler(threading.Thread):
             if name in self._channel_totals or not set(self._queues).isdisjoint(channel.queues):
                 baseline = replace(self._channel_baselines.get(name, Load("")), worker=channel.worker)
                 running = self._channel_totals.setdefault(name, RunningTotal(baseline))
-                load = Load.of(channel.worker, channel, channel.prefetch)
-                running.update(replace(load, late=not channel.reported))
+                running.update(Load.of_channel(channel))
         for name, running in self._channel_totals.items():
             running.present = name in channels
 
@@ -371,4 +372,5 @@ def _remainder(load: Load, queues: Load, loads: Iterable[Load]) -> Load:
     rest = {what: getattr(queues, what) - getattr(others, what) for what in COUNTED}
     if any(rest[what] < getattr(load, what) for what in rest):
         return load  # the queues' counts are older than this worker's
-    return replace(load, **rest, stale=True, late=False)
+    automatic = min(max(queues.automatic - others.automatic, load.automatic), rest["delivered"])
+    return replace(load, **rest, automatic=automatic, stale=True, late=False)

@@ -1,149 +1,210 @@
 """Turn the management API's samples into load over time, with gaps wherever the API had no number.
 
 The API never says "unknown". For a new channel or queue it reports zeros until the first real statistics arrive, and
-those zeros must not be mistaken for an idle worker or an empty queue.
+those zeros must not be mistaken for an idle worker or an empty queue. Neither must the zeros that it keeps reporting
+for a moment after the first task.
 """
 
 from __future__ import annotations
 
+import bisect
 import itertools
-import statistics
 from collections.abc import Sequence
-from dataclasses import dataclass
-from functools import cached_property
-from typing import NamedTuple
 
-from labkit.loads.load import Load
-from labkit.loads.loads import Depth, Loads
+from labkit.loads.curve import MIN_GAP, Curve, Peak, Period, Step, highest
+from labkit.loads.handover import find_handover
+from labkit.loads.load import Load, total
+from labkit.loads.loads import Loads, Sample
+from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY, SLOW_LAG, Reading, limited, readings
 from labkit.management.api_objects import FRESH_AGE
 
-# A gauge can be two refreshes old: one in the channel or queue, and one in the management plugin.
-FAST_WARM_UP = 2.2  # seconds, with the lab's configuration
-SLOW_WARM_UP = 10.2  # seconds, with RabbitMQ's defaults
-MIN_GAP = 2.0  # seconds between two samples from which nothing is assumed about the time in between
-
-
-class Step(NamedTuple):
-    """A number of messages that the API reported from ``start`` to ``end``, in seconds."""
-
-    start: float
-    end: float
-    value: int
-
-
-class _Reading(NamedTuple):
-    """A gauge in one sample. ``confirmed`` means that other numbers in the sample show it is no placeholder."""
-
-    value: int
-    confirmed: bool
-
-
-@dataclass(frozen=True)
-class Curve:
-    """A number of messages at each of the ``times``, in seconds; None where the API had no number.
-
-    ``gone_at`` is when a worker disconnected for good.
-    """
-
-    times: Sequence[float]
-    values: Sequence[int | None]
-    gone_at: float | None = None
-
-    @property
-    def peak(self) -> int:
-        """The highest number that was reported; 0 if there is none."""
-        return max((value for value in self.values if value is not None), default=0)
-
-    @cached_property
-    def steps(self) -> list[Step]:
-        """The periods with a known value, in order. A value lasts until the next sample, unless that is overdue."""
-        intervals = [later - earlier for earlier, later in itertools.pairwise(self.times)]
-        longest = max(MIN_GAP, 3 * statistics.median(intervals or [0.0]))
-        steps: list[Step] = []
-        for start, following, value in zip(
-            self.times, [*self.times[1:], *self.times[-1:]], self.values, strict=True
-        ):
-            if value is None:
-                continue
-            end = following if following - start <= longest else start
-            if steps and steps[-1].end == start and steps[-1].value == value:
-                steps[-1] = steps[-1]._replace(end=end)
-            else:
-                steps.append(Step(start, end, value))
-        return steps
-
-    @property
-    def gaps(self) -> list[tuple[float, float]]:
-        """The periods without a number, up to the last sample or until the worker was gone."""
-        end = max(self.times, default=0.0) if self.gone_at is None else self.gone_at
-        starts = [0.0, *(step.end for step in self.steps)]
-        ends = [*(step.start for step in self.steps), end]
-        return [(start, end) for start, end in zip(starts, ends, strict=True) if end > start]
-
-    @property
-    def known_seconds(self) -> float:
-        """For how long the value is known."""
-        return sum(step.end - step.start for step in self.steps)
+__all__ = ["MIN_GAP", "Curve", "LoadSeries", "Step"]
 
 
 class LoadSeries:
     """The load of one run over time: ``ready`` in the queue, and unacknowledged at each of the ``workers``.
 
-    Times count from ``origin``, in seconds on the samples' clock; by default from the first sample.
+    Args:
+        loads: The samples and the final counts.
+        origin: When the first task was published, in seconds on the samples' clock. Times count from there, or from
+            the first sample if it is None.
+        scrolls: True if ``origin`` is only the left edge of a scrolling chart.
+
+    Attributes:
+        lag: How old the API's numbers can be.
+        is_counted: True if every worker's curve is as fresh as the API's counters.
+        handover: The tasks that were redelivered because workers disconnected, if there were any.
     """
 
-    def __init__(self, loads: Loads, origin: float | None = None) -> None:
+    def __init__(self, loads: Loads, origin: float | None = None, *, scrolls: bool = False) -> None:
         samples = sorted(loads.samples, key=lambda sample: sample.time)
+        self.loads = loads
+        self.has_origin = origin is not None and not scrolls
         if origin is None:
             origin = samples[0].time if samples else 0.0
-        samples = [sample for sample in samples if sample.time >= origin]
-        self.times = [sample.time - origin for sample in samples]
-        self.duration = max(self.times, default=0.0)
         self.slow_statistics = (loads.statistics_age or FRESH_AGE) > FRESH_AGE
+        self.lag = SLOW_LAG if self.slow_statistics else FAST_LAG
+        # The samples from before the origin aren't drawn, but they help to interpret the first ones that are.
+        self._all_times = [sample.time - origin for sample in samples]
+        self._skipped = bisect.bisect_left(self._all_times, 0.0)
+        self.times = self._all_times[self._skipped :]
+        self.duration = max(self.times, default=0.0)
         # Runs from earlier releases only have the number of ready messages that the lab asked for over AMQP.
         self.ready_from_api = loads.statistics_age is not None
-        if self.ready_from_api:
-            self.ready = self._curve([_queue_reading(sample.api_depth) for sample in samples])
-        else:
-            self.ready = Curve(self.times, [sample.ready for sample in samples])
+        self.ready = self._ready_curve(samples[self._skipped :])
+        self.is_counted = True
+        self.handover = find_handover(loads)
+        self._first_counted = self._first_counted_delivery(samples[self._skipped :])
+        self._totals_are_complete = (
+            loads.total is not None and 0 < loads.total.delivered <= total(loads.final.values()).delivered
+        )
         by_name = [{load.worker: load for load in sample.loads} for sample in samples]
         names = dict.fromkeys(itertools.chain(loads.final, *by_name))
-        self.workers = {name: self._worker_curve([row.get(name) for row in by_name]) for name in names}
+        self.workers = {name: self._worker_curve(name, [row.get(name) for row in by_name]) for name in names}
 
     @property
     def worker_peak(self) -> int:
         """The most unacknowledged messages that were reported for any one worker."""
         return max((curve.peak for curve in self.workers.values()), default=0)
 
-    def _worker_curve(self, loads: Sequence[Load | None]) -> Curve:
+    @property
+    def real_worker_peak(self) -> Peak:
+        """The range in which the highest load of any one worker lies."""
+        return highest(curve.real_peak for curve in self.workers.values())
+
+    @property
+    def unknown_share(self) -> float:
+        """The share of all lanes for which the API had no data, from 0 to 1."""
+        curves = [self.ready, *self.workers.values()]
+        unknown = sum(end - start for curve in curves for start, end in curve.gaps)
+        return unknown / (self.duration * len(curves)) if self.duration else 1.0
+
+    def _ready_curve(self, samples: Sequence[Sample]) -> Curve:
+        values: list[int | None] = [sample.ready for sample in samples]
+        if self.ready_from_api:
+            depths = [sample.api_depth for sample in samples]
+            values = [None if depth is None else depth.ready for depth in depths]
+            values = self._after_warm_up(values, [depth is not None and any(depth) for depth in depths])
+        return Curve(self.times, values, real_peak=Peak(max(filter(None, values), default=0)))
+
+    def _first_counted_delivery(self, samples: Sequence[Sample]) -> int:
+        """Return the index of the first sample whose counters were collected after the first delivery."""
+        counted = (any(load.balance and load.delivered for load in sample.loads) for sample in samples)
+        return next(itertools.compress(itertools.count(), counted), len(samples))
+
+    def _after_warm_up(self, values: Sequence[int | None], is_fresh: Sequence[bool]) -> list[int | None]:
+        """Return the values without the zeros that may date from before the first task."""
+        trusted = not self.has_origin
+        kept: list[int | None] = []
+        for time, value, fresh in zip(self.times, values, is_fresh, strict=True):
+            trusted = trusted or (value is not None and (fresh or time >= self.lag.gauges))
+            kept.append(value if trusted else None)
+        return kept
+
+    def _worker_curve(self, name: str, loads: Sequence[Load | None]) -> Curve:
+        found = self._readings(loads)[self._skipped :]
+        shown = loads[self._skipped :]
+        is_fresh = [
+            reading is not None and load is not None and self._is_fresh(index, reading, load)
+            for index, (reading, load) in enumerate(zip(found, shown, strict=True))
+        ]
+        values = self._after_warm_up([reading and reading.value for reading in found], is_fresh)
+        if any(reading and reading.value is not None and not reading.is_counted for reading in found):
+            self.is_counted = False
+        gone_at = self._gone_at(shown)
+        real_peak = self._real_peak(name, shown, found, is_gone=gone_at is not None)
+        requeued = self.handover.requeued.get(name, 0) if self.handover else 0
+        if gone_at is not None and requeued and requeued <= (real_peak.at_most or requeued):
+            # The channel's last moments were never reported, but the redeliveries show what it held in the end.
+            first_without = min(bisect.bisect_right(self.times, gone_at), len(self.times) - 1)
+            values[first_without] = requeued
+            gone_at = self.times[first_without]
+            real_peak = real_peak._replace(at_least=max(real_peak.at_least, requeued))
+        return Curve(
+            self.times,
+            values,
+            gone_at,
+            begins_at=self._begins_at(loads),
+            real_peak=real_peak,
+            # With automatic acknowledgement, the broker has no idea how many tasks a worker is holding.
+            ceilings=[
+                reading.ceiling if reading and load and value is not None and not load.automatic else None
+                for reading, load, value in zip(found, shown, values, strict=True)
+            ],
+            brief=self._brief_periods(found),
+        )
+
+    def _readings(self, loads: Sequence[Load | None]) -> list[Reading | None]:
+        """Return the worker's reading in each sample, or None where it wasn't connected."""
+        found: list[Reading | None] = [None] * len(loads)
+        connected = [(index, load) for index, load in enumerate(loads) if load and _is_connected(load)]
+        for _, stretch in itertools.groupby(enumerate(connected), lambda pair: _connection(*pair)):
+            indexes, own_loads = zip(*(entry for _, entry in stretch), strict=True)
+            times = [self._all_times[index] for index in indexes]
+            before = next(filter(None, reversed(loads[: max(indexes[0], 1)])), Load(""))
+            found[indexes[0] : indexes[-1] + 1] = readings(times, own_loads, before, self.lag)
+        return found
+
+    def _is_fresh(self, index: int, reading: Reading, load: Load) -> bool:
+        """Return True if the sample shows that this reading was taken after the first task."""
+        all_settled = 0 < load.delivered == load.acknowledged + load.automatic
+        is_idle = load.balance is not None and not load.balance.outstanding
+        return bool(reading.value) or all_settled or (is_idle and index >= self._first_counted)
+
+    def _begins_at(self, loads: Sequence[Load | None]) -> float:
+        """Return when the worker can have connected: the API lists a new channel within one refresh."""
+        first = next((index for index, load in enumerate(loads) if load is not None), 0)
+        return max(self._all_times[first - 1] - self.lag.counters, 0.0) if first else 0.0
+
+    def _gone_at(self, loads: Sequence[Load | None]) -> float | None:
+        """Return the time of the last sample that had the worker, if it never came back."""
         gone_at = None
-        for time, load in zip(reversed(self.times), reversed(loads), strict=True):
+        for index, load in reversed(list(enumerate(loads))):
             # Earlier releases also marked a worker as stale after it had reconnected; its numbers kept changing.
-            if load is None or not load.stale or load != loads[-1] or load.unacknowledged:
+            if load is None or _is_connected(load) or load != loads[-1]:
                 break
-            gone_at = time
-        return self._curve([_worker_reading(load) for load in loads], gone_at)
+            gone_at = self.times[max(index - 1, 0)]
+        return gone_at
 
-    def _curve(self, readings: Sequence[_Reading | None], gone_at: float | None = None) -> Curve:
-        """Return the readings without the zeros that come before the statistics have had time to catch up."""
-        warm_up = SLOW_WARM_UP if self.slow_statistics else FAST_WARM_UP
-        values: list[int | None] = []
-        trusted = False
-        for time, reading in zip(self.times, readings, strict=True):
-            if reading is not None and (reading.confirmed or time >= warm_up):
-                trusted = True
-            values.append(reading.value if reading is not None and trusted else None)
-        return Curve(self.times, values, gone_at)
+    def _brief_periods(self, found: Sequence[Reading | None]) -> list[Period]:
+        """Return when the worker received messages without the API ever showing them as its load."""
+        brief: list[Period] = []
+        for time, (before, reading) in zip(self.times, itertools.pairwise([None, *found]), strict=True):
+            if reading and reading.received and reading.value == 0 and not (before and before.value):
+                start = max(time - self.lag.counters - SAMPLE_DELAY, 0.0)
+                if brief and start <= brief[-1][1]:
+                    start = brief.pop()[0]
+                brief.append((start, time))
+        return brief
+
+    def _real_peak(
+        self, name: str, loads: Sequence[Load | None], found: Sequence[Reading | None], *, is_gone: bool
+    ) -> Peak:
+        seen = [(load, reading) for load, reading in zip(loads, found, strict=True) if load and reading]
+        last = seen[-1][0] if seen else Load(name)
+        final = self.loads.final.get(name, last)
+        received = final.delivered - final.automatic
+        # A worker that received a message held it, however briefly.
+        at_least = max([min(received, 1), *(reading.value or 0 for _, reading in seen)])
+        if not seen:
+            return Peak(at_least, received if self._totals_are_complete else None)
+        # Whatever a channel did after its last report vanished with it, unless the queue's totals make up for it.
+        is_complete = not final.stale or (is_gone and self._totals_are_complete and not last.stale)
+        unreported = max(received - (last.delivered - last.automatic), 0)
+        last_ceiling = seen[-1][1].ceiling
+        afterward = last_ceiling + unreported if is_complete and last_ceiling is not None else None
+        ceilings = [limited(afterward, last, at_least), *(reading.ceiling for _, reading in seen)]
+        return highest(
+            Peak(at_least, None if ceiling is None else max(ceiling, at_least)) for ceiling in ceilings
+        )
 
 
-def _queue_reading(depth: Depth | None) -> _Reading | None:
-    if depth is None:
-        return None
-    return _Reading(depth.ready, confirmed=depth.ready + depth.unacknowledged > 0)
+def _is_connected(load: Load) -> bool:
+    return not load.stale or load.unacknowledged > 0
 
 
-def _worker_reading(load: Load | None) -> _Reading | None:
-    if load is None or load.late or (load.stale and not load.unacknowledged):
-        return None
-    all_settled = 0 < load.delivered == load.acknowledged + load.automatic
-    return _Reading(load.unacknowledged, confirmed=load.unacknowledged > 0 or all_settled)
+def _connection(position: int, entry: tuple[int, Load]) -> tuple[int, int]:
+    """Return a key that changes after a sample without the worker, and when one of its channels is replaced."""
+    index, load = entry
+    unanswered = load.delivered - load.acknowledged - load.automatic
+    return index - position, unanswered - load.balance.outstanding if load.balance else 0

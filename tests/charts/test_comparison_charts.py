@@ -184,9 +184,7 @@ def test_the_timeline_marks_a_fault_in_every_band():
 
 def test_the_load_chart_compares_what_the_management_api_reported():
     chart = charts.loads(simulated_runs.uneven())
-    assert chart.title == (
-        "RabbitMQ reported up to 4 tasks per worker with “round-robin”, but at most 1 with “prefetch 1”"
-    )
+    assert chart.title == ("Peak load: ≥4 with “round-robin” and ≥1 with “prefetch 1”")
     assert "too short" not in chart.sentence
 
 
@@ -238,5 +236,5 @@ def test_saving_writes_the_runs_the_table_and_every_chart(tmp_path):
 
 def test_the_load_chart_of_16_workers_has_its_peaks():
     result = simulated("round-robin", workload(*[2.0] * 48), 16, assign=lambda index, task: index % 16)
-    assert words(charts.loads(Comparison((result,)))).count("3") == 16
-    assert "max 3" in words(charts.loads(Comparison((result,)), compact=True))
+    assert words(charts.loads(Comparison((result,)))).count("≥3") == 16
+    assert "max ≥3" in words(charts.loads(Comparison((result,)), compact=True))

@@ -20,8 +20,10 @@ from support.sampled_runs import (
 
 from labkit import charts
 from labkit.charts.loads_lanes import READY, UNACKED
-from labkit.loads import Load, Loads
-from labkit.management.api_objects import DEFAULT_AGE
+from labkit.loads import Load, Loads, Sample
+from labkit.loads.loads import Depth
+from labkit.loads.series import LoadSeries
+from labkit.management.api_objects import DEFAULT_AGE, FRESH_AGE
 from labkit.results.run import Run
 
 
@@ -43,7 +45,7 @@ def drawn_at(panel, second):
 def test_each_lane_is_as_high_as_the_number_that_the_api_reported():
     (panel,) = charts.loads(no_limit()).axes
     queue, ada, ben = drawn_at(panel, 2.5)
-    assert queue == 0 and ada == pytest.approx(2 * ben)
+    assert queue == 0 and ada == pytest.approx(ben)
     assert drawn_at(panel, 6.5) == pytest.approx([0, ada / 2, 0])
 
 
@@ -60,12 +62,12 @@ def test_the_totals_are_beside_the_curves():
 @pytest.mark.parametrize(
     ("run", "title"),
     [
-        (no_limit, "Despite equal totals, Ada held 7 tasks while Ben held none"),
+        (no_limit, "Despite equal totals, Ada held at least 4 tasks while Ben held none"),
         (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept nothing to redeliver"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),
-        (lambda: [no_limit(), prefetch_one()], "“prefetch 1” cut the peak load per worker from 8 to 1"),
-        (lambda: [prefetch_one(), no_limit()], "“no limit” raised the peak load per worker from 1 to 8"),
+        (lambda: [no_limit(), prefetch_one()], "Peak load: 8 with “no limit” and 1 with “prefetch 1”"),
+        (lambda: [prefetch_one(), no_limit()], "Peak load: 1 with “prefetch 1” and 8 with “no limit”"),
         (lambda: [no_limit(), no_limit()], "No worker held more than 8 tasks at a time in either run"),
         (lambda: sampled(Ada=[3] * 6, Ben=[2] * 6), "No worker held more than 3 tasks at a time"),
         (lambda: sampled(Ada=[1] * 6), "Ada held up to 1 task at a time"),
@@ -74,6 +76,62 @@ def test_the_totals_are_beside_the_curves():
 )
 def test_the_title_states_what_the_numbers_show(run, title):
     assert charts.loads(run()).title == title
+
+
+def test_a_difference_that_is_shorter_than_the_lag_is_no_finding():
+    assert charts.loads(sampled(Ada=[4, 4, 4, 0, 0, 0], Ben=[4, 4, 0, 0, 0, 0])).title == (
+        "No worker held more than 4 tasks at a time"
+    )
+
+
+def with_brief_tasks(run, worker, per_second):
+    """Return the run, but the worker also receives and acknowledges this many tasks between each two samples."""
+    for number, sample in enumerate(run.loads.samples, 1):
+        extra = Load("", number * per_second, number * per_second)
+        loads = tuple(load + extra if load.worker == worker else load for load in sample.loads)
+        run.loads.samples[number - 1] = replace(sample, loads=loads)
+        run.loads.final = {load.worker: load for load in loads}
+    return run
+
+
+def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
+    run = with_brief_tasks(sampled(Ada=[7] * 8, Ben=[0] * 8, ready=[3] * 8), "Ben", 7)
+    chart = charts.loads(run)
+    assert LoadSeries(run.loads, 0).workers["Ben"].real_peak == (1, 7)
+    assert "0" not in words(chart)[: words(chart).index("peak")] and "≥1" in words(chart)
+    assert "Ben" not in chart.title
+
+
+def test_a_prefetch_limit_makes_a_missed_peak_exact():
+    run = with_brief_tasks(sampled(Ada=[0] * 8, prefetch=1), "Ada", 7)
+    assert LoadSeries(run.loads, 0).workers["Ada"].real_peak == (1, 1)
+
+
+def test_a_worker_that_left_says_how_many_tasks_were_requeued():
+    run = crash()
+    run.loads.final = {"Ada": Load("Ada", 9, 9, 3), "Ben": Load("Ben", 6, 3, stale=True)}
+    assert [step.value for step in LoadSeries(run.loads, 0).workers["Ben"].steps] == [6, 5, 4, 3]
+    assert any(word.endswith(" 3 requeued") for word in words(charts.loads(run)))
+
+
+def test_redeliveries_to_a_worker_that_rejects_tasks_are_not_blamed_on_a_disconnect():
+    run = crash()
+    run.loads.final["Ada"] = Load("Ada", delivered=110, acknowledged=10, redelivered=104)
+    assert "redelivered" not in charts.loads(run).title
+
+
+def test_the_time_before_a_worker_connected_is_not_hatched():
+    run = sampled(Ada=[2] * 10, Ben=[SILENT] * 6 + [1] * 4)
+    run.loads.samples[:6] = [replace(sample, loads=sample.loads[:1]) for sample in run.loads.samples[:6]]
+    assert LoadSeries(run.loads, 0).workers["Ben"].gaps == [pytest.approx((4.9, 6))]
+    assert "not connected" in words(charts.loads(run))
+
+
+def test_a_queue_without_workers_is_drawn():
+    samples = [Sample(second, (), 0, 0, api_depth=Depth(second, 0)) for second in range(8)]
+    chart = charts.loads(Loads(samples=samples, statistics_age=FRESH_AGE, note="Only the last 8 s."))
+    assert chart.title == "RabbitMQ reported no workers, and up to 7 ready messages"
+    assert "Only the last 8 s." in words(chart)
 
 
 def test_the_zeros_before_the_first_statistics_are_not_drawn():
@@ -88,8 +146,8 @@ def test_a_worker_that_has_not_reported_is_not_drawn_as_idle_however_long_that_t
 
 
 def test_an_idle_worker_is_drawn_as_zero_once_the_statistics_have_caught_up():
-    (panel,) = charts.loads(sampled(Ada=[2] * 8, Ben=[0] * 8)).axes
-    assert [drawn_at(panel, second)[2] for second in (1.5, 3.5)] == [None, 0]
+    (panel,) = charts.loads(sampled(Ada=[0] + [2] * 7, Ben=[0] * 8)).axes
+    assert [drawn_at(panel, second)[2] for second in (0.5, 1.5)] == [None, 0]
 
 
 def test_nothing_is_drawn_while_the_api_does_not_answer():
@@ -97,7 +155,7 @@ def test_nothing_is_drawn_while_the_api_does_not_answer():
     del run.loads.samples[4:10]
     (panel,) = charts.loads(run).axes
     assert drawn_at(panel, 6.5) == [None, None]
-    assert None not in drawn_at(panel, 2.5) + drawn_at(panel, 10.5)
+    assert None not in drawn_at(panel, 2.5) + drawn_at(panel, 11.5)
 
 
 def test_a_queue_that_does_not_report_leaves_a_gap():
@@ -107,7 +165,7 @@ def test_a_queue_that_does_not_report_leaves_a_gap():
 
 def test_a_curve_ends_when_its_worker_disconnects_and_resumes_when_it_is_back():
     chart = charts.loads(crash())
-    assert drawn_at(chart.axes[0], 6.5)[2] is None and "✕ disconnected" in words(chart)
+    assert drawn_at(chart.axes[0], 6.5)[2] is None and any("✕" in word for word in words(chart))
     back = charts.loads(sampled(Ada=[2, 2, 2, GONE, GONE, 1, 1]))
     assert [drawn_at(back.axes[0], second)[1] is None for second in (2.5, 3.5, 5.5)] == [False, True, False]
     assert not any("✕" in word for word in words(back))
@@ -125,7 +183,8 @@ def test_a_reconnected_worker_in_a_run_of_an_earlier_release_is_not_called_disco
 def test_totals_that_were_never_reported_are_not_shown_as_zero():
     run = sampled(Ada=[2] * 6)
     run.loads.final["Ben"] = Load("Ben", late=True)
-    assert words(charts.loads(run)).count("?") == 2
+    run.loads.total = None
+    assert words(charts.loads(run)).count("?") == 3
     bars = charts.loads(Loads(run.loads.final))
     assert bars.title == "RabbitMQ reported no totals for Ben"
     assert "no data" in words(bars) and "0 delivered" not in words(bars)
@@ -148,7 +207,7 @@ def test_several_runs_share_their_axes():
 
 
 def test_a_short_run_is_compared_only_if_the_api_reported_some_load():
-    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.startswith("“short” cut the peak")
+    assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.endswith("1 with “short”")
     assert "short" not in charts.loads([no_limit(), sampled("short", Ada=[0, 0])]).title
 
 

@@ -365,7 +365,7 @@ def test_an_api_that_stops_answering_during_a_run_is_reported():
     broker.channels = fail
     loads = sampler.final(timeout=0)
     assert loads.final["a"].delivered == 5 and loads.problem == "It timed out."
-    assert "stopped responding before the run ended" in charts.loads(loads).sentence
+    assert "stopped responding before the end" in charts.loads(loads).sentence
 
 
 def test_counts_from_before_the_run_are_subtracted():

@@ -1,7 +1,10 @@
-"""Runs that consist of nothing but the management API's samples, one per second."""
+"""Runs that consist of the management API's samples, one at the end of each second since the first task."""
 
-from labkit.ledger import Ledger
-from labkit.loads import Load, Loads, Sample
+from dataclasses import replace
+
+from labkit.ledger import Kind, Ledger
+from labkit.loads import Load, Loads, Sample, total
+from labkit.loads.load import Balance
 from labkit.loads.loads import Depth
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.run import Run
@@ -11,31 +14,42 @@ GONE = "gone"
 READY_OVER_AMQP = 999  # which the chart must not use
 
 
-def sampled(name="", *, ready=None, final=(), age=FRESH_AGE, **held):
+def sampled(name="", *, ready=None, final=(), age=FRESH_AGE, prefetch=0, **held):
     """Return a run in which each worker holds these numbers of messages, and the queue has ``ready``."""
     samples = []
-    for second, numbers in enumerate(zip(*held.values(), strict=True)):
-        loads = tuple(map(_load, held, numbers))
+    courses = [list(_loads(worker, numbers, prefetch)) for worker, numbers in held.items()]
+    for second, loads in enumerate(zip(*courses, strict=True)):
         unacknowledged = sum(load.unacknowledged for load in loads)
         in_queue = ready[second] if ready else 0
         depth = None if in_queue == SILENT else Depth(in_queue, unacknowledged)
-        samples.append(Sample(second, loads, READY_OVER_AMQP, unacknowledged, api_depth=depth))
-    totals = {load.worker: load for load in final or [Load(worker, 8, 8) for worker in held]}
-    return Run(name, Ledger(), Loads(totals, samples, statistics_age=age))
+        samples.append(Sample(second + 1, loads, READY_OVER_AMQP, unacknowledged, api_depth=depth))
+    totals = {load.worker: load for load in final or samples[-1].loads}
+    ledger = Ledger.from_events([(0.0, Kind.PUBLISHED, "task-1", None, None)])
+    return Run(name, ledger, Loads(totals, samples, total(totals.values()), statistics_age=age))
 
 
-def _load(worker, number):
-    if number in (SILENT, GONE):
-        return Load(worker, late=number == SILENT, stale=number == GONE)
-    return Load(worker, unacknowledged=number)
+def _loads(worker, numbers, prefetch):
+    """Yield a worker's load in each second. It receives tasks when the number rises, and acks them when it falls."""
+    load = Load(worker, prefetch=prefetch)
+    for number in numbers:
+        if number in (SILENT, GONE):
+            load = replace(load, unacknowledged=0, balance=None)
+            yield replace(load, late=number == SILENT, stale=number == GONE)
+        else:
+            change = number - load.unacknowledged
+            load += Load("", delivered=max(change, 0), acknowledged=max(-change, 0), unacknowledged=change)
+            load = replace(load, balance=Balance(number, prefetch))
+            yield load
 
 
 def no_limit():
-    return sampled("no limit", Ada=[0, 0, 8, 7, 6, 5, 4, 3, 2, 0], Ben=[0, 0, 4, 0, 0, 0, 0, 0, 0, 0])
+    return sampled("no limit", Ada=[0, 0, 8, 7, 6, 5, 4, 3, 2, 0], Ben=[0, 0, 8, 0, 0, 0, 0, 0, 0, 0])
 
 
 def prefetch_one():
-    return sampled("prefetch 1", Ada=[0, 0, 1, 1, 1, 0], Ben=[0, 0, 1, 1, 1, 0], ready=[0, 0, 13, 9, 5, 0])
+    return sampled(
+        "prefetch 1", Ada=[0, 0, 1, 1, 1, 0], Ben=[0, 0, 1, 1, 1, 0], ready=[0, 0, 13, 9, 5, 0], prefetch=1
+    )
 
 
 def automatic():

@@ -1,0 +1,70 @@
+"""Word the workers' peak loads, without claiming that the API saw a peak that it may have missed."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labkit.loads.curve import Curve, Peak, highest
+from labkit.words import listed, plural
+
+NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
+
+
+def label(peak: Peak) -> str:
+    """Return a peak as a number, with "≥" if the real one may be higher, or "?" if nothing is known about it."""
+    if peak.is_exact:
+        return f"{peak.at_least:,}"
+    return f"≥{peak.at_least:,}" if peak.at_least else "?"
+
+
+def queue_label(ready: Curve) -> str:
+    """Return the queue's peak; "" if it never reported a ready message, which doesn't prove that there was none."""
+    return label(ready.real_peak) if ready.peak else ""
+
+
+def amount(peak: Peak, noun: str) -> str:
+    """Return a peak in words, such as "3 tasks" or "at least 3 tasks"."""
+    count = plural(peak.at_least, noun)
+    return count if peak.is_exact else f"at least {count}"
+
+
+def in_range(peak: Peak) -> str:
+    """Return both ends of a peak that isn't known exactly, such as "4 or 5 tasks"."""
+    if peak.at_most is None:
+        return amount(peak, "task")
+    if peak.at_most == peak.at_least + 1:
+        return f"{peak.at_least:,} or {peak.at_most:,} tasks"
+    return f"between {peak.at_least:,} and {peak.at_most:,} tasks"
+
+
+def of_workers(peak: Peak, where: str = "") -> str:
+    """Return a title about the highest load of any worker."""
+    if not peak.at_least:
+        return NOTHING_HELD
+    if peak.is_exact:
+        return f"No worker held more than {plural(peak.at_least, 'task')} at a time{where}"
+    return f"The highest load on one worker{where} was {in_range(peak)}"
+
+
+def of_runs(peaks: Sequence[tuple[str, Peak]], max_named: int) -> str:
+    """Return a title that compares the highest load of a worker in several runs, whose names are in quotation marks.
+
+    A run in which no worker is known to have held anything, as with automatic acknowledgement, has no say.
+    """
+    known = [(name, peak) for name, peak in peaks if peak.at_least]
+    overall = highest(peak for _, peak in peaks)
+    if len({peak for _, peak in known}) < 2:
+        is_all = len(known) == len(peaks) and overall.is_exact
+        where = (" in either run" if len(peaks) == 2 else " in any run") if is_all else ""
+        return of_workers(overall if is_all else Peak(overall.at_least), where)
+    if len(known) <= max_named:  # two of them fit on one line, which leaves the lanes their room
+        return f"Peak load: {listed([f'{label(peak)} with {name}' for name, peak in known])}"
+    high_name, high = max(known, key=lambda pair: pair[1].at_least)
+    limits = {name: peak.at_most for name, peak in known if peak.at_most is not None}
+    low_name = min(limits, key=limits.__getitem__, default="")
+    if not low_name or limits[low_name] >= high.at_least:
+        return f"A worker held {amount(high, 'task')} at once with {high_name}"
+    return (
+        f"A worker held {amount(high, 'task')} with {high_name},"
+        f" but never more than {limits[low_name]:,} with {low_name}"
+    )

@@ -1,0 +1,59 @@
+"""No title, label or number of the load chart contradicts what really happened."""
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from support.load_claims import Record, contradictions, curve_claims
+from support.random_experiments import run_all
+from support.simulated_statistics import simulated_run
+
+from labkit.ledger import Kind
+from labkit.loads import patterns
+from labkit.loads.series import LoadSeries
+from labkit.results.run import Run
+
+TRANSIT = 1.0  # seconds for which a busy machine may keep a worker from reading a delivery
+
+
+def series_of(run):
+    return LoadSeries(run.loads, run.ledger.first_task_time())
+
+
+def test_thirty_random_experiments_on_a_real_broker_get_true_charts(lab):
+    runs = run_all(lab, range(30))
+    kinds = {event.kind for run in runs for event in run.ledger.events()}
+    assert {Kind.CRASHED, Kind.REDELIVERED, Kind.REJECTED} <= kinds
+    checked = {run.name: contradictions(run, TRANSIT) for run in runs}
+    assert {name: false for name, (false, _) in checked.items() if false} == {}
+    assert sum(count for _, count in checked.values()) > 300
+
+
+@settings(max_examples=25, derandomize=True, deadline=None)
+@given(st.integers(0, 10**6))
+def test_the_chart_of_a_simulated_run_is_true(seed):
+    false, _ = contradictions(simulated_run(seed))
+    assert false == []
+
+
+@settings(max_examples=300, derandomize=True, deadline=None)
+@given(st.integers(0, 10**6))
+def test_the_curves_of_a_simulated_run_are_true(seed):
+    run = simulated_run(seed)
+    assert [claim for claim, is_true in curve_claims(run, Record(run, 0.0)) if not is_true] == []
+
+
+def test_an_imbalance_is_only_reported_if_it_lasted_for_longer_than_two_workers_can_be_apart():
+    found = [(run, patterns.imbalance(series_of(run))) for run in map(simulated_run, range(300))]
+    imbalances = [(Record(run, 0.0), imbalance) for run, imbalance in found if imbalance]
+    assert len(imbalances) > 30
+    for record, imbalance in imbalances:
+        assert record.was_imbalanced(*imbalance[:4]), imbalance
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_saved_run_keeps_what_the_curves_are_made_from(seed, tmp_path):
+    run = simulated_run(seed)
+    saved = Run.load(run.save(tmp_path / "run.jsonl"))
+    for name, curve in series_of(saved).workers.items():
+        original = series_of(run).workers[name]
+        assert (curve.values, curve.real_peak) == (original.values, original.real_peak)

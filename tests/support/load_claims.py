@@ -1,0 +1,192 @@
+"""Check everything that a load chart claims against the lab's own record, which the chart doesn't draw from."""
+
+import itertools
+import math
+import re
+
+from labkit import charts
+from labkit.ledger import Kind
+from labkit.loads.series import LoadSeries
+from support.chart_text import written
+
+DELIVERIES = (Kind.DELIVERED, Kind.REDELIVERED)
+ANSWERS = (Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED)
+DEPARTURES = (Kind.CRASHED, Kind.STOPPED, Kind.DISCONNECTED)
+LAG = 2.2  # seconds
+SAMPLE_INTERVAL = 0.7  # seconds, with the time that a sample takes
+
+
+class Record:
+    """Who held what and when, in seconds since the first task.
+
+    A message counts for the broker while it is on its way to the worker, and while the acknowledgement is on its way
+    back. ``transit`` is the most that either may take, in seconds.
+    """
+
+    def __init__(self, run, transit):
+        self.transit = transit
+        self.workers = run.ledger.worker_records()
+        self.holds = {name: [] for name in self.workers}
+        self.left_at = {}
+        self.redelivered = {name: set() for name in self.workers}
+        origin = run.ledger.first_task_time()
+        open_holds = {}
+        for event in run.ledger.events():
+            time = event.time - origin
+            if event.kind is Kind.REDELIVERED:
+                self.redelivered[event.worker].add(event.task_id)
+            if event.kind in DELIVERIES and not self.workers[event.worker].automatic:
+                open_holds[event.worker, event.task_id] = [time, math.inf]
+                self.holds[event.worker].append(open_holds[event.worker, event.task_id])
+            elif event.kind in ANSWERS and (event.worker, event.task_id) in open_holds:
+                open_holds.pop((event.worker, event.task_id))[1] = time
+            elif event.kind in DEPARTURES:
+                self.left_at.setdefault(event.worker, time)
+                for key in [key for key in open_holds if key[0] == event.worker]:
+                    open_holds.pop(key)[1] = time
+
+    def loads(self, worker, start=0.0, end=math.inf, *, in_transit=False):
+        """Return every load that the worker had during this period."""
+        margin = self.transit if in_transit else 0.0
+        changes = sorted(
+            change
+            for since, until in self.holds[worker]
+            for change in ((since - margin, 1), (until + margin, -1))
+        )
+        before = sum(change for time, change in changes if time <= start)
+        later = [change for time, change in changes if start < time <= end and time < math.inf]
+        return list(itertools.accumulate(later, initial=before))
+
+    def allows_peak(self, workers, text):
+        """Return True if "7", "≥7" or "at least 7" is true of the highest load among these workers."""
+        number = int(re.sub(r"\D", "", text))
+        certain = max(max(self.loads(name)) for name in workers)
+        possible = max(max(self.loads(name, in_transit=True)) for name in workers)
+        return number <= possible and (not text.isdigit() or number >= certain)
+
+    def was_imbalanced(self, busiest, at_least, idlest, at_most):
+        """Return True if this held for the whole second by which two workers' numbers can be apart."""
+        first_answer = min(until for _, until in self.holds[busiest])
+        # If a worker keeps receiving tasks, its load is one lower between an acknowledgement and the next task.
+        dip = int(any(since >= first_answer for since, _ in self.holds[busiest]))
+        starts = {time + 1e-6 for name in (busiest, idlest) for hold in self.holds[name] for time in hold}
+        return not self.workers[idlest].automatic and any(
+            min(loads := self.loads(busiest, start, start + 1, in_transit=True)) >= at_least - dip
+            and max(loads) >= at_least
+            and max(self.loads(idlest, start, start + 1)) <= at_most
+            for start in starts
+        )
+
+
+def contradictions(run, transit=0.0):
+    """Return the claims of the run's load chart that the record contradicts, and how many claims it makes."""
+    record = Record(run, transit)
+    chart = charts.loads(run)
+    claims = [(chart.title, _title_is_true(chart.title, record))]
+    claims += _table_claims(chart, record)
+    claims += curve_claims(run, record)
+    return [claim for claim, is_true in claims if not is_true], len(claims)
+
+
+def curve_claims(run, record):
+    """Yield each step and each peak of the workers' curves, with whether the record bears it out."""
+    for name, curve in LoadSeries(run.loads, run.ledger.first_task_time()).workers.items():
+        for step in curve.steps:
+            period = (step.start - LAG - record.transit, step.start + SAMPLE_INTERVAL + LAG)
+            lowest = min(record.loads(name, *period))
+            highest = max(record.loads(name, *period, in_transit=True))
+            yield f"{name}: {step}", lowest <= step.value <= highest
+        at_least, at_most = curve.real_peak
+        yield f"{name}: peak of at least {at_least}", record.allows_peak([name], f"≥{at_least}")
+        yield f"{name}: peak of at most {at_most}", at_most is None or at_most >= max(record.loads(name))
+
+
+def _table_claims(chart, record):
+    """Yield each cell of the table beside the lanes, as it is drawn."""
+    (panel, *_) = chart.axes
+    names = [label.get_text() for label in panel.get_yticklabels()]
+    texts = [text for text in written(chart) if text in panel.texts]
+    headings = [text for text in texts if text.get_text() in ("peak", "delivered", "acked", "redelivered")]
+    if "Queue" not in names:
+        return
+    for heading in headings:
+        cells = itertools.takewhile(lambda text: text not in headings, texts[texts.index(heading) + 1 :])
+        for cell in cells:
+            name = names[len(names) - 1 - int(cell.get_position()[1])]
+            if name != "Queue":
+                column, shown = heading.get_text(), cell.get_text().replace(",", "")
+                yield f"{name}: {column} {shown}", _cell_is_true(record, name, column, shown)
+
+
+def _cell_is_true(record, name, column, shown):
+    worker = record.workers[name]
+    if shown in ("?", "auto"):
+        return shown == "?" or worker.automatic > 0
+    if column == "peak":
+        return record.allows_peak([name], shown)
+    recorded = getattr(worker, "acknowledged" if column == "acked" else column)
+    number = int(shown.lstrip("≥"))
+    # The broker may have sent more to a worker than it read before it left.
+    may_be_higher = name in record.left_at and column != "acked" and record.transit > 0
+    return (number <= recorded or may_be_higher) and (number >= recorded or shown.startswith("≥"))
+
+
+def _title_is_true(title, record):
+    title = re.sub(r"(?<=\d),(?=\d)", "", title)
+    for pattern, is_true in TITLES.items():
+        if match := re.fullmatch(pattern, title):
+            return is_true(record, *match.groups())
+    raise AssertionError(f"No check is known for the title {title!r}.")
+
+
+def _is_imbalance(record, equal_totals, busiest, at_least, idlest, at_most):
+    if equal_totals and len({worker.delivered for worker in record.workers.values()}) > 1:
+        return False
+    return record.was_imbalanced(busiest, int(at_least), idlest, int(at_most or 0))
+
+
+def _is_handover(record, gone, count, heirs):
+    gone, heirs = (re.split(", | and ", names) for names in (gone, heirs))
+    moved = set().union(*(record.redelivered[name] for name in heirs))
+    return all(name in record.left_at for name in gone) and len(moved) == int(count)
+
+
+def _is_highest(record, at_least, at_most):
+    highest = max(max(record.loads(name)) for name in record.workers)
+    return record.allows_peak(record.workers, f"≥{at_least}") and highest <= int(at_most or highest)
+
+
+def _is_limit(record, count):
+    return _is_highest(record, count, count) and not any(
+        worker.automatic for worker in record.workers.values()
+    )
+
+
+def _is_automatic(record, count):
+    delivered = sum(worker.automatic for worker in record.workers.values())
+    was_in_transit = bool(record.left_at) and record.transit > 0 and int(count) > delivered
+    return (int(count) == delivered or was_in_transit) and not any(record.holds.values())
+
+
+def _are_totals(record, text):
+    """Check the title of a chart that only has totals: every number in it is a count of deliveries or of workers."""
+    counts = [worker.delivered for worker in record.workers.values()]
+    named = re.findall(r"(\w+) received (?:all )?(\d+)\b", text)
+    return {int(number) for number in re.findall(r"\d+", text)} <= {*counts, len(counts)} and all(
+        record.workers[name].delivered == int(count) for name, count in named if name in record.workers
+    )
+
+
+TITLES = {
+    r"(Despite equal totals, )?(\w+) held at least (\d+) tasks while (\w+) held (?:none|at most (\d+))": _is_imbalance,
+    r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
+    r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept nothing to redeliver": _is_automatic,
+    r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
+    r"\w+ held up to (\d+) tasks? at a time": _is_limit,
+    r".* highest load.* was (?:at least |between )?(\d+)(?: (?:or|and) (\d+))? tasks?": _is_highest,
+    r"(.* received .*)": _are_totals,
+    # These make no claim about the workers.
+    r"The backlog stayed in the queue, which held at least \d+ tasks": lambda record: True,
+    r"No task was held long enough .*|RabbitMQ (?:never )?reported .*": lambda record: True,
+    r"The API's counters are incomplete .*|There is no load data to show": lambda record: True,
+}
