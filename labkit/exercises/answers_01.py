@@ -25,7 +25,7 @@ def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:
         lab,
         {
             "the workers took turns": (shares.who_got_which(run), "Ada 1 3 5 7, Ben 2 4 6 8"),
-            "Ada's four tasks took eight seconds": ada_seconds > 7.9,
+            "Ada's four tasks took at least eight seconds": ada_seconds > 7.9,
             "every task was done": (run.counts.done, 8),
             "no task was done twice": (run.counts.done_twice, 0),
         },

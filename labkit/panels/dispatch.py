@@ -12,7 +12,7 @@ from labkit.words import listed
 
 COSTS = {"equal": (9,), "alternating": (15, 3)}  # in dots; both average 9, so their times can be compared
 ROUND_ROBIN_TASKS = 12
-TASKS_PER_WORKER = 6  # keeps every run long enough for the management API's numbers
+TASKS_PER_WORKER = 8  # keeps every run long enough for the management API's numbers
 PUBLISH_RATE = 12  # tasks per second: slow enough to see whose turn it is
 SLOW_SPEED = 0.5
 NOTABLE_IDLE_SHARE = 0.35

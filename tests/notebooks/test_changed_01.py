@@ -13,7 +13,7 @@ def learner(broker, tmp_path_factory):
 
 
 def test_a_third_worker_gets_every_third_task(learner):
-    edits = [('"Ben"]', '"Ben", "Cleo"]'), ("heavy=20, light=5", "heavy=2, light=1")]
+    edits = [('"Ben"]', '"Ben", "Cleo"]'), ("heavy=30, light=5", "heavy=2, light=1")]
     shown = learner.outcome("who-outcome", {"who-run": edits})
     assert "What happened: Ada 1 4 7, Ben 2 5 8, Cleo 3 6" in shown
     assert YOUR_VERSION in shown

@@ -15,8 +15,8 @@ def learner(broker, tmp_path_factory):
 def test_a_third_worker_leaves_ben_fewer_tasks_to_give_back(learner):
     edits = [
         ('"Ben"], consumers', '"Ben", "Cleo"], consumers'),
-        ("equal(10, cost=12)", "equal(3, cost=30)"),
-        ("time.sleep(3)", 'lab.programs["Ben"].wait_for("started")'),
+        ("equal(10, cost=24)", "equal(3, cost=30)"),
+        ("time.sleep(6)", 'lab.programs["Ben"].wait_for("started")'),
     ]
     shown = learner.outcome("kill-claims", {"kill": edits})
     assert "What happened: 1 task" in shown
