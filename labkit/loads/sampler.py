@@ -53,7 +53,7 @@ class LoadSampler(threading.Thread):
         problem: Why the last sample failed, or "" if it didn't.
         extra_queues: A function that is called before every sample and returns more queues to watch.
         history: For how many seconds samples and closed channels are kept, or None to keep all of them. Set it
-            for a sampler that runs indefinitely. A worker's totals then leave out the channels that were dropped.
+            for a sampler that runs indefinitely. A worker is forgotten along with its last channel.
     """
 
     def __init__(
@@ -82,6 +82,9 @@ class LoadSampler(threading.Thread):
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
         self._channel_totals: dict[str, RunningTotal] = {}
+        self._dropped: dict[
+            str, Load
+        ] = {}  # by worker: the sum of its channels that ``history`` no longer covers
         self._channel_baselines: dict[str, Load] = {}
         self._queue_totals: dict[str, RunningTotal] = {}
         self._fetch_totals: dict[str, RunningTotal] = {}  # by queue: what was fetched with basic_get
@@ -192,11 +195,13 @@ class LoadSampler(threading.Thread):
     def _forget(self, now: float, history: float) -> None:
         """Drop the samples and the closed channels that are more than ``history`` seconds old."""
         self.samples = [sample for sample in self.samples if sample.time >= now - history]
-        self._channel_totals = {
-            name: running
-            for name, running in self._channel_totals.items()
-            if running.present or running.age <= history
-        }
+        for name, running in list(self._channel_totals.items()):
+            if not running.present and running.age > history:
+                load = self._channel_totals.pop(name).load
+                earlier = self._dropped.get(load.worker)
+                self._dropped[load.worker] = load if earlier is None else earlier + load
+        remaining = {running.load.worker for running in self._channel_totals.values()}
+        self._dropped = {worker: load for worker, load in self._dropped.items() if worker in remaining}
 
     def _read(self) -> Sample:
         self._queues += set(self.extra_queues()).difference(self._queues)
@@ -296,7 +301,7 @@ class LoadSampler(threading.Thread):
         return sum(queue.ready for queue in queues.values())
 
     def _by_worker(self) -> dict[str, Load]:
-        channels: dict[str, list[Load]] = {}
+        channels = {worker: [load] for worker, load in self._dropped.items()}
         for load in (running.load for running in self._channel_totals.values()):
             channels.setdefault(load.worker, []).append(load)
         return {name: _worker_load(channels[name]) for name in sorted(channels, key=natural)}

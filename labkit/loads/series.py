@@ -11,14 +11,12 @@ import bisect
 import itertools
 from collections.abc import Sequence
 
-from labkit.loads.curve import MIN_GAP, Curve, Peak, Period, Step, highest
+from labkit.loads.curve import Curve, Peak, Period, highest
 from labkit.loads.handover import find_handover
 from labkit.loads.load import Load, total
 from labkit.loads.loads import Loads, Sample
 from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY, SLOW_LAG, Reading, limited, readings
 from labkit.management.api_objects import FRESH_AGE
-
-__all__ = ["MIN_GAP", "Curve", "LoadSeries", "Step"]
 
 
 class LoadSeries:
@@ -53,7 +51,7 @@ class LoadSeries:
         self.ready_from_api = loads.statistics_age is not None
         self.ready = self._ready_curve(samples[self._skipped :])
         self.is_counted = True
-        self.handover = find_handover(loads)
+        self.handover = None if scrolls else find_handover(loads)  # its totals would span many disconnects
         self._first_counted = self._first_counted_delivery(samples[self._skipped :])
         self._totals_are_complete = (
             loads.total is not None and 0 < loads.total.delivered <= total(loads.final.values()).delivered

@@ -82,6 +82,27 @@ def system(broker, queue):
 # On the real broker.
 
 
+def test_a_sampler_with_a_short_history_keeps_a_workers_totals_until_the_worker_has_left(system):
+    def latest():
+        return {name: load.delivered for name, load in sampler.so_far().final.items()}
+
+    (first,) = system.workers("a")
+    sampler = system.sampler()
+    system.publish(tasks.equal(3))
+    until(lambda: latest() == {"a": 3}, "the first channel's deliveries")
+    (second,) = system.workers("a")
+    first.stop()
+    system.publish(tasks.equal(2))
+    until(lambda: latest() == {"a": 5} and sampler.so_far().final["a"].balance, "both channels' deliveries")
+    until(lambda: sum(bool(each.queues) for each in system.management.channels()) == 1, "a channel to close")
+    closed_at = system.ledger.now()
+    sampler.history = 0.5
+    until(lambda: sampler.samples and sampler.samples[0].time > closed_at + 1, "old samples to be dropped")
+    assert latest() == {"a": 5}
+    second.stop()
+    until(lambda: latest() == {}, "the worker to be forgotten")
+
+
 def test_the_broker_counts_equal_loads_for_equal_workers(system):
     system.workers("w 1", "w 2", "w 3")
     sampler = system.sampler()
