@@ -29,8 +29,8 @@ def amount(peak: Peak, noun: str) -> str:
 
 
 def in_range(peak: Peak) -> str:
-    """Return both ends of a peak that isn't known exactly, such as "4 or 5 tasks"."""
-    if peak.at_most is None:
+    """Return both ends of a peak that isn't known exactly, such as "4 or 5 tasks", if they are close."""
+    if peak.at_most is None or peak.at_most > 2 * peak.at_least:
         return amount(peak, "task")
     if peak.at_most == peak.at_least + 1:
         return f"{peak.at_least:,} or {peak.at_most:,} tasks"

@@ -11,11 +11,11 @@ import bisect
 import itertools
 from collections.abc import Sequence
 
-from labkit.loads.curve import Curve, Peak, Period, highest
+from labkit.loads.curve import Curve, Peak, Period, highest, periods
 from labkit.loads.handover import find_handover
 from labkit.loads.load import Load, total
 from labkit.loads.loads import Loads, Sample
-from labkit.loads.readings import FAST_LAG, SAMPLE_DELAY, SLOW_LAG, Reading, limited, readings
+from labkit.loads.readings import FAST_LAG, SLOW_LAG, Reading, limited, readings
 from labkit.management.api_objects import FRESH_AGE
 
 
@@ -129,7 +129,7 @@ class LoadSeries:
                 reading.ceiling if reading and load and value is not None and not load.automatic else None
                 for reading, load, value in zip(found, shown, values, strict=True)
             ],
-            brief=self._brief_periods(found),
+            brief=self._brief_periods(found, values),
         )
 
     def _readings(self, loads: Sequence[Load | None]) -> list[Reading | None]:
@@ -164,15 +164,20 @@ class LoadSeries:
             gone_at = self.times[max(index - 1, 0)]
         return gone_at
 
-    def _brief_periods(self, found: Sequence[Reading | None]) -> list[Period]:
-        """Return when the worker received messages without the API ever showing them as its load."""
+    def _brief_periods(self, found: Sequence[Reading | None], values: Sequence[int | None]) -> list[Period]:
+        """Return when the worker's load reads zero, although messages came and went between the API's reports."""
+        missed_at = [
+            time
+            for time, reading in zip(self.times, found, strict=True)
+            if reading and reading.received > (reading.value or 0)
+        ]
         brief: list[Period] = []
-        for time, (before, reading) in zip(self.times, itertools.pairwise([None, *found]), strict=True):
-            if reading and reading.received and reading.value == 0 and not (before and before.value):
-                start = max(time - self.lag.counters - SAMPLE_DELAY, 0.0)
-                if brief and start <= brief[-1][1]:
-                    start = brief.pop()[0]
-                brief.append((start, time))
+        for (start, end), value in zip(periods(self.times), values, strict=True):
+            next_report = bisect.bisect_left(missed_at, end)
+            is_missed = next_report < len(missed_at) and missed_at[next_report] - end < self.lag.counters
+            if value == 0 and is_missed:
+                continues = bool(brief) and brief[-1][1] == start
+                brief.append((brief.pop()[0] if continues else start, end))
         return brief
 
     def _real_peak(
