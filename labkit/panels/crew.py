@@ -104,8 +104,8 @@ class Crew:
             if not worker.consuming:
                 worker.join(timeout)
 
-    def tend(self) -> None:
-        """Restart the workers that have old settings, and start those that are missing."""
+    def tend(self, on_start: Callable[[], object]) -> None:
+        """Restart the workers that have old settings, start the missing ones, and call ``on_start`` after each."""
         wanted = [name for name in self.names if name in self.wanted]
         for name in wanted:
             if self._is_alive(name) and self._is_outdated(name):
@@ -113,6 +113,7 @@ class Crew:
         for name in wanted:
             if not self._is_alive(name) and not self._has_just_failed(name):
                 self._start(name)
+                on_start()
 
     def _retire(self, worker: _CrewMember) -> None:
         is_idle = worker.current is None and not worker.buffered

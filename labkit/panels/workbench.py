@@ -178,7 +178,7 @@ class Workbench(threading.Thread):
                     failures = 0
                     self._channel = channel
                     while not self.closing:
-                        self._crew.tend()
+                        self._crew.tend(self._on_change)
                         self._carry_out_click(TEND_INTERVAL)
                         channel.connection.process_data_events(0)
                         self._audit.check(channel)

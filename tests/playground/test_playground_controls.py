@@ -82,17 +82,17 @@ def test_a_scenario_picks_its_strategies_and_asks_its_question(page, name):
     assert text(page, ".lkp-headline") == scenario.question
     assert scenario.description in text(page, ".lkp-banner")
     assert "one after another because" not in text(page, ".lkp-banner")
-
-
-def test_the_banner_says_why_tiny_tasks_cannot_race(page):
-    page.form.put(Settings.for_scenario("latency", seconds_per_dot=0.025))
-    press(page, "tab", next(iter(TABS)))
-    assert "one after another because" in text(page, ".lkp-banner")
     checked = shown(page).select(".lkp-strategy [checked]")
     assert len(checked) == len(set(map(type, scenario.strategies)))
     for tab in TABS:
         press(page, "tab", tab)
         assert text(page, ".lkp-header [aria-selected=true]") == TABS[tab]
+
+
+def test_the_banner_says_why_tiny_tasks_cannot_race(page):
+    page.playground.settings = Settings.for_scenario("latency", seconds_per_dot=0.025)
+    page.update()
+    assert "one after another because" in text(page, ".lkp-banner")
 
 
 def test_up_to_four_of_all_strategies_can_be_picked(page):
