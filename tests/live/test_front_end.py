@@ -97,6 +97,18 @@ def is_inside(inner, outer):
     )
 
 
+def test_an_endless_picture_keeps_only_its_last_seconds(page, run):
+    scene = as_json(scenes_of(run)[1])
+    open_widget(page, scene)
+    feed = """(scene) => {
+      receive("options", { height: 400, endless: true });
+      for (let t = 1; t <= 3600; t++) receive("scene", { ...scene, t, until: t + 1 });
+      return labkitPlayhead.scenes.length;
+    }"""
+    assert 2 <= page.evaluate(feed, scene) <= 10
+    assert not page.locator(".lk-player").is_visible()
+
+
 def test_it_rests_on_the_result_and_can_be_scrubbed_to_tasks_and_acks_in_flight(player):
     queue = player.locator(".lk-queue")
     worker = player.locator(".lk-worker").first

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 from support.waiting import FOREVER, until
 
+from labkit.errors import FeatureRefusedError
 from labkit.lab import Lab, open_labs
 from labkit.ledger import Kind, recent_ledger
 from labkit.panels import hands_on_news as news
@@ -179,6 +180,23 @@ def test_a_restart_is_refused_on_a_shared_broker_and_under_a_running_cell(start,
     assert not panel.workbench.restarting
 
 
+def test_a_broker_that_refuses_non_durable_queues_gets_a_durable_one(start, monkeypatch):
+    declare = Lab.queue
+
+    def strict(lab, name, *, durable):
+        if not durable:
+            lab.delete(name)
+            raise FeatureRefusedError("Transient queues are not permitted.")
+        return declare(lab, name)
+
+    monkeypatch.setattr(Lab, "queue", strict)
+    panel = start(FIRST_STEPS)
+    click(panel, "durable", "non-durable")
+    assert panel.workbench.setup.durable and panel.workbench.news == news.ONLY_DURABLE
+    click(panel, "publish", "short")
+    becomes(held, panel, {"Ada": [1]})
+
+
 def test_tasks_that_someone_purges_or_deletes_dont_stay_in_the_picture(start):
     panel = start(replace(EVERYTHING, first_workers=0))
     own_lab = panel.workbench._lab
@@ -218,6 +236,8 @@ def test_hundreds_of_tasks_and_many_workers_leave_nothing_but_their_totals(start
     assert sum(row["finished"] for row in workers(panel).values()) == 240
     assert len(ledger.task_ids()) < 100 and len(list(ledger.events({Kind.CONNECTED}))) < 20
     assert len(json.loads(panel.view._reel.to_json())) == 1
+    assert "Task 240" in panel.view._history(239, -1)
+    assert panel.workbench.sampler.history < 60
     assert len(own_threads()) <= 3 + len(EVERYTHING.names)
 
 
