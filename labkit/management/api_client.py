@@ -10,7 +10,7 @@ import requests
 from urllib3.exceptions import NewConnectionError, ReadTimeoutError
 
 from labkit.errors import AccessRefusedError, ManagementError
-from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient
+from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
 from labkit.setup.ca_file import why_refused
 
 
@@ -46,6 +46,11 @@ class ApiClient:
     def url(self) -> str:
         """The URL of the node that the next request is sent to first."""
         return self._urls[0]
+
+    @property
+    def traffic(self) -> Traffic:
+        """The number of requests so far, and the size of their responses."""
+        return self._http.traffic
 
     def close(self) -> None:
         """Close the HTTP connections. It is safe to call this more than once."""
@@ -169,15 +174,16 @@ class ApiClient:
         """Return the error to raise when a response can't have come from RabbitMQ."""
         return ManagementError(
             f"The server at {self.url} is not RabbitMQ's management API.",
-            do="Check the address. Another program may be listening there.",
+            do="Check the address, including any path prefix. Another program may be listening there.",
             url=self.url,
         )
 
     def no_metrics(self) -> ManagementError:
         """Return the error to raise when the broker is configured not to collect metrics for the management API."""
         return ManagementError(
-            f"The broker at {self.url} is configured not to collect metrics for the management API.",
-            do="In its configuration, permit the deprecated feature management_metrics_collection and remove"
-            " management.disable_stats.",
+            f"The broker at {self.url} has its statistics disabled: it is configured not to collect metrics for the"
+            " management API.",
+            do="In its configuration, remove management.disable_stats and management_agent.disable_metrics_collector,"
+            " and permit the deprecated feature management_metrics_collection.",
             url=self.url,
         )

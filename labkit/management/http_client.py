@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import time
+from dataclasses import dataclass
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -31,10 +32,20 @@ RETRIES = Retry(
 )
 
 
+@dataclass
+class Traffic:
+    """How many requests a client has had answered, and the bytes of their bodies: as received, and uncompressed."""
+
+    requests: int = 0
+    received: int = 0
+    decoded: int = 0
+
+
 class HttpClient:
     """A client for the program at ``url``, to be used by one thread. ``auth`` is a user name and a password."""
 
     def __init__(self, url: str, *, accept: str, auth: tuple[str, str] | None = None) -> None:
+        self.traffic = Traffic()
         self._session = requests.Session()
         if auth is not None:
             # RabbitMQ expects UTF-8, but requests would encode strings as Latin-1.
@@ -62,6 +73,9 @@ class HttpClient:
             self._session.close()  # the request opens a new connection
         self._last_request = now
         answer = self._session.request(method, url, timeout=timeout, verify=self._verify, **more)
+        self.traffic.requests += 1
+        self.traffic.received += answer.raw.tell()
+        self.traffic.decoded += len(answer.content)
         return answer.status_code, answer.content
 
 
