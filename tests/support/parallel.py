@@ -12,6 +12,7 @@ LONGEST = (
     "test_running.py",
     "test_notebooks.py",
     "test_any_order.py",
+    "test_scenarios.py",
     "test_brokers_node.py",
     "test_production_worker.py",
     "test_own_system.py",
