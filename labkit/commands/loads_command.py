@@ -79,11 +79,10 @@ def _require_charts() -> None:
 
 
 def _save(watch: QueueWatch, folder: Path) -> None:
-    from labkit import charts
-    from labkit.charts.watch_files import save_chart
+    from labkit.charts.watch_chart import save_chart, watch_chart
     from labkit.loads.watching.sample_file import SAMPLE_FILE
     from labkit.words import listed
 
-    paths = [*save_chart(charts.loads(watch.loads), folder), folder / SAMPLE_FILE]
+    paths = [*save_chart(watch_chart(watch.loads), folder), folder / SAMPLE_FILE]
     arguments.remember_files(paths)
     say_if_possible(f"\nSaved {listed([path.name for path in paths])} in {folder}.")

@@ -9,7 +9,6 @@ from labkit.commands.tap_table import CLEAR, LINE_END, UP
 from labkit.loads.watching import summary
 from labkit.loads.watching.queue_watch import QueueSampler
 from labkit.log import ignoring
-from labkit.results.table_text import text_table
 from labkit.setup.progress import say, say_if_possible
 from labkit.words import plain
 
@@ -83,8 +82,7 @@ class LoadsScreen:
         state = summary.summarize(self._sampler, max_rows)
         lines = summary.wrapped(state.status, width)
         if state.rows:
-            align = ["left", *["right"] * (len(summary.HEADS) - 1)]
-            lines += ["", *text_table(state.rows, summary.HEADS, align=align).splitlines()]
+            lines += ["", *summary.table_lines(state.rows, width)]
         for note in state.notes:
             lines += summary.wrapped(note, width)
         lines += ["", *summary.finding_lines(state.findings, width, brief=brief)]

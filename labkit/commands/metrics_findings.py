@@ -118,5 +118,5 @@ class QueueFindings:
 
 
 def _is_worth_printing(finding: Finding) -> bool:
-    """Return False for the remark that an idle queue has no workers, which the table already shows."""
+    """Return False if it's only a remark about a queue without consumers, which the table already shows."""
     return finding.warning or finding.problem != "no-workers"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import html
 from pathlib import Path
 
-from labkit import charts, checks
-from labkit.charts.watch_files import save_chart
+from labkit import checks
+from labkit.charts.watch_chart import save_chart, watch_chart
 from labkit.live.live_loads import LiveLoads
 from labkit.loads.watching import summary
 from labkit.loads.watching.address import management_api
@@ -15,11 +15,11 @@ from labkit.loads.watching.queue_watch import QueueSampler, QueueWatch
 from labkit.loads.watching.sample_file import SAMPLE_FILE
 from labkit.log import ignoring
 from labkit.notebook import in_notebook, show
-from labkit.results.table_text import html_table, text_table
+from labkit.results.table_text import html_table
 from labkit.words import plain
 
 FAST_WINDOW = 30.0  # seconds that the live chart shows
-SLOW_WINDOW = 120.0  # seconds, with RabbitMQ's five-second statistics
+SLOW_WINDOW = 90.0  # seconds, with RabbitMQ's five-second statistics
 TEXT_WIDTH = 100  # characters
 WARNING_COLOR = "#d55e00"
 UNSURE_COLOR = "#888"
@@ -77,7 +77,7 @@ def watch_queue(
                     pass
             show(_text(sampler), "")
     if folder:
-        save_chart(charts.loads(sampler.watch.loads), folder)
+        save_chart(watch_chart(sampler.watch.loads), folder)
     return sampler.watch
 
 
@@ -91,17 +91,17 @@ def _follow_in_notebook(sampler: QueueSampler, seconds: float | None) -> None:
     try:
         with ignoring(KeyboardInterrupt):
             for watch in sampler.follow(seconds):
-                live.update(watch.loads)
+                live.update(watch.latest_loads(2 * window))
                 report_place.update({"text/html": _markup(sampler), "text/plain": _text(sampler)}, raw=True)
     finally:
         # A still chart also works in a saved notebook, where no kernel is running.
-        chart_place.update(charts.loads(sampler.watch.loads))
+        chart_place.update(watch_chart(sampler.watch.loads))
         live.close()
 
 
 def _text(sampler: QueueSampler) -> str:
     state = summary.summarize(sampler)
-    table = [text_table(state.rows, summary.HEADS)] if state.rows else []
+    table = summary.table_lines(state.rows, TEXT_WIDTH)
     findings = summary.finding_lines(state.findings, TEXT_WIDTH)
     parts = [summary.introduction(sampler), state.status, *table, *state.notes, *findings, state.verdict]
     return plain("\n".join(parts).rstrip())

@@ -9,7 +9,7 @@ from support.terminal import labkit
 from support.waiting import until
 
 from labkit import tasks
-from labkit.commands import arguments, cli, metrics_command
+from labkit.commands import arguments, cli, metrics_command, metrics_findings
 from labkit.lab import Lab
 
 
@@ -47,6 +47,24 @@ def test_ready_messages_without_a_consumer_are_an_alert(broker):
     assert "There are no consumers." in answer.stdout
 
 
+def test_a_finding_is_printed_without_changing_the_exit_status(lab, channel, monkeypatch, capsys):
+    for name, auto_delete in {"careless": False, "replies": True}.items():
+        channel.queue_declare(name, durable=True, auto_delete=auto_delete)
+        channel.basic_consume(name, lambda *_: None, auto_ack=True)
+    until(
+        lambda: sum(row.consumer_count for row in lab.management.channels()) == 2,
+        "the consumers to be listed",
+    )
+    monkeypatch.setenv("LABKIT_VHOST", lab.broker.vhost)
+    status = cli.main(["metrics", "--seconds", "0.1"])
+    printed = capsys.readouterr().out
+    for name in ("careless", "replies"):
+        channel.queue_delete(name)
+    assert status == 0, printed
+    assert printed.count("uses automatic acknowledgement") == 1
+    assert "Queue careless in " in printed
+
+
 @pytest.fixture
 def holding(lab, channel, monkeypatch):
     """Hold messages of the queues "stuck" and "busy", and return a function that acknowledges one of "busy"."""
@@ -78,6 +96,7 @@ def pause_with(monkeypatch, *steps):
             remaining.pop(0)()
 
     monkeypatch.setattr(metrics_command, "time", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(metrics_findings, "MAX_SECONDS", 0)
     monkeypatch.setattr(metrics_command.Look, "take", lambda look: replace(take(look), time=clock.now))
 
 

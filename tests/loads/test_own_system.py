@@ -325,6 +325,8 @@ def test_unequal_workers_get_no_remark_at_all(watched, client):
     slow, fast = sorted(load.acknowledged for load in watch.workers.values())
     assert 0 < 2 * slow < fast
     assert watch.findings == []
+    rows = summary.summarize(watched.samplers[f"{client}-unequal"]).rows
+    assert {row[summary.HEADS.index("Prefetch")] for row in rows} == {"4" if client == "Celery" else "1"}
 
 
 @pytest.mark.parametrize("client", COMMANDS)

@@ -2,7 +2,8 @@
 
 ``address``      finds the API and the login
 ``readings``     turns the API's reports into each worker's counts over time
-``diagnosis``    decides what those counts show
+``windows``      measures what happened in a stretch of readings
+``diagnosis``    decides what the readings show
 ``findings``     the wording of each problem's fix, and its lesson
 ``queue_watch``  ties these together, and keeps the samples for the chart
 ``summary``      the table and the findings, as text

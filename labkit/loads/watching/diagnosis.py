@@ -10,13 +10,20 @@ import itertools
 import math
 from collections.abc import Iterable, Sequence
 
-from labkit.loads.load import Load, total
-from labkit.loads.watching.findings import Finding, Problem, fix_for
+from labkit.loads.watching.findings import Finding, Problem, client_name, fix_for
 from labkit.loads.watching.readings import MAX_LAG, Reading, WorkerReading
+from labkit.loads.watching.windows import (
+    backlog,
+    count_rises,
+    last_window,
+    queue_counts,
+    span_text,
+    throughout,
+)
 from labkit.words import duration, plural, some
 
 WINDOW = MAX_LAG + 2  # seconds for which a comparison must hold
-MIN_READINGS = 3  # in a window
+MIN_ABSENCE = MAX_LAG / 2 + 1  # seconds; a new consumer is only listed at the next collection
 # The backlog must rise in each third of one of these periods. A third is longer than one statistics interval.
 TREND_PERIODS = (18.0, 60.0, 300.0)  # seconds
 MIN_GROWTH = 10  # messages
@@ -26,6 +33,9 @@ NOISE_DEVIATIONS = (
 MIN_HOARD = 3  # messages, next to a worker that gets nothing at all
 MIN_PILE = 10  # messages that are too many to be explained by a few long tasks
 MIN_HOARD_IF_OTHERS_WORK = 20  # messages, next to a worker that is only idle most of the time
+MIN_QUICK_TASKS = (
+    5  # acknowledgements in a window, which show that a task takes much less time than the window
+)
 MIN_RETURNED = 5  # messages; fewer failed deliveries than this aren't a loop
 MIN_RISES = 2  # separate reports in which a counter must rise, so that a single event doesn't count
 LOOP_SHARE = 0.2  # of all deliveries; fewer redeliveries may be ordinary retries
@@ -45,7 +55,7 @@ def diagnose(readings: Sequence[Reading], longest_task: float | None = None) -> 
     # Every consumer of a stream gets every message, and the messages stay, so there is no work to share out.
     if now.queue is not None and now.queue.type == "stream":
         return []
-    window = _last(readings, WINDOW)
+    window = last_window(readings, WINDOW)
     silent = _not_acknowledging(window, longest_task)
     stuck = {name for finding in silent if finding.warning for name in finding.workers}
     causes = [_hoarding(window, stuck), *silent, _redelivery_loop(window)]
@@ -62,33 +72,18 @@ def needs_more_time(readings: Sequence[Reading]) -> bool:
         return False
     first = readings[0]
     now = readings[-1]
-    if _last(readings, WINDOW):
-        return not _last(readings, TREND_PERIODS[0]) and now.consumers > 0 and backlog(now) > backlog(first)
-    if any(worker.load.late for worker in now.workers.values()) or now.unlisted:
-        return True
+    if last_window(readings, WINDOW):
+        return (
+            not last_window(readings, TREND_PERIODS[0])
+            and now.consumers > 0
+            and backlog(now) > backlog(first)
+        )
+    if not now.consumers and not _has_fetched(now):
+        return bool(now.ready) and now.time - first.time < MIN_ABSENCE
+    is_unreported = now.unlisted > 0 or any(worker.load.late for worker in now.workers.values())
     return (
-        bool(backlog(now) and (now.consumers or _has_fetched(now)))
-        or _counters(now).redelivered > _counters(first).redelivered
+        is_unreported or backlog(now) > 0 or queue_counts(now).redelivered > queue_counts(first).redelivered
     )
-
-
-def backlog(reading: Reading) -> int:
-    """Return the number of messages that are ready or unacknowledged, as far as the API shows them."""
-    if reading.queue is None:
-        return sum(map(reading.held_by, reading.workers))
-    return reading.queue.ready + reading.queue.unacknowledged
-
-
-def _last(readings: Sequence[Reading], seconds: float) -> Sequence[Reading]:
-    """Return the fewest latest readings that span this many seconds, or none if all of them don't."""
-    for start in range(len(readings) - MIN_READINGS, -1, -1):
-        if readings[-1].time - readings[start].time >= seconds:
-            return readings[start:]
-    return ()
-
-
-def _span(window: Sequence[Reading]) -> str:
-    return duration(math.floor(window[-1].time - window[0].time))
 
 
 def _fix(problem: Problem, now: Reading, names: Iterable[str]) -> str:
@@ -102,15 +97,6 @@ def _names(names: Sequence[str]) -> str:
 def _verb(names: Sequence[str], singular: str, several: str) -> str:
     """Return the names with the form of a verb that suits their number."""
     return f"{_names(names)} {singular if len(names) == 1 else several}"
-
-
-def _throughout(window: Sequence[Reading]) -> dict[str, list[WorkerReading]]:
-    """Return the readings of each worker that has real numbers in the whole window."""
-    return {
-        name: [reading.workers[name] for reading in window]
-        for name in (window[-1].workers if window else ())
-        if all(name in reading.workers and not reading.workers[name].load.late for reading in window)
-    }
 
 
 # ---- what a single reading shows ------------------------------------------------------------------
@@ -161,7 +147,7 @@ def _no_workers(readings: Sequence[Reading]) -> Finding | None:
         )
         return Finding("no-workers", title, evidence, fix, warning=False)
     if _has_fetched(now):
-        window = _last(readings, WINDOW)
+        window = last_window(readings, WINDOW)
         earlier = window[0].queue if window else None
         if earlier is None or now.queue.fetched > earlier.fetched or now.queue.unacknowledged:
             evidence = (
@@ -171,10 +157,13 @@ def _no_workers(readings: Sequence[Reading]) -> Finding | None:
             return Finding("no-workers", "The queue may have no workers", evidence, fix, warning=False)
     if not now.ready:
         evidence = "Nothing is subscribed to it, but RabbitMQ doesn't report any waiting messages either."
-        return Finding("no-workers", title, evidence, fix, warning=False)
+        return Finding("no-workers", title, evidence, fix, warning=False) if seconds >= MIN_ABSENCE else None
     evidence = (
         f"{plural(now.ready, 'message is', 'messages are')} waiting, and nothing is subscribed to the queue."
     )
+    if seconds < MIN_ABSENCE:
+        evidence += " A worker that has only just subscribed may not be listed yet."
+        return Finding("no-workers", "The queue may have no workers", evidence, fix, warning=False)
     return Finding("no-workers", title, evidence, fix, size=seconds)
 
 
@@ -182,7 +171,7 @@ def _no_workers(readings: Sequence[Reading]) -> Finding | None:
 
 
 def _hoarding(window: Sequence[Reading], stuck: set[str]) -> Finding | None:
-    workers = _throughout(window)
+    workers = throughout(window)
     available = {name: rows for name, rows in workers.items() if not any(row.standby for row in rows)}
     idle = [name for name, rows in available.items() if _is_idle(rows)]
     spare = [name for name, rows in available.items() if _is_mostly_idle(rows)]
@@ -210,19 +199,26 @@ def _hoarding(window: Sequence[Reading], stuck: set[str]) -> Finding | None:
         f"Its prefetch count is {prefetch:,}." if prefetch else "RabbitMQ reports no prefetch limit for it."
     )
     evidence = (
-        f"For {_span(window)}, {others}, while {worst} held at least"
+        f"For {span_text(window)}, {others}, while {worst} held at least"
         f" {plural(least[worst], 'unacknowledged message')}. {limit}"
     )
-    is_certain = least[worst] >= MIN_PILE or acknowledged[worst] > 0
-    if not is_certain:
-        evidence += (
-            " The API can't show whether these messages are waiting or are all being processed at once."
-        )
-    subject = _verb(hoarders, "is", "are") if is_certain else f"{_names(hoarders)} may be"
-    waiting = _verb(idle or spare, "is", "are")
-    title = f"{subject} hoarding messages while {waiting} {'idle' if idle else 'mostly idle'}"
+    state = f"{_verb(idle or spare, 'is', 'are')} {'idle' if idle else 'mostly idle'}"
+    doubt = ""
+    if least[worst] < MIN_PILE and not acknowledged[worst]:
+        doubt = " The API can't show whether these messages are waiting or are all being processed at once."
+    if any(_may_work_unseen(workers[name][-1]) for name in idle or spare):
+        state = f"{_verb(idle or spare, 'has', 'have')} room for more"
+        if acknowledged[worst] < MIN_QUICK_TASKS:
+            doubt += " By default, Celery acknowledges a task as it starts, so a worker that holds none may be busy."
+    subject = f"{_names(hoarders)} may be" if doubt else _verb(hoarders, "is", "are")
+    title = f"{subject} hoarding messages while {state}"
     fix = _fix("hoarding", window[-1], hoarders)
-    return Finding("hoarding", title, evidence, fix, tuple(hoarders), is_certain, least[worst])
+    return Finding("hoarding", title, evidence + doubt, fix, tuple(hoarders), not doubt, least[worst])
+
+
+def _may_work_unseen(worker: WorkerReading) -> bool:
+    """Return True if the worker may still be busy with a task that it has already acknowledged."""
+    return worker.has_acknowledged and client_name(worker.library) == "Celery"
 
 
 def _is_idle(rows: Sequence[WorkerReading]) -> bool:
@@ -241,11 +237,15 @@ def _not_acknowledging(window: Sequence[Reading], longest_task: float | None) ->
     """Return a warning about the workers that are stuck, and a note about those that may just be slow."""
     stuck: dict[str, float] = {}
     unsure: dict[str, float] = {}
-    for name, rows in _throughout(window).items():
+    for name, rows in throughout(window).items():
         silence = rows[-1].silence
         if silence is None or silence.since > window[0].time:
             continue
         if not all(reading.held_by(name) for reading in window):
+            continue
+        load = rows[-1].load
+        # A worker that receives messages without holding more of them is rejecting them, so it's still working.
+        if load.delivered > silence.load.delivered and load.unacknowledged == silence.load.unacknowledged:
             continue
         seconds = window[-1].time - silence.since
         if longest_task is not None:
@@ -266,11 +266,7 @@ def _not_acknowledging(window: Sequence[Reading], longest_task: float | None) ->
 def _keeps_receiving(rows: Sequence[WorkerReading]) -> bool:
     """Return True if a worker without a limit piles up messages, which is a problem however long its tasks take."""
     held = [row.load.unacknowledged for row in rows]
-    return not rows[-1].load.prefetch and held[-1] >= MIN_PILE and _rises(held) >= MIN_RISES
-
-
-def _rises(values: Sequence[int]) -> int:
-    return sum(later > earlier for earlier, later in itertools.pairwise(values))
+    return not rows[-1].load.prefetch and held[-1] >= MIN_PILE and count_rises(held) >= MIN_RISES
 
 
 def _silence_finding(
@@ -288,9 +284,9 @@ def _silence_finding(
     ]
     if not worker.has_acknowledged:
         sentences.append("It hasn't acknowledged anything since its channel opened.")
-    peers = [rows for name, rows in _throughout(window).items() if name not in silent and not rows[-1].shared]
+    peers = [rows for name, rows in throughout(window).items() if name not in silent and not rows[-1].shared]
     if count := sum(rows[-1].load.acknowledged - rows[0].load.acknowledged for rows in peers):
-        sentences.append(f"In the last {_span(window)}, other workers acknowledged {count:,}.")
+        sentences.append(f"In the last {span_text(window)}, other workers acknowledged {count:,}.")
     title = f"{_verb(names, 'is', 'are')} not acknowledging messages"
     if not warning:
         title = f"{_names(names)} may have stopped acknowledging"
@@ -301,8 +297,9 @@ def _silence_finding(
     elif longest_task is None:
         growth = worker.load.unacknowledged - window[0].workers[worst].load.unacknowledged
         sentences.append(
-            f"RabbitMQ reports no prefetch limit for it, and its pile grew by {growth:,} in the last {_span(window)}."
-            " That's a problem whether it's stuck or busy with a long task, which the API can't tell apart."
+            f"RabbitMQ reports no prefetch limit for it, and it has received {growth:,} of these in the last"
+            f" {span_text(window)}. The API can't tell whether it's stuck or busy with a long task, but messages"
+            " are piling up either way."
         )
     else:
         sentences.append(f"Your longest task takes {duration(longest_task)}.")
@@ -310,37 +307,22 @@ def _silence_finding(
     return Finding("not-acknowledging", title, " ".join(sentences), fix, tuple(names), warning, silent[worst])
 
 
-def _counters(reading: Reading) -> Load:
-    """Return the queue's own counts, which include workers that crash, or else the sum over its workers."""
-    queue = reading.queue
-    if queue is None:
-        return total(worker.load for worker in reading.workers.values() if not worker.shared)
-    return Load(
-        "",
-        queue.delivered + queue.fetched,
-        queue.acknowledged,
-        queue.redelivered,
-        queue.unacknowledged,
-        queue.automatic,
-    )
-
-
 def _redelivery_loop(window: Sequence[Reading]) -> Finding | None:
     if not window or (window[0].queue is None and window[0].workers.keys() != window[-1].workers.keys()):
         return None
-    counts = [_counters(reading) for reading in window]
+    counts = [queue_counts(reading) for reading in window]
     unfinished = [load.delivered - load.acknowledged - load.automatic for load in counts]
     # The messages of a worker that crashed are redelivered too, but then they're acknowledged.
     still_held = max(load.unacknowledged for load in counts) - counts[0].unacknowledged
     redelivered = counts[-1].redelivered - counts[0].redelivered
     returned = min(redelivered, unfinished[-1] - unfinished[0] - still_held)
-    rises = min(_rises(unfinished), _rises([load.redelivered for load in counts]))
+    rises = min(count_rises(unfinished), count_rises([load.redelivered for load in counts]))
     if returned < MIN_RETURNED or rises < MIN_RISES:
         return None
     delivered = counts[-1].delivered - counts[0].delivered
     acknowledged = counts[-1].acknowledged - counts[0].acknowledged
     evidence = (
-        f"In {_span(window)}, RabbitMQ reported {plural(delivered, 'delivery', 'deliveries')}, of which"
+        f"In {span_text(window)}, RabbitMQ reported {plural(delivered, 'delivery', 'deliveries')}, of which"
         f" {redelivered:,} were redeliveries, and {plural(acknowledged, 'acknowledgement')}."
     )
     title = "Messages are being redelivered in a loop"
@@ -354,7 +336,7 @@ def _redelivery_loop(window: Sequence[Reading]) -> Finding | None:
 
 def _too_few_workers(readings: Sequence[Reading]) -> Finding | None:
     for period in reversed(TREND_PERIODS):
-        window = _last(readings, period)
+        window = last_window(readings, period)
         if window and (finding := _growing_backlog(window, readings[: -len(window)])):
             return finding
     return None
@@ -364,13 +346,19 @@ def _growing_backlog(window: Sequence[Reading], earlier: Sequence[Reading]) -> F
     now = window[-1]
     if any(reading.ready is None or not reading.consumers for reading in window):
         return None
-    thirds = [backlog(window[round(third * (len(window) - 1) / 3)]) for third in range(4)]
-    growth = thirds[-1] - thirds[0]
-    acknowledged = _counters(now).acknowledged - _counters(window[0]).acknowledged
-    # A backlog that rises and falls in bursts only counts once it's higher than ever.
-    is_record = thirds[-1] >= max(map(backlog, [*earlier, *window]))
+    backlogs = [backlog(reading) for reading in window]
+    marks = [round(third * (len(window) - 1) / 3) for third in range(4)]
+    growth = backlogs[-1] - backlogs[0]
+    acknowledged = queue_counts(now).acknowledged - queue_counts(window[0]).acknowledged
     noise = NOISE_DEVIATIONS * math.sqrt(max(0, 2 * acknowledged + growth))
-    if _rises(thirds) < 3 or not is_record or acknowledged <= 0 or growth < max(MIN_GROWTH, noise):
+    if (
+        count_rises([backlogs[mark] for mark in marks]) < 3
+        or acknowledged <= 0
+        or growth < max(MIN_GROWTH, noise)
+    ):
+        return None
+    # A backlog that comes in bursts only counts once even its troughs are above its earlier peaks.
+    if min(backlogs[marks[2] :]) <= max([*map(backlog, earlier), *backlogs[: marks[1] + 1]]):
         return None
     active = [worker for worker in now.workers.values() if not worker.standby]
     if not now.ready and any(worker.load.prefetch or not worker.load.unacknowledged for worker in active):
@@ -384,8 +372,8 @@ def _growing_backlog(window: Sequence[Reading], earlier: Sequence[Reading]) -> F
     return Finding(
         "too-few-workers",
         "Messages are arriving faster than the workers can process them",
-        f"In {_span(window)}, the backlog of ready and unacknowledged messages grew from {thirds[0]:,} to"
-        f" {thirds[-1]:,}, while RabbitMQ reported {plural(acknowledged, 'acknowledgement')}.",
+        f"In {span_text(window)}, the backlog of ready and unacknowledged messages grew from {backlogs[0]:,} to"
+        f" {backlogs[-1]:,}, while RabbitMQ reported {plural(acknowledged, 'acknowledgement')}.",
         fix,
         size=growth,
     )

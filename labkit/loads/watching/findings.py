@@ -86,9 +86,14 @@ class Finding:
         return LESSONS[self.problem]
 
 
+def client_name(library: str) -> str:
+    """Return the name by which users know the client that reports this library, or "" if the lab doesn't know it."""
+    return CLIENTS.get(library.partition(" ")[0].lower(), "")
+
+
 def fix_for(problem: Problem, libraries: Iterable[str] = ()) -> str:
     """Return the fix for a problem, with the exact setting for each of these client libraries that the lab knows."""
-    clients = {CLIENTS.get(library.partition(" ")[0].lower(), "") for library in libraries}
+    clients = set(map(client_name, libraries))
     settings = [
         f"In {client}: {SETTINGS[problem, client]}."
         for client in sorted(clients)

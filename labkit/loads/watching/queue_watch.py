@@ -11,10 +11,11 @@ from pathlib import Path
 from labkit.errors import LabError
 from labkit.loads.load import Load
 from labkit.loads.loads import Depth, Loads, Sample
-from labkit.loads.watching.diagnosis import WINDOW, backlog, diagnose
+from labkit.loads.watching.diagnosis import WINDOW, diagnose
 from labkit.loads.watching.findings import Finding, Problem
 from labkit.loads.watching.readings import Reading, ReadingHistory
 from labkit.loads.watching.sample_file import SampleFile
+from labkit.loads.watching.windows import backlog
 from labkit.management import Management, NotFoundError
 from labkit.management.api_objects import FRESH_AGE
 from labkit.management.queue_reader import QueueReader, QueueReport
@@ -22,7 +23,7 @@ from labkit.words import duration, plural, some
 
 FAST_INTERVAL = 1.0  # seconds between samples, if the broker's statistics are as fresh as the lab's
 SLOW_INTERVAL = 2.0  # seconds, with RabbitMQ's five-second statistics
-MAX_BUSY_SHARE = 0.2  # of the time in which the broker is working on a sample; a slow one is asked less often
+MAX_BUSY_SHARE = 0.1  # of the time in which the broker is working on a sample; a slow one is asked less often
 MAX_INTERVAL = 30.0  # seconds
 # The chart shows the latest samples, up to both of these limits. The CSV file has all of them.
 MAX_SAMPLES = 3600
@@ -98,6 +99,11 @@ class QueueWatch:
         return Loads(
             workers, samples, problem=self.problem, statistics_age=self._statistics_age, note=" ".join(notes)
         )
+
+    def latest_loads(self, seconds: float) -> Loads:
+        """Return just the samples of the last ``seconds``, which is all that a live chart needs."""
+        samples = [sample for sample in self._samples if sample.time >= self.seconds - seconds]
+        return Loads(self.workers, samples, problem=self.problem, statistics_age=self._statistics_age)
 
     def add(self, seconds: float, report: QueueReport) -> Reading:
         """Add the report that arrived this long after the watch began, and update the findings."""

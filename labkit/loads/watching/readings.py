@@ -81,13 +81,17 @@ class Reading:
     def held_by(self, name: str) -> int:
         """Return how many of this queue's messages the worker is holding at least."""
         worker = self.workers[name]
+        held = worker.load.unacknowledged
+        # The counters are fresher than this number, so they may already show more acknowledgements.
+        if worker.load.balance is not None:
+            held = min(held, worker.load.balance.outstanding)
         if not worker.shared:
-            return worker.load.unacknowledged
+            return held
         if self.queue is None or self.unlisted or any(other.load.late for other in self.workers.values()):
             return 0
         # Whatever the other workers can't account for must be with this one.
         others = sum(other.load.unacknowledged for other in self.workers.values() if other is not worker)
-        return max(0, min(worker.load.unacknowledged, self.queue.unacknowledged - others))
+        return max(0, min(held, self.queue.unacknowledged - others))
 
 
 @dataclass
@@ -238,7 +242,7 @@ def _manual(load: Load) -> int:
 def _counts(channel: ConsumingChannel) -> Load:
     counts = channel.counts
     balance = Balance(max(0, counts.delivered - counts.acknowledged - counts.automatic), counts.prefetch)
-    return replace(Load.of("", counts), late=not counts.reported, balance=balance)
+    return replace(Load.of("", counts, counts.prefetch), late=not counts.reported, balance=balance)
 
 
 def _worker(load: Load, channels: Sequence[ConsumingChannel], top_priority: int) -> WorkerReading:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import shlex
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from labkit.loads.load import Load
@@ -18,8 +18,10 @@ from labkit.words import called, duration, plural, some
 HEADS = ("Worker", "Unacked", "Prefetch", "Delivered", "Acked", "Redelivered")
 MAX_ROWS = 20
 MAX_NAME_LENGTH = 40  # characters
+MIN_NAME_LENGTH = 12  # characters
 MAX_GAPS_LISTED = 3
 INDENT = " " * 5
+COLUMN_GAP = " " * 2
 
 
 @dataclass(frozen=True)
@@ -79,13 +81,30 @@ def title(finding: Finding) -> str:
     """Return a finding's title, and when it was last seen if it no longer applies."""
     if finding.last_seen is None:
         return f"{finding.title}."
-    return f"Earlier, until {_seconds(finding.last_seen)} into the watch: {finding.title}."
+    return f"Last seen {_seconds(finding.last_seen)} into the watch: {finding.title}."
 
 
 def lesson(finding: Finding) -> str:
     """Return the number and the topic of the lesson that explains a finding, as in "05 (fair dispatch)"."""
     number, _, topic = finding.lesson.removesuffix(".ipynb").partition("_")
     return f"{number} ({topic.replace('_', ' ')})"
+
+
+def table_lines(rows: Sequence[Sequence[str]], width: int) -> list[str]:
+    """Return the table as lines of at most ``width`` characters. To fit, it shortens names and then drops columns."""
+    if not rows:
+        return []
+    table = [HEADS, *rows]
+    name_width, *widths = (max(map(len, column)) for column in zip(*table, strict=True))
+    widths = [len(COLUMN_GAP) + column for column in widths]
+    while len(widths) > 1 and min(name_width, MIN_NAME_LENGTH) + sum(widths) > width:
+        widths.pop()
+    name_width = max(len(HEADS[0]), min(name_width, width - sum(widths)))
+    lines = []
+    for name, *numbers in table:
+        cells = [number.rjust(column) for number, column in zip(numbers, widths, strict=False)]
+        lines.append(called(name, name_width).ljust(name_width) + "".join(cells))
+    return [lines[0], "-" * len(lines[0]), *lines[1:]]
 
 
 def finding_lines(findings: Iterable[Finding], width: int, *, brief: bool = False) -> list[str]:
@@ -131,7 +150,7 @@ def _row(load: Load, worker: WorkerReading | None) -> list[str]:
         name += " *"
     if worker.standby:
         name += " (standby)"
-    prefetch = f"{load.prefetch:,}" if load.prefetch else "none"
+    prefetch = f"{worker.load.prefetch:,}" if worker.load.prefetch else "none"
     if worker.automatic and not load.unacknowledged:
         return [name, "auto", "", totals[0], "auto", totals[2]]
     if load.late:

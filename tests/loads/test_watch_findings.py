@@ -1,0 +1,263 @@
+"""The findings of ``labkit loads`` on seeded, simulated systems whose API lags like RabbitMQ's default one."""
+
+import os
+from pathlib import Path
+from random import Random
+
+import pytest
+from support.simulated_api import TICK, Message, SimulatedSystem, Worker, channel, report
+
+from labkit.loads.watching import summary
+from labkit.loads.watching.diagnosis import WINDOW, needs_more_time
+from labkit.loads.watching.findings import LESSONS
+from labkit.loads.watching.queue_watch import QueueWatch
+from labkit.loads.watching.readings import MAX_LAG
+from labkit.management.api_objects import DEFAULT_AGE
+
+seeded = pytest.mark.parametrize("seed", range(int(os.environ.get("LABKIT_TEST_SEEDS", 12))))
+
+
+def poisson(random, rate, seconds):
+    """Return the arrivals of ``rate`` messages per second, each of which takes ``seconds()``."""
+
+    def arrivals(now):
+        messages = []
+        time = random.expovariate(rate)
+        while time < TICK:
+            messages.append(Message(seconds()))
+            time += random.expovariate(rate)
+        return messages
+
+    return arrivals
+
+
+def batch(messages, then=lambda now: []):
+    return lambda now: then(now) if now else messages
+
+
+def crew(random, **settings):
+    """Return 2 to 6 workers, of which some are several times as slow as others."""
+    count = random.randint(2, 6)
+    return [Worker(f"w{number}", slowness=random.choice([1, 1, 2, 5]), **settings) for number in range(count)]
+
+
+def capacity(workers, seconds):
+    """Return the tasks per second that the workers can process, allowing for the simulation's ticks."""
+    return sum(worker.concurrency / (seconds * worker.slowness + TICK) for worker in workers)
+
+
+@seeded
+def test_unequal_workers_that_keep_up_get_no_warning(seed):
+    random = Random(seed)
+    workers = crew(random, prefetch=random.choice([1, 2, 4, 10]), concurrency=random.choice([1, 1, 4]))
+    mean = random.choice([0.1, 0.5, 1])
+    rate = random.uniform(0.05, 0.7) * capacity(workers, mean) / workers[0].concurrency
+    system = SimulatedSystem(workers, poisson(random, rate, lambda: random.uniform(0, 2 * mean)), random)
+    assert system.run(150, watch_from=random.choice([0, 30])) == set(), system.seen
+    assert sum(worker.acknowledged for worker in workers)
+
+
+@seeded
+def test_busy_workers_with_a_backlog_get_no_warning_however_long_their_tasks_are(seed):
+    random = Random(seed)
+    workers = crew(random, prefetch=random.choice([1, 4, 32]), concurrency=random.choice([1, 8]))
+    tasks = [Message(random.choice([1, 5, 40, 200])) for _ in range(3000)]
+    system = SimulatedSystem(workers, batch(tasks), random)
+    assert system.run(100, watch_from=random.choice([0, 30])) == set(), system.seen
+    assert all(held for held in system.truth[-1].values())
+
+
+@seeded
+def test_the_redeliveries_after_a_crash_are_not_a_loop(seed):
+    random = Random(seed)
+    workers = [Worker("crashes", prefetch=500, leaves=random.uniform(20, 30)), *crew(random)]
+    system = SimulatedSystem(workers, batch([Message(0.2)] * 5000), random)
+    assert system.run(90) == set(), system.seen
+    assert sum(worker.redelivered for worker in workers) > 100
+
+
+@seeded
+def test_a_worker_that_rejects_every_message_is_not_stuck(seed):
+    random = Random(seed)
+    workers = crew(random, prefetch=random.choice([1, 10]), rejects=True)
+    system = SimulatedSystem(workers, batch([Message(0.3)] * 5000), random, longest_task=3)
+    assert system.run(90) == set(), system.seen
+
+
+@seeded
+def test_bursts_that_are_worked_off_get_no_warning(seed):
+    random = Random(seed)
+    workers = crew(random)
+    pause = random.randint(8, 40)
+    burst = [Message(0.3)] * round(0.7 * pause * capacity(workers, 0.3))
+    system = SimulatedSystem(workers, lambda now: [] if round(now / TICK) % (10 * pause) else burst, random)
+    assert system.run(150) == set(), system.seen
+
+
+@seeded
+def test_a_hoarder_is_found(seed):
+    random = Random(seed)
+    hoarder = Worker("hoarder", prefetch=random.choice([0, 250]))
+    system = SimulatedSystem([hoarder, *crew(random, joins=1)], batch([Message(1)] * 250), random)
+    assert system.run(30) == {"hoarding"}
+    assert system.watch.findings[0].workers == ("hoarder",)
+
+
+@seeded
+def test_round_robin_buries_a_slow_worker_while_a_fast_one_is_mostly_idle(seed):
+    random = Random(seed)
+    workers = [Worker("slow", prefetch=0, slowness=30), Worker("fast", prefetch=0)]
+    system = SimulatedSystem(workers, poisson(random, 3, lambda: 0.1), random)
+    assert "hoarding" in system.run(90)
+    assert {finding.workers for _, finding in system.seen if finding.problem == "hoarding"} == {("slow",)}
+
+
+@seeded
+def test_whatever_the_system_does_an_idle_worker_and_a_hoard_really_existed_at_the_same_time(seed):
+    random = Random(seed)
+    workers = [Worker("first", prefetch=0), Worker("second", prefetch=random.choice([0, 1, 5]), joins=0.5)]
+    tasks = [Message(random.choice([0.5, 2, 8])) for _ in range(random.randint(20, 40))]
+    system = SimulatedSystem(workers, batch(tasks, poisson(random, 0.03, lambda: 4)), random)
+    system.run(150)
+    claims = [(now, finding) for now, finding in system.seen if finding.title.endswith("second is idle")]
+    assert claims
+    for now, finding in claims:
+        recent = system.truth[max(0, round((now - WINDOW - MAX_LAG) / TICK)) : round(now / TICK)]
+        assert any(held["first"] >= finding.size and held.get("second") == 0 for held in recent)
+
+
+@seeded
+def test_a_worker_that_stops_acknowledging_is_named(seed):
+    random = Random(seed)
+    prefetch = random.choice([0, 1, 10])
+    workers = [Worker("stuck", prefetch=prefetch, forgets=10), Worker("fine"), Worker("also fine")]
+    longest_task = random.choice([None, 2])
+    system = SimulatedSystem(workers, poisson(random, 5, lambda: 0.1), random, longest_task)
+    system.run(60)
+    (finding,) = [finding for finding in system.watch.findings if finding.problem == "not-acknowledging"]
+    assert finding.workers == ("stuck",)
+    assert finding.warning == (longest_task is not None or not prefetch)
+    assert finding.size <= 50
+
+
+@seeded
+def test_no_task_up_to_the_longest_is_taken_for_a_stuck_one(seed):
+    random = Random(seed)
+    longest = random.choice([5, 20, 45])
+    tasks = [Message(random.choice([0.1, longest])) for _ in range(500)]
+    system = SimulatedSystem([Worker("a"), Worker("b", prefetch=4)], batch(tasks), random, longest)
+    system.run(150)
+    assert system.seen == []
+
+
+@seeded
+def test_a_poison_message_is_found(seed):
+    random = Random(seed)
+    poison = [Message(random.choice([0, 0.5]), poison=True)]
+    system = SimulatedSystem(
+        [Worker("a"), Worker("b")], batch(poison, poisson(random, 1, lambda: 0.2)), random
+    )
+    assert system.run(40) == {"redelivery-loop"}
+
+
+@seeded
+def test_too_few_workers_are_found_with_an_estimate_of_how_many_it_takes(seed):
+    random = Random(seed)
+    prefetch = random.choice([0, 1, 4])
+    workers = [Worker(name, prefetch) for name in "abcd"]
+    system = SimulatedSystem(workers, poisson(random, 3 * capacity(workers, 0.9), lambda: 0.9), random)
+    assert system.run(80) == {"too-few-workers"}
+    needed = int(system.watch.findings[0].fix.partition("roughly ")[2].split()[0])
+    assert 9 <= needed <= 14
+
+
+def watched(*reports):
+    """Return a watch that has had one of these reports every two seconds. None stands for a failed sample."""
+    watch = QueueWatch("jobs", DEFAULT_AGE)
+    for index, sample in enumerate(reports):
+        if sample is None:
+            watch.add_gap(2 * index, "The broker is down.")
+        else:
+            watch.add(2 * index, sample)
+    return watch
+
+
+def hoard(held=50, **idle):
+    return report(channel("Ada", held=held, delivered=held, prefetch=0), channel("Ben", port=2, **idle))
+
+
+def warnings(watch):
+    return [(finding.problem, finding.last_seen) for finding in watch.findings if finding.warning]
+
+
+def test_a_comparison_must_hold_for_longer_than_the_lag():
+    assert warnings(watched(*[hoard()] * 6)) == []
+    assert needs_more_time(watched(*[hoard()] * 6).readings)
+    assert warnings(watched(*[hoard()] * 7)) == [("hoarding", None)]
+    assert not needs_more_time(watched(*[hoard()] * 7).readings)
+
+
+def test_a_comparison_does_not_reach_across_a_gap():
+    assert warnings(watched(*[hoard()] * 5, None, *[hoard()] * 5)) == []
+
+
+@pytest.mark.parametrize("idle", [{"reported": False}, {"priority": -1}])
+def test_a_worker_without_numbers_or_with_a_low_priority_is_not_idle(idle):
+    assert warnings(watched(*[hoard(**idle)] * 10)) == []
+
+
+def test_a_few_messages_next_to_an_idle_worker_may_all_be_in_progress():
+    watch = watched(*[hoard(4)] * 10)
+    assert [(finding.problem, finding.warning) for finding in watch.findings][0] == ("hoarding", False)
+
+
+@pytest.mark.parametrize(("library", "warning"), [("Pika", True), ("py-amqp", False)])
+def test_a_celery_worker_that_holds_nothing_may_be_busy_with_a_long_task(library, warning):
+    finding = watched(*[hoard(32, library=library, delivered=8, acknowledged=8)] * 10).findings[0]
+    assert (finding.problem, finding.warning) == ("hoarding", warning)
+    assert ("idle" in finding.title) == warning
+
+
+def test_a_warning_that_has_ended_is_kept_at_its_worst():
+    watch = watched(*[hoard(90)] * 7, *[hoard(20)] * 7, hoard(0))
+    assert warnings(watch) == [("hoarding", 26)]
+    assert watch.findings[0].size == 90
+    assert "26 s" in summary.title(watch.findings[0])
+
+
+@pytest.mark.parametrize(("samples", "kept"), [(4, []), (10, [("no-workers", 18)])])
+def test_only_a_long_absence_of_workers_is_remembered(samples, kept):
+    assert warnings(watched(*[report(ready=5)] * samples)) == [("no-workers", None)]
+    assert warnings(watched(*[report(ready=5)] * samples, report(channel("Ada")))) == kept
+
+
+def test_a_worker_that_has_just_subscribed_gets_time_to_be_listed():
+    watch = watched(*[report(ready=5)] * 3)
+    assert [(finding.problem, finding.warning) for finding in watch.findings] == [("no-workers", False)]
+    assert needs_more_time(watch.readings)
+
+
+def test_queues_that_need_no_subscriber_get_no_warning():
+    delay = {"x-message-ttl": 5000, "x-dead-letter-exchange": ""}
+    assert warnings(watched(*[report()] * 10)) == []
+    assert warnings(watched(*[report(ready=5, arguments=delay)] * 10)) == []
+    assert warnings(watched(*[report(ready=5, type="stream")] * 10)) == []
+    assert warnings(watched(*[report(ready=5, fetched=1 + count) for count in range(10)])) == []
+    assert warnings(watched(*[report(ready=5, fetched=1)] * 10)) == [("no-workers", None)]
+
+
+def test_too_few_workers_is_withdrawn_once_they_have_caught_up():
+    def sample(index, ready):
+        return report(
+            channel("Ada", held=1, delivered=index + 1, acknowledged=index), ready=ready, acknowledged=index
+        )
+
+    growing = [sample(index, 20 * index) for index in range(12)]
+    assert warnings(watched(*growing)) == [("too-few-workers", None)]
+    assert warnings(watched(*growing, sample(12, 150))) == [("too-few-workers", 22)]
+    assert warnings(watched(*growing, sample(12, 150), sample(13, 10))) == []
+
+
+def test_every_lesson_that_a_finding_names_exists():
+    notebooks = Path(__file__).parents[2] / "notebooks"
+    assert [name for name in LESSONS.values() if not (notebooks / name).exists()] == []

@@ -1,0 +1,271 @@
+"""The parts of ``labkit loads`` that need no broker: its address, its totals, its files and its screen."""
+
+import csv
+import json
+import re
+import sys
+from random import Random
+from urllib.parse import quote, urlsplit
+
+import pytest
+from hypothesis import given, seed, settings
+from hypothesis import strategies as st
+from support.command_line import labkit_here
+from support.servers import Server, saying
+from support.simulated_api import channel, report
+
+import labkit
+from labkit.charts.watch_chart import watch_chart
+from labkit.commands.loads_screen import LoadsScreen
+from labkit.errors import UsageError
+from labkit.live import queue_view
+from labkit.loads.watching import queue_watch, readings, summary
+from labkit.loads.watching.address import management_api
+from labkit.loads.watching.queue_watch import QueueSampler, QueueWatch
+from labkit.management.api_objects import DEFAULT_AGE
+from labkit.management.queue_reader import name_filters
+
+NAMES = ["=cmd()", "<b>bold</b>", "two\nlines\x1b[2J"]
+
+
+@pytest.fixture(autouse=True)
+def no_configured_broker(monkeypatch):
+    for name in ("LABKIT_MANAGEMENT_URL", "LABKIT_AMQP_URL"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def fake_api(workers=NAMES, **overview):
+    """Return a server with the responses for a queue "jobs", whose workers all use automatic acknowledgement."""
+    connections = [f"10.0.0.1:{4000 + number} -> 10.0.0.9:5672" for number in range(len(workers))]
+    consumers = [
+        {"channel_details": {"name": f"{name} (1)"}, "consumer_tag": "ctag1.a", "ack_required": False}
+        for name in connections
+    ]
+    channels = [{"name": f"{name} (1)", "consumer_count": 1} for name in connections]
+    named = [
+        {"name": name, "user_provided_name": own} for name, own in zip(connections, workers, strict=True)
+    ]
+    responses = {
+        "/api/overview": {"rabbitmq_version": "4.2.0", **overview},
+        "/api/whoami": {"tags": ["monitoring"]},
+        "/api/queues/%2F/jobs": {"durable": True, "messages_ready": 0, "consumer_details": consumers},
+        "/api/channels": {"items": channels, "page_count": 1},
+        "/api/connections": {"items": named, "page_count": 1},
+    }
+
+    def answer(handler, count):
+        saying(200, json.dumps(responses[urlsplit(handler.path).path]).encode())(handler, count)
+
+    return Server(answer)
+
+
+# ---- the address ----------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "ending", ["/rabbit", "/rabbit/", "/rabbit/api", "/rabbit/api/", "/rabbit/#/queues/%2F/jobs"]
+)
+def test_a_url_keeps_its_path_prefix_and_loses_its_login(ending):
+    api = management_api(f"https://ops:secret@mq.example:15671{ending}")
+    assert (api.url, api.username, api.vhost) == ("https://mq.example:15671/rabbit", "ops", "/")
+
+
+def test_the_login_of_the_amqp_url_is_only_sent_to_the_api_that_is_configured_with_it(monkeypatch):
+    monkeypatch.setenv("LABKIT_AMQP_URL", "amqp://app:secret@mq.example/shop")
+    monkeypatch.setenv("LABKIT_MANAGEMENT_URL", "http://mq.example:15672")
+    assert (management_api().username, management_api().vhost) == ("app", "shop")
+    assert management_api(vhost="other").vhost == "other"
+    assert management_api("http://other.example:15672").username == "guest"
+
+
+@seed(1)
+@settings(max_examples=150, database=None)
+@given(st.text("/?#@:[]%, 1aé", max_size=4), st.text("/?#@:[]%, 1aé", max_size=4))
+def test_no_password_ends_up_in_the_url_or_in_an_error(before, after):
+    password = f"{before}s3cret{after}"
+    assert management_api(f"http://ops:{quote(password, safe='')}@mq.example").url == "http://mq.example"
+    try:
+        assert management_api(f"http://ops:{password}@mq.example").url == "http://mq.example"
+    except UsageError as error:
+        assert "s3cret" not in str(error)
+        assert error.__context__ is None
+
+
+@pytest.mark.parametrize(
+    "options", [["--url", "amqp://ops:s3cret@mq.example"], ["http://ops:s3cret@mq.example"]]
+)
+def test_a_misplaced_url_is_a_usage_error_without_the_password(capsys, options):
+    assert labkit_here("loads", "--queue", "jobs", *options) == 2
+    assert "s3cret" not in capsys.readouterr().err
+
+
+def test_a_cluster_is_watched_through_any_node_that_responds():
+    with fake_api() as working, Server(saying(503, b"")) as failing:
+        watch = labkit.watch_queue("jobs", url=f"{failing.url},{working.url}", seconds=0)
+    assert failing.requests
+    assert len(watch.workers) == len(NAMES)
+
+
+@pytest.mark.parametrize(
+    ("overview", "setting"),
+    [
+        ({"disable_stats": True}, "management.disable_stats"),
+        ({"rates_mode": "none"}, "management.rates_mode"),
+    ],
+)
+def test_disabled_statistics_are_named_as_the_cause(capsys, overview, setting):
+    with fake_api(**overview) as server:
+        assert labkit_here("loads", "--queue", "jobs", "--url", server.url, "--seconds", "0.1") == 1
+    assert setting in capsys.readouterr().err
+
+
+# ---- the requests ---------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("count", [1, 200, 3000])
+def test_the_filters_match_every_wanted_channel_and_few_others_and_fit_in_a_url(count):
+    random = Random(count)
+    hosts = ["10.0.3.7", "[fe80::1]", "pod.example"]
+    names = [
+        f"{random.choice(hosts)}:{port} -> 10.0.0.9:5672 ({random.randint(1, 9)})"
+        for port in random.sample(range(1024, 65536), 2 * count)
+    ]
+    wanted = {*names[:count], "<rabbit@a.1.2.3> (1)"}
+    others = [*names[count:], names[0].replace("(", "(1")]
+    patterns = list(name_filters(wanted))
+    compiled = [re.compile(pattern) for pattern in patterns]
+    assert {name for name in [*wanted, *others] if any(regex.search(name) for regex in compiled)} == wanted
+    assert max(len(quote(pattern, safe="")) for pattern in patterns) < 6000
+    assert (len(patterns) == 1) == (count <= 200)
+
+
+def test_a_sample_takes_two_requests_however_many_workers_there_are():
+    with fake_api([f"worker-{number}" for number in range(200)]) as server, management_api(server.url) as api:
+        sampler = QueueSampler(api, "jobs")
+        sampler.sample()
+        before = len(server.requests)
+        sampler.sample()
+    assert len(server.requests) - before == 2
+    assert api.traffic.requests == len(server.requests)
+    assert len(sampler.watch.workers) == 200
+
+
+# ---- the totals -----------------------------------------------------------------------------------
+
+
+def watched(reports):
+    watch = QueueWatch("jobs", DEFAULT_AGE)
+    for index, sample in enumerate(reports):
+        watch.add(2 * index, sample)
+    return watch
+
+
+def test_totals_start_with_the_watch_and_continue_after_a_reconnect():
+    watch = watched(
+        [
+            report(channel("Ada", delivered=1000)),
+            report(channel("Ada", delivered=1007)),
+            report(),
+            report(channel("Ada", port=2, delivered=3), channel("Ben", port=3, delivered=5)),
+        ]
+    )
+    assert {name: load.delivered for name, load in watch.workers.items()} == {"Ada": 10, "Ben": 5}
+    assert [sample.loads[0].stale for sample in watch.loads.samples] == [False, False, True, False]
+
+
+def test_a_channel_that_is_missing_from_one_listing_is_not_counted_twice():
+    counts = [1000, 1007, None, 1009]
+    watch = watched(report(channel("Ada", delivered=count)) if count else report() for count in counts)
+    assert watch.workers["Ada"].delivered == 9
+
+
+def test_memory_is_limited_and_the_chart_says_what_it_leaves_out(monkeypatch):
+    monkeypatch.setattr(queue_watch, "MAX_SAMPLES", 100)
+    watch = watched(
+        report(channel("Ada", delivered=index), channel("", port=10 + index)) for index in range(400)
+    )
+    loads = watch.loads
+    assert len(loads.samples) == 100
+    assert len(watch.readings) <= readings.HISTORY / 2 + 1
+    assert len(loads.final) == 2 + readings.MAX_DEPARTED
+    assert (watch.workers["Ada"].delivered, loads.final["Ada"].delivered) == (399, 100)
+    assert "349 workers" in loads.note
+    assert "3.3 min" in loads.note
+
+
+# ---- the output -----------------------------------------------------------------------------------
+
+
+def test_the_names_that_clients_choose_stay_text(tmp_path, capsys):
+    with fake_api() as server:
+        watch = labkit.watch_queue("jobs", url=server.url, seconds=0, save=tmp_path / "new")
+    with (tmp_path / "new" / "samples.csv").open(encoding="utf-8", newline="") as file:
+        assert {row["worker"] for row in csv.DictReader(file)} == {"'=cmd()", "<b>bold</b>", "two lines·[2J"}
+    assert [finding.problem for finding in watch.findings] == ["auto-ack"]
+    assert "\x1b" not in capsys.readouterr().out
+    assert (tmp_path / "new" / "worker-load.svg").stat().st_size
+
+
+def test_the_chart_of_a_large_pool_shows_the_highest_and_the_lowest_loads():
+    channels = [channel(f"w{held}", port=held, held=held, delivered=held, prefetch=0) for held in range(200)]
+    chart = watch_chart(watched([report(*channels)] * 4).loads)
+    assert {int(number) for number in re.findall(r"\bw(\d+)", chart.sentence)} == {
+        *range(4),
+        *range(192, 200),
+    }
+    assert "200 workers" in chart.title
+
+
+def test_an_interrupted_notebook_cell_keeps_the_report_and_replaces_the_live_chart(monkeypatch):
+    class Place:
+        def __init__(self, shown, **_):
+            self.shown = [shown]
+            places.append(self)
+
+        def update(self, shown, **_):
+            self.shown.append(shown)
+
+    def interrupt(seconds):
+        raise KeyboardInterrupt
+
+    places = []
+    monkeypatch.setattr(queue_view, "in_notebook", lambda: True)
+    monkeypatch.setattr("IPython.display.display", Place)
+    monkeypatch.setattr(queue_watch, "time", type("Clock", (), {"monotonic": float, "sleep": interrupt}))
+    with fake_api() as server:
+        labkit.watch_queue("jobs", url=server.url)
+    (live, still), (_, text) = (place.shown for place in places)
+    assert len(json.loads(live.frame)["workers"]) == len(NAMES)
+    assert live.comm is None
+    assert still.title
+    assert "&lt;b&gt;bold" in text["text/html"]
+    assert "<b>bold" not in text["text/html"]
+
+
+@pytest.mark.parametrize(("columns", "lines"), [(80, 24), (40, 8), (200, 60)])
+def test_the_live_table_fits_the_terminal_and_is_redrawn_in_place(monkeypatch, capsys, columns, lines):
+    monkeypatch.setenv("COLUMNS", str(columns))
+    monkeypatch.setenv("LINES", str(lines))
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    with fake_api([f"worker-{number}" for number in range(50)]) as server, management_api(server.url) as api:
+        sampler = QueueSampler(api, "jobs")
+        sampler.sample()
+    screen = LoadsScreen(sampler)
+    screen.update()
+    drawn = capsys.readouterr().out.split("\x1b[K\n")[:-1]
+    screen.update()
+    assert 3 < len(drawn) < lines
+    assert max(map(len, drawn)) < columns
+    assert any("[!]" in line for line in drawn) or lines < 24
+    assert capsys.readouterr().out.startswith(f"\x1b[{len(drawn)}F")
+
+
+@pytest.mark.parametrize("width", [30, 45, 79, 120])
+def test_a_narrow_table_never_cuts_a_number(width):
+    numbers = ["1,234", "250", "12,345,678", "12,344,444", "16"]
+    lines = summary.table_lines([["a-very-long-name-of-a-worker-7", *numbers]], width)
+    name, *shown = lines[-1].split()
+    assert max(map(len, lines)) <= width
+    assert name.endswith("-7")
+    assert shown == numbers[: len(shown)]
+    assert (shown == numbers) == (width >= 79)
