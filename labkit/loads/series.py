@@ -187,8 +187,9 @@ class LoadSeries:
         last = seen[-1][0] if seen else Load(name)
         final = self.loads.final.get(name, last)
         received = final.delivered - final.automatic
-        # A worker that received a message held it, however briefly.
-        at_least = max([min(received, 1), *(reading.value or 0 for _, reading in seen)])
+        # A worker held every message that it had to acknowledge, however briefly.
+        held_any = final.acknowledged > 0 or last.delivered > last.automatic
+        at_least = max([int(held_any), *(reading.value or 0 for _, reading in seen)])
         if not seen:
             return Peak(at_least, received if self._totals_are_complete else None)
         # Whatever a channel did after its last report vanished with it, unless the queue's totals make up for it.
