@@ -234,7 +234,7 @@ class HandsOnPanel:
         state = RunState(ledger)
         state.highest_cost = LONG
         state.observations.seconds_per_dot = self.seconds_per_dot
-        state.observations.queues[QUEUE] = QueueSettings()
+        state.observations.queues[QUEUE if self.workbench is None else self.workbench.queue] = QueueSettings()
         self.view.ledger = ledger
         return state
 

@@ -9,7 +9,7 @@ from labkit.clients.worker_settings import Ack
 from labkit.lab import Lab
 from labkit.panels.experiment import NAMES, Experiment, Measurement, Setting, emails
 
-QUEUE = "hands-on"  # no lesson uses this name, which matters on a broker with only one virtual host
+QUEUE = "hands-on"
 SECONDS_PER_DOT = 0.5
 SHORT = 2  # dots
 LONG = 8

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import queue
+import secrets
 import threading
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
+from queue import Empty, SimpleQueue
 from typing import Any
 
 from pika.adapters.blocking_connection import BlockingChannel
@@ -44,6 +45,7 @@ class Workbench(threading.Thread):
         on_change: Called in its thread after every click, and when it has ended.
 
     Attributes:
+        queue: The name of its queue.
         ledger: The record since the last time it was cleared.
         news: A sentence about the latest click or outage.
         refusal: The number of clicks so far, and why the latest one was refused, or "".
@@ -60,6 +62,7 @@ class Workbench(threading.Thread):
     ) -> None:
         super().__init__(name="hands-on", daemon=True)
         self.setup = setup
+        self.queue = QUEUE
         self.ledger = RecentLedger()
         self.news = news.CONNECTING
         self.refusal = (0, "")
@@ -72,7 +75,7 @@ class Workbench(threading.Thread):
         self._broker = broker
         self._edition = edition
         self._on_change = on_change
-        self._clicks: queue.SimpleQueue[Callable[[], object]] = queue.SimpleQueue()
+        self._clicks: SimpleQueue[Callable[[], object]] = SimpleQueue()
         self._closing = threading.Event()
         self._channel: BlockingChannel | None = None  # the producer's, while it is connected
         self._is_down = False
@@ -134,11 +137,13 @@ class Workbench(threading.Thread):
         )
         open_labs.discard(self._lab)  # only this thread may end its experiment or delete its queue
         self.can_restart = self._lab.broker.can_restart
+        if not self._lab._session.vhost.is_own:  # other people's panels may be in the same virtual host
+            self.queue = f"{QUEUE}-{secrets.token_hex(2)}"
         cleanup.callback(self._stop_parts)
         self._declare()
         self._begin(frozenset(self._edition.names[: self._edition.first_workers]))
         # The sampler gets a ledger only as its clock, which must keep running when the picture is cleared.
-        sampler = LoadSampler(self._lab.management, [QUEUE], Ledger())
+        sampler = LoadSampler(self._lab.management, [self.queue], Ledger())
         sampler.history = SAMPLE_HISTORY
         sampler.start()
         self.sampler = sampler
@@ -155,15 +160,15 @@ class Workbench(threading.Thread):
                 self.sampler.stop()
 
     def _declare(self) -> None:
-        self._lab.queue(QUEUE, durable=self.setup.durable)
+        self._lab.queue(self.queue, durable=self.setup.durable)
 
     def _begin(self, workers: frozenset[str]) -> None:
         """Start a new record, with these workers."""
         ledger = RecentLedger()
-        self._crew = Crew(self._edition.names, QUEUE, ledger, self._lab.parameters, self.seconds_per_dot)
+        self._crew = Crew(self._edition.names, self.queue, ledger, self._lab.parameters, self.seconds_per_dot)
         self._crew.wanted = workers
         self._crew.configure(self.setup.ack, self.setup.prefetch)
-        self._audit = QueueAudit(self._lab, QUEUE, ledger)
+        self._audit = QueueAudit(self._lab, self.queue, ledger)
         self._published = 0
         self.crew = self._crew
         self.ledger = ledger
@@ -197,7 +202,7 @@ class Workbench(threading.Thread):
     def _carry_out_click(self, timeout: float) -> None:
         try:
             action = self._clicks.get(timeout=timeout)
-        except queue.Empty:
+        except Empty:
             return
         reason = ""
         try:
@@ -255,10 +260,10 @@ class Workbench(threading.Thread):
                 delivery_mode=2 if self.setup.persistent else 1,
             )
             ledger.add([task])
-            ledger.routing.add_task(task.id, QUEUE, self.setup.persistent)
+            ledger.routing.add_task(task.id, self.queue, self.setup.persistent)
             # First, because a worker may receive the task before basic_publish returns.
             ledger.record(Kind.PUBLISHED, task.id)
-            channel.basic_publish("", QUEUE, task.body, properties)
+            channel.basic_publish("", self.queue, task.body, properties)
         self.news = news.published(batch, first, self._published)
 
     def _add_worker(self) -> None:

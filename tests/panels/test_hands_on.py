@@ -13,7 +13,7 @@ from labkit.ledger import Kind, recent_ledger
 from labkit.panels import hands_on_news as news
 from labkit.panels import hands_on_panel, hands_on_setup, showing
 from labkit.panels.hands_on_panel import HandsOnPanel
-from labkit.panels.hands_on_setup import EVERYTHING, FIRST_STEPS, MAX_UNFINISHED, QUEUE
+from labkit.panels.hands_on_setup import EVERYTHING, FIRST_STEPS, MAX_UNFINISHED
 from labkit.panels.queue_audit import Survivors
 
 QUICK = 0.002  # seconds per dot
@@ -41,6 +41,10 @@ def bins(panel):
     return {row["kind"]: sorted(int(token.label) for token in row["tokens"]) for row in panel.scene["bins"]}
 
 
+def depth(panel):
+    return panel.workbench._lab.depth(panel.workbench.queue)
+
+
 def becomes(read, panel, expected):
     until(lambda: read(panel) == expected, lambda: f"{expected} in place of {read(panel)}", timeout=90)
 
@@ -66,8 +70,10 @@ def own_threads():
     return [thread.name for thread in threading.enumerate() if thread.name.startswith(names)]
 
 
-def own_vhosts(lab):
-    return [name for name in lab.management.vhosts() if "hands-on" in name]
+def own_resources(lab):
+    """Return the panels' virtual hosts, or their queues for a user who may not create any."""
+    names = [*lab.management.vhosts(), *(queue.name for queue in lab.management.queues())]
+    return [name for name in names if "hands-on" in name]
 
 
 @pytest.fixture
@@ -125,22 +131,21 @@ def test_prefetch_1_leaves_the_backlog_in_the_queue_for_a_new_worker(start):
     assert not click(panel, "add") and click(panel, "add")
 
 
-def test_leaving_auto_ack_loses_nothing_and_a_stopping_worker_gets_nothing(start, lab):
+def test_leaving_auto_ack_loses_nothing_and_a_stopping_worker_gets_nothing(start):
     panel = start(replace(EVERYTHING, first_workers=1))
     switch(panel, "ack", "auto-ack", "auto-ack")
     click(panel, "publish", "short")
     click(panel, "publish", "short")
     becomes(held, panel, {"Ada": [1, 2]})
     click(panel, "ack", "manual")
-    own_lab = panel.workbench._lab
-    until(lambda: own_lab.depth(QUEUE) == (0, 0), "Ada to unsubscribe")
+    until(lambda: depth(panel) == (0, 0), "Ada to unsubscribe")
     assert not panel.workbench.crew._workers["Ada"].leaving
 
     click(panel, "add")
     click(panel, "publish", "short")
     becomes(held, panel, {"Ben": [3]})
     click(panel, "stop", "Ben")
-    until(lambda: own_lab.depth(QUEUE) == (0, 0), "Ben to unsubscribe")
+    until(lambda: depth(panel) == (0, 0), "Ben to unsubscribe")
     becomes(
         lambda panel: [row["status"] for row in workers(panel).values()], panel, ["restarting", "stopping"]
     )
@@ -148,6 +153,8 @@ def test_leaving_auto_ack_loses_nothing_and_a_stopping_worker_gets_nothing(start
 
 @pytest.mark.restarts_broker
 def test_a_restart_keeps_only_persistent_messages_in_a_durable_queue(start, lab):
+    if not lab.broker.can_restart:
+        pytest.skip("The lab can't restart this broker.")
     durable = start(replace(EVERYTHING, first_workers=0))
     click(durable, "publish", "long")
     click(durable, "persistent", "transient")
@@ -157,8 +164,8 @@ def test_a_restart_keeps_only_persistent_messages_in_a_durable_queue(start, lab)
     click(other, "durable", "non-durable")
     allows_transient_queues = not other.workbench.setup.durable
     click(other, "publish", "short")
-    until(lambda: durable.workbench._lab.depth(QUEUE)[0] == 2, "both messages to be in the queue")
-    until(lambda: other.workbench._lab.depth(QUEUE)[0] == 1, "the message to be in the queue")
+    until(lambda: depth(durable)[0] == 2, "both messages to be in the queue")
+    until(lambda: depth(other)[0] == 1, "the message to be in the queue")
 
     click(durable, "restart")
     until(lambda: durable.scene["down"] and other.scene["down"], "the outage", timeout=90)
@@ -172,7 +179,7 @@ def test_a_restart_keeps_only_persistent_messages_in_a_durable_queue(start, lab)
 
 
 def test_a_restart_is_refused_on_a_shared_broker_and_under_a_running_cell(start, lab):
-    shared = lab.broker.in_vhost("/")
+    shared = lab.broker.in_vhost(lab.broker.default_vhost)
     shared.can_restart = False
     panel = start(broker=shared)
     assert click(panel, "restart") == news.NOT_OUR_BROKER
@@ -199,16 +206,15 @@ def test_a_broker_that_refuses_non_durable_queues_gets_a_durable_one(start, monk
 
 def test_tasks_that_someone_purges_or_deletes_dont_stay_in_the_picture(start):
     panel = start(replace(EVERYTHING, first_workers=0))
-    own_lab = panel.workbench._lab
     for number, remove, expected in (
         (1, "queue_purge", {"other": [1]}),
         (2, "queue_delete", {"other": [1], "lost": [2]}),
     ):
         click(panel, "publish", "short")
         becomes(ready, panel, [number])
-        until(lambda: own_lab.depth(QUEUE)[0] == 1, "the message to be in the queue")
-        with own_lab.channel() as channel:
-            getattr(channel, remove)(QUEUE)
+        until(lambda: depth(panel)[0] == 1, "the message to be in the queue")
+        with panel.workbench._lab.channel() as channel:
+            getattr(channel, remove)(panel.workbench.queue)
         becomes(bins, panel, expected)
 
 
@@ -220,7 +226,7 @@ def test_the_backlog_is_limited_and_clear_empties_it(start):
     click(panel, "clear")
     click(panel, "publish", "short")
     becomes(held, panel, {"Ada": [1]})
-    assert panel.workbench._lab.depth(QUEUE)[0] == 0
+    assert depth(panel)[0] == 0
 
 
 def test_hundreds_of_tasks_and_many_workers_leave_nothing_but_their_totals(start, monkeypatch):
@@ -260,10 +266,10 @@ def test_lesson_00_has_only_the_controls_that_it_has_introduced(start):
 )
 def test_it_cleans_up_when_nobody_is_looking(start, lab, leave, monkeypatch):
     panel = start()
-    assert own_vhosts(lab) and own_threads()
+    assert own_resources(lab) and own_threads()
     leave(panel, monkeypatch)
     until(lambda: not own_threads(), "its threads to end")
-    assert own_vhosts(lab) == []
+    assert own_resources(lab) == []
 
 
 def test_in_a_lesson_it_waits_for_a_browser_makes_way_and_comes_back_with_a_click(broker):
@@ -275,7 +281,7 @@ def test_in_a_lesson_it_waits_for_a_browser_makes_way_and_comes_back_with_a_clic
             until(lambda: "Ada" in workers(panel), "Ada to start")
             open_labs.begin_all(keep=[])
             panel.receive(HERE)
-            assert own_threads() == [] and own_vhosts(lab) == [] and panel.scene["title"] == news.ASLEEP
+            assert own_threads() == [] and own_resources(lab) == [] and panel.scene["title"] == news.ASLEEP
 
     # After Run All, the lesson's lab is closed.
     panel.click("publish", "long")
