@@ -10,6 +10,7 @@ from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scena
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.lab import Lab
+from labkit.log import logger
 
 MAX_LANES = 4  # strategies that race at the same time, both on the broker and on the page
 
@@ -49,7 +50,9 @@ def record(lab: Lab, scenario: Scenario) -> Recording:
             refusals[strategy] = error.what
     results: dict[Strategy, Result] = {}
     for batch in [scenario.strategies, *_batches(plans)]:
-        results.update(zip(batch, lab.compare(batch, scenario=scenario), strict=True))
+        # The build has already said how long all scenarios take, so a long race needs no announcement.
+        comparison = lab.compare(batch, scenario=scenario, on_progress=logger.debug)
+        results.update(zip(batch, comparison, strict=True))
     ordered = {strategy: results[strategy] for strategy in [*scenario.strategies, *plans]}
     return Recording(scenario, ordered, refusals, ".".join(map(str, lab.version)), date.today())
 
