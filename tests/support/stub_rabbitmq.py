@@ -23,16 +23,15 @@ VERSION = "3.10.8"
 BOOT_SECONDS, BOOT_ERROR = "STUB_BOOT_SECONDS", "STUB_BOOT_ERROR"
 PROCESS_NAME = "STUB_PROCESS_NAME"  # the variable for its name on Linux
 EMPTY = b"\0"  # a short string
-METHOD, HEADER, BODY, END = 1, 2, 3, b"\xce"
+METHOD, END = 1, b"\xce"
 START, START_OK, TUNE, OPEN, CLOSE = (10, 10), (10, 11), (10, 30), (10, 40), (10, 50)
-PUBLISH, ACK = (60, 40), (60, 80)
 ANSWERS = {
     OPEN: ((10, 41), EMPTY),
     CLOSE: ((10, 51), b""),
     START_OK: (TUNE, struct.pack(">HIH", 2047, 131072, 60)),
     (20, 10): ((20, 11), struct.pack(">I", 0)),  # channel.open
     (20, 40): ((20, 41), b""),  # channel.close
-    (85, 10): ((85, 11), b""),  # confirm.select
+    (90, 10): ((90, 11), b""),  # tx.select
 }
 STOP = b"init:stop()"  # what the stub's rabbitmqctl passes on to the distribution port
 BATCH_FILE = """\
@@ -149,17 +148,13 @@ def greeting() -> bytes:
 
 
 def converse(client: socket.socket) -> None:
-    """Answer a client's methods, and confirm each message, until the client closes the connection."""
+    """Answer a client's methods until the client closes the connection."""
     with client, contextlib.suppress(OSError, struct.error), client.makefile("rb") as incoming:
         incoming.read(8)
         client.sendall(greeting())
-        confirmed = 0
         while True:
             kind, channel, size = struct.unpack(">BHI", incoming.read(7))
             payload = incoming.read(size + 1)
-            if kind == HEADER:
-                confirmed += 1
-                client.sendall(frame(channel, ACK, struct.pack(">QB", confirmed, 0)))
             if kind == METHOD and (answer := ANSWERS.get(struct.unpack(">HH", payload[:4]))):
                 client.sendall(frame(channel, *answer))
 
