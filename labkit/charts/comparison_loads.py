@@ -38,6 +38,7 @@ from labkit.words import listed, plural
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)
 LAG = "The API's numbers change once per second and lag by up to 2 s{real_time}."
+AUTOMATIC = "auto"
 MIN_RUN = 3.5  # seconds; the API's lag hides half or more of a shorter run
 MAX_IN_ROW = 5  # strategies side by side
 MAX_NUMBERED_LANES = 17  # a full-size chart grows until this many lanes have room for a number each
@@ -99,12 +100,14 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
     duration = max(course.duration for course in series)
     held_top = max(1, *(course.worker_peak for course in series))
     ready_top = max(1, *(course.ready.peak for course in series))
-    widest = f"≥{max(held_top, ready_top):,}"
+    peaks = [_peak_labels(course) for course in series]
+    labels = [f"≥{max(held_top, ready_top):,}", *(label for row in peaks for label in row.values())]
+    widest = max(labels, key=width_of)
     if not grid.has_text:
         widest = f"max {widest}"
     label_width = width_of(widest, bold=True) + LABEL_GAP
     tick_gap = TICK_GAP if scale.factor == 1 else CONVERTED_TICK_GAP
-    for panel, course in zip(grid.panels, series, strict=True):
+    for panel, course, peak_labels in zip(grid.panels, series, peaks, strict=True):
         width = panel.inches[0]
         panel.set_xlim(0, duration * width / max(width - label_width, width / 2))
         panel.spines["bottom"].set_bounds(0, duration)
@@ -115,11 +118,21 @@ def comparison_loads(comparison: Comparison, *, compact: bool = False) -> Chart:
             if curve := course.workers.get(worker):
                 _draw_curve(panel, curve, lane, HELD, held_top, duration)
                 if grid.has_text:
-                    panel.label(duration, lane + 0.55, loads_peaks.label(curve.real_peak), weight="bold")
+                    panel.label(duration, lane + 0.55, peak_labels[worker], weight="bold")
         if not grid.has_text:
-            label = f"max {loads_peaks.label(course.real_worker_peak)}"
+            is_automatic = set(peak_labels.values()) == {AUTOMATIC}
+            label = AUTOMATIC if is_automatic else f"max {loads_peaks.label(course.real_worker_peak)}"
             panel.label(duration, (1 + len(grid.lanes)) / 2, label, weight="bold")
     return chart
+
+
+def _peak_labels(series: LoadSeries) -> dict[str, str]:
+    """Return each worker's peak. With automatic acknowledgement, a zero would suggest that it got no tasks."""
+    automatic = {load.worker for load in series.loads.final.values() if load.automatic}
+    return {
+        name: AUTOMATIC if name in automatic and not curve.peak else loads_peaks.label(curve.real_peak)
+        for name, curve in series.workers.items()
+    }
 
 
 def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: str = "") -> Chart:

@@ -143,7 +143,7 @@ def _shows_peak(curve: Curve, scale: _Scale) -> bool:
 def _source(series: Sequence[LoadSeries], scale: _Scale, time_scale: TimeScale) -> str:
     """Return the axis label, which also says where the numbers come from."""
     lag = f"up to {max(course.lag.gauges for course in series):.0f} s{time_scale.real_time}"
-    origin = "the first task" if all(course.has_origin for course in series) else "sampling began"
+    origin = "the first task" if all(course.has_origin for course in series) else "the start"
     text = f"Time since {origin}. Source: RabbitMQ's management API, which lags by {lag}."
     if not all(course.ready_from_api for course in series):
         text += " The ready count was read over AMQP."

@@ -234,6 +234,16 @@ def test_saving_writes_the_runs_the_table_and_every_chart(tmp_path):
     )
 
 
+def test_workers_with_automatic_acknowledgement_do_not_get_a_peak_of_zero():
+    result = simulated("round-robin", workload(*[2.0] * 8), 2, assign=lambda index, task: index % 2)
+    loads = result.run.loads
+    for name, load in loads.final.items():
+        loads.final[name] = replace(load, acknowledged=0, automatic=load.delivered)
+    idle = tuple(loads.final.values())
+    loads.samples[:] = [replace(sample, loads=idle) for sample in loads.samples]
+    assert words(charts.loads(Comparison((result,)))).count("auto") == 2
+
+
 def test_the_load_chart_of_16_workers_has_its_peaks():
     result = simulated("round-robin", workload(*[2.0] * 48), 16, assign=lambda index, task: index % 16)
     assert words(charts.loads(Comparison((result,)))).count("≥3") == 16
