@@ -31,13 +31,13 @@ from labkit.compat import import_hook
 from labkit.lazy import lazy_attributes
 
 __version__ = "0.5.0"
-__all__ = ["Lab", "Run", "Strategy", "Task", "watch_queue"]
+__all__ = ["Lab", "Run", "Strategy", "Task"]
 
 if TYPE_CHECKING:
     from labkit.compare import Strategy
     from labkit.lab import Lab
     from labkit.lab import survival as survival
-    from labkit.live.queue_view import watch_queue
+    from labkit.live.queue_view import watch_queue as watch_queue
     from labkit.results import Run
     from labkit.results import tables as tables
     from labkit.tasks import Task
