@@ -171,18 +171,18 @@ def _is_automatic(record, count):
 def _are_totals(record, text):
     """Check the title of a chart that only has totals: every number in it is a count of deliveries or of workers."""
     counts = [worker.delivered for worker in record.workers.values()]
-    named = re.findall(r"(\w+) received (?:all )?(\d+)\b", text)
+    named = re.findall(r"(\S+) received (?:all )?(\d+)\b", text)
     return {int(number) for number in re.findall(r"\d+", text)} <= {*counts, len(counts)} and all(
         record.workers[name].delivered == int(count) for name, count in named if name in record.workers
     )
 
 
 TITLES = {
-    r"(Despite equal totals, )?(\w+) held at least (\d+) tasks while (\w+) held (?:none|at most (\d+))": _is_imbalance,
+    r"(Despite equal totals, )?(\S+) held at least (\d+) tasks while (\S+) held (?:none|at most (\d+))": _is_imbalance,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept nothing to redeliver": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
-    r"\w+ held up to (\d+) tasks? at a time": _is_limit,
+    r"\S+ held up to (\d+) tasks? at a time": _is_limit,
     r".* highest load.* was (?:at least |between )?(\d+)(?: (?:or|and) (\d+))? tasks?": _is_highest,
     r"(.* received .*)": _are_totals,
     # These make no claim about the workers.
