@@ -4,13 +4,12 @@ It needs Chromium on the PATH, and Playwright, which ``python3 -m labkit test`` 
 """
 
 import io
-import shutil
 from pathlib import Path
 
 from PIL import Image
-from playwright.sync_api import sync_playwright
 
 from labkit import Lab, Run, Strategy, charts, live, tasks
+from labkit.bench import browser, hands_on
 
 FOLDER = Path(__file__).parent
 WORKERS = ["Ada", "Ben"]
@@ -43,6 +42,19 @@ def record_race(lab: Lab) -> None:
     first.save(FOLDER / "race.gif", save_all=True, append_images=others, duration=durations, loop=0)
 
 
+def record_hands_on() -> None:
+    """Save the hands-on panel while round-robin leaves one worker with all of a burst's long tasks."""
+    with hands_on.playground_address() as address, browser.chromium() as chromium:
+        page = hands_on.open_panel(chromium, address)
+        # The first burst fills the chart's window.
+        for seconds in (19, 6.5):
+            page.wait_for_timeout(2000)
+            page.get_by_role("button", name="Burst").click()
+            page.wait_for_timeout(1000 * seconds)
+        page.mouse.move(0, 0)
+        page.locator(".lkh").screenshot(path=FOLDER / "hands-on.png")
+
+
 def common_palette(frames: list[Image.Image]) -> Image.Image:
     """Return an image whose palette covers the colors of the whole animation."""
     samples = frames[::10]
@@ -57,9 +69,8 @@ def capture_frames(runs: list[Run]) -> list[Image.Image]:
     """Replay the runs side by side in a browser, and return a screenshot of each frame."""
     frame_count = round(1000 * (max(run.ledger.now() for run in runs) + 1.5) / FRAME_MS)
     frames = []
-    with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"))
-        page = browser.new_page(viewport={"width": WIDTH, "height": 720})
+    with browser.chromium() as chromium:
+        page = chromium.new_page(viewport={"width": WIDTH, "height": 720})
         # With a simulated clock, the frames are evenly spaced however long a screenshot takes.
         page.clock.install(time=0)
         page.set_content(f'<body style="font-family: sans-serif">{live.race_html(runs)}</body>')
@@ -71,7 +82,6 @@ def capture_frames(runs: list[Run]) -> list[Image.Image]:
             page.clock.run_for(FRAME_MS)
             screenshot = page.screenshot(clip=page.locator(".lk-film").bounding_box())
             frames.append(Image.open(io.BytesIO(screenshot)).convert("RGB"))
-        browser.close()
     return frames
 
 
@@ -80,3 +90,4 @@ if __name__ == "__main__":
         record_loads(lab)
     with Lab("readme", seconds_per_dot=RACE_SECONDS_PER_DOT) as lab:
         record_race(lab)
+    record_hands_on()
