@@ -12,6 +12,7 @@
 ``picture``        how smoothly a browser draws the live view
 ``hands_on``       how quickly a click shows in the hands-on panel
 ``browser``        starts Chromium for those two
+``watching``       what one sample of ``labkit loads`` costs
 ``cluster``        throughput and failover of a cluster
 ``overhead``       the cost of charts, task parsing and the command line
 ``verdict``        how long the judge takes for all of its trials

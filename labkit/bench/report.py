@@ -28,6 +28,7 @@ from labkit.bench import (
     race,
     startup,
     verdict,
+    watching,
 )
 from labkit.bench.costs import Setting, in_turns, publishing
 from labkit.bench.results import Section
@@ -246,6 +247,10 @@ WITH_GOALS: dict[str, tuple[str, Callable[[Lab, float, int], Section]]] = {
     "live": ("Throughput with the live view, relative to throughput without it", live_view.measure),
     "picture": ("The live view in a browser, with 8 workers and 200 tasks", picture.measure),
     "hands-on": ("The time from a click in the hands-on panel until the picture shows it", hands_on.measure),
+    "loads": (
+        "What one sample of `labkit loads` costs with 2,000 channels and 200 workers",
+        watching.measure,
+    ),
     "cluster": ("Throughput and failover in a three-node cluster", cluster.measure),
     "overhead": (
         "The speed of charts, task parsing and the command line, each compared with a baseline",
