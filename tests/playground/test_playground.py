@@ -436,6 +436,7 @@ def test_every_click_in_the_hands_on_tab_shows_and_leaving_it_cleans_up(page, br
 @pytest.mark.night
 @pytest.mark.timeout(900)
 def test_every_scenario_fits_in_the_notebook_also_after_a_kernel_restart(page, site, broker):
+    page.goto("about:blank")  # Voila's page has a ``jupyterapp`` too, which can't open notebooks
     open_notebook(page, site.replace("voila/render", "lab/tree"), "notebooks/playground.ipynb")
     run_all(page)
     press(page, "▶ Run")
