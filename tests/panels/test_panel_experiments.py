@@ -57,7 +57,7 @@ def test_the_first_worker_gets_everything_if_the_workers_start_late(lab):
 
 def test_the_prefetch_limits_what_a_worker_holds(lab):
     run = perform(lab, dispatch.FAIR_DISPATCH, prefetch=2, workers=3, slow_worker=True).run
-    assert most_held(run) <= 2 and run.counts.done == 18
+    assert most_held(run) <= 2 and run.counts.done == 3 * dispatch.TASKS_PER_WORKER
     assert [(worker["prefetch"], worker["speed"]) for worker in run.about["workers"]] == [
         (2, 1),
         (2, 0.5),
