@@ -88,6 +88,8 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             experiment.raise_if_ended()
             for producer in experiment.producers:
                 producer.raise_if_stuck()
+            # A stalled broker answers late, and before it catches up, so only a check that begins later proves quiet.
+            check_began = time.monotonic()
             counts = ledger.counts()
             left, taken = counts.waiting + counts.in_flight, missing.taken
             done = counts.published - max(0, left - taken)
@@ -105,7 +107,7 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             state, now = (working, len(ledger), ready), time.monotonic()
             if working or state != last:
                 last, since = state, now
-            elif now - since >= IDLE_TIME and not _consumer_expected(session, experiment):
+            elif check_began - since >= IDLE_TIME and not _consumer_expected(session, experiment):
                 if missing.settled(counts.waiting - ready):
                     return
                 time.sleep(METRICS_POLL_INTERVAL)

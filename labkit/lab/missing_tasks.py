@@ -139,6 +139,9 @@ class MissingTasks:
             held -= worker.unacknowledged
             acknowledged -= worker.acknowledged
             automatic -= worker.automatic
+        # The lab's own workers also acknowledge what they move to a retry queue, but record it only as delayed.
+        retried = (event.worker for event in self._ledger.events({Kind.DELAYED}))
+        acknowledged -= sum(name in records and not records[name].foreign for name in retried)
         return Clues(
             # The channels' metrics are newer than the queues'. Only the queues' include clients that use basic.get.
             max(sum(channel.unacknowledged for channel in channels), held),

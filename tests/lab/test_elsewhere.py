@@ -1,6 +1,7 @@
 """Consumers that the lab does not monitor: it waits for them, and only reports what it can know about their tasks."""
 
 import threading
+import time
 from types import SimpleNamespace
 
 import pika
@@ -9,7 +10,7 @@ from support.waiting import until
 
 from labkit import tasks
 from labkit.errors import WaitTimeoutError
-from labkit.lab import missing_tasks
+from labkit.lab import completion, missing_tasks
 from labkit.lab.missing_tasks import MissingTasks
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.fate import Clues
@@ -306,3 +307,36 @@ def test_only_a_consumer_with_an_unknown_tag_is_unmonitored(tags, seen):
     )
     missing = MissingTasks(session, Ledger(), ["q"], [ada])
     assert missing.ready_messages() == 0 and missing.others is seen
+
+
+def test_the_acks_of_a_worker_that_retries_are_not_taken_for_another_consumers(lab):
+    def fail(task, fields):
+        raise OSError("try again")
+
+    queue = lab.queue("work")
+    retries = lab.retries(queue, delays=(600,))
+    (worker,) = lab.workers(1, queue, handlers={"dots": fail}, retries=retries, loads=False)
+    missing = MissingTasks(lab._session, lab.ledger, [queue], [worker])
+    missing.begin(queue, fresh=True)
+    lab.publish(queue, tasks.equal(2, 0))
+    until(lambda: lab.management.queue(queue).acknowledged == 2, "the broker to count the acknowledgements")
+    assert missing.clues().acknowledged == 0
+
+
+def test_one_late_answer_from_the_broker_does_not_prove_that_nothing_more_will_happen(lab, monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    checks = []
+
+    def ready_messages(missing):
+        checks.append(clock.now)
+        if len(checks) == 2:
+            clock.now += 2 * completion.IDLE_TIME  # the broker stalls
+        return 1
+
+    queue = lab.queue("work")
+    lab.publish(queue, tasks.equal(1))
+    monkeypatch.setattr(completion, "time", SimpleNamespace(monotonic=lambda: clock.now, sleep=time.sleep))
+    monkeypatch.setattr(MissingTasks, "ready_messages", ready_messages)
+    monkeypatch.setattr(MissingTasks, "record", lambda missing: None)
+    lab.finish()
+    assert checks == [0.0, 0.0, 2 * completion.IDLE_TIME]

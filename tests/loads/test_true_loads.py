@@ -19,6 +19,7 @@ def series_of(run):
     return LoadSeries(run.loads, run.ledger.first_task_time())
 
 
+@pytest.mark.realtime
 def test_thirty_random_experiments_on_a_real_broker_get_true_charts(lab):
     runs = run_all(lab, range(30))
     kinds = {event.kind for run in runs for event in run.ledger.events()}

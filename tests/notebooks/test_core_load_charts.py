@@ -10,6 +10,8 @@ from labkit.loads.series import LoadSeries
 from labkit.machine_load import LoadWatch
 from labkit.results.run import Run
 
+pytestmark = pytest.mark.realtime
+
 MAX_HATCHED = 0.15
 TRANSIT = 1.0  # seconds
 
