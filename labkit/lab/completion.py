@@ -102,7 +102,11 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
             # After the count: a program reports its mistake before it exits.
             experiment.programs.probes.raise_if_broken(grace=0)
             if not working and left == 0:
-                return
+                # A producer may have published a task and ended since the count.
+                latest = ledger.counts()
+                if latest.waiting + latest.in_flight == 0:
+                    return
+                continue
             ready = 0 if working else missing.ready_messages()
             state, now = (working, len(ledger), ready), time.monotonic()
             if working or state != last:

@@ -340,3 +340,19 @@ def test_one_late_answer_from_the_broker_does_not_prove_that_nothing_more_will_h
     monkeypatch.setattr(MissingTasks, "record", lambda missing: None)
     lab.finish()
     assert checks == [0.0, 0.0, 2 * completion.IDLE_TIME]
+
+
+def test_a_task_that_is_published_while_the_lab_checks_for_work_is_waited_for(lab, monkeypatch):
+    any_work = completion._any_work
+    tasks_left = []
+
+    def slow_check(session, experiment, left):
+        tasks_left.append(left)
+        if len(tasks_left) == 1:
+            lab.publish(queue, tasks.equal(1))
+        return any_work(session, experiment, left)
+
+    queue = lab.queue("work")
+    monkeypatch.setattr(completion, "_any_work", slow_check)
+    lab.finish()
+    assert tasks_left[:2] == [0, 1]
