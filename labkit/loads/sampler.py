@@ -82,9 +82,7 @@ class LoadSampler(threading.Thread):
         self._stop_event = threading.Event()
         self._lock = threading.Lock()
         self._channel_totals: dict[str, RunningTotal] = {}
-        self._dropped: dict[
-            str, Load
-        ] = {}  # by worker: the sum of its channels that ``history`` no longer covers
+        self._dropped: dict[str, Load] = {}  # by worker: the sum of its expired channels
         self._channel_baselines: dict[str, Load] = {}
         self._queue_totals: dict[str, RunningTotal] = {}
         self._fetch_totals: dict[str, RunningTotal] = {}  # by queue: what was fetched with basic_get
