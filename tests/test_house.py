@@ -31,7 +31,7 @@ ANYTHING = (
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
     "compare/saving.py",  # charts
-    *("tasks/__init__.py", "compare/compare.py", "exercises/recorded_runs.py"),  # pandas and charts
+    *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )
 
 

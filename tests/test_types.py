@@ -96,6 +96,7 @@ def complaints(errors):
     old_names = {name for table in tables for names in table.values() for name in names}
     restored = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "labkit" / "compat").glob("*.py"))
     old_names.update(renamed.MODULES, re.findall(r"^    def (\w+)", restored, re.MULTILINE))
+    old_names.update(module.rpartition(".")[2] for module in renamed.MODULES)
     old_names.update(re.findall(r'"(\w+)"', "".join(re.findall(r"replaces\(.*", restored))))
     of_a_name, found = r"has no attribute|Unexpected keyword argument|module named \"labkit", {}
     for name, line in re.findall(rf"[/\\]code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from labkit.exercises.exercise import Graded, Mark
+from labkit.exercises.shared.exercise import Graded, Mark
 from labkit.lesson import card, html_lines
 from labkit.notebook import show
 

@@ -11,7 +11,7 @@ from typing import Any
 from labkit import tasks
 from labkit.clients.program import Program
 from labkit.errors import ProgramError
-from labkit.exercises.supervisor import END_TIMEOUT
+from labkit.exercises.shared.supervisor import END_TIMEOUT
 from labkit.lab import Lab
 from labkit.tasks import Task
 from labkit.waiting import becomes_true

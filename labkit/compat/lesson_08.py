@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from labkit.exercises.failures import METRICS, Watched, _change, metrics_table
+from labkit.exercises.lesson_08.staged_failures import METRICS, Watched, _change, metrics_table
 
 OLD_FAILURE_NAMES = {
     "no consumer": "nobody consumes",

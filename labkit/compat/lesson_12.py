@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from labkit.exercises.exercise import Function, expect
-from labkit.exercises.harness import SETTLING_TIME, Trial
-from labkit.exercises.texts import Texts
+from labkit.exercises.shared.exercise import Function, expect
+from labkit.exercises.shared.harness import SETTLING_TIME, Trial
+from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
 from labkit.words import plural

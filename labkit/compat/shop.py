@@ -6,7 +6,7 @@ from email.message import EmailMessage
 from typing import Any
 
 from labkit.compat.aliases import adds_to
-from labkit.exercises.shop import Effects, Shop, _count_by_order
+from labkit.exercises.lesson_11.shop_effects import Effects, Shop, _count_by_order
 
 
 @adds_to(Shop)

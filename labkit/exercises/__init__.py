@@ -1,7 +1,10 @@
 """Exercises, each with a check, graded hints and a solution. Those of lesson 04 are in ``lesson_04``, and so on."""
 
-from labkit.exercises.call_answer import ANSWER_TIMEOUT, call_function
-from labkit.exercises.exercise import CheckError, Exercise, Graded, Mark, NotAttempted, Wrong, expect
+# A lesson's folder holds its checkers (``__init__.py``), its questions and hints (``texts.md``), its outcomes
+# (``answers.py``) and its recorded runs. What several lessons use is in ``shared``.
+
+from labkit.exercises.shared.call_answer import ANSWER_TIMEOUT, call_function
+from labkit.exercises.shared.exercise import CheckError, Exercise, Graded, Mark, NotAttempted, Wrong, expect
 
 __all__ = [
     "ANSWER_TIMEOUT",

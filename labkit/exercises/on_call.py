@@ -13,8 +13,8 @@ from pathlib import Path
 from labkit import checks
 from labkit.clients.program import Program
 from labkit.errors import ProgramError, WaitTimeoutError
-from labkit.exercises.exercise import Exercise, Graded, NotAttempted, TooBusy, Wrong, expect
-from labkit.exercises.outages import watching_for_outage
+from labkit.exercises.shared.exercise import Exercise, Graded, NotAttempted, TooBusy, Wrong, expect
+from labkit.exercises.shared.outages import watching_for_outage
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card

@@ -9,7 +9,7 @@ from pathlib import Path
 from IPython.display import Markdown, display
 
 from labkit.errors import UsageError
-from labkit.exercises import supervisor
+from labkit.exercises.shared import supervisor
 from labkit.lab import Lab
 from labkit.setup.lesson_copies import NOTEBOOKS, Copies
 from labkit.setup.program_copies import PRODUCTION

@@ -11,7 +11,7 @@ from prometheus_client.samples import Sample
 from labkit.alerts import RULES, Snapshot, Watcher, rules_for, watcher
 from labkit.alerts.queue_activity import ActivityTracker, QueueActivity
 from labkit.errors import UsageError
-from labkit.exercises.real_prometheus import rule_file
+from labkit.exercises.lesson_08.real_prometheus import rule_file
 
 SECONDS = range(120)
 START = 20  # the second at which something changes

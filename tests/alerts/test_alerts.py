@@ -13,7 +13,7 @@ from labkit.alerts import RULES, Detection, MetricsReader, Snapshot, Watcher, na
 from labkit.alerts.rules import before
 from labkit.commands import cli
 from labkit.errors import BrokerDownError, ManagementError, UsageError, WaitTimeoutError
-from labkit.exercises.failures import FAILURES, LESSON_RULES, failures, metrics_table, watch
+from labkit.exercises.lesson_08.staged_failures import FAILURES, LESSON_RULES, failures, metrics_table, watch
 from labkit.management import Prometheus
 
 SECONDS_PER_DOT = 0.1

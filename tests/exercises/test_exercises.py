@@ -11,7 +11,7 @@ from support.waiting import until
 from labkit import brokers, exercises, management
 from labkit.errors import BrokerDownError
 from labkit.exercises import Exercise, Mark, NotAttempted, Wrong, call_function, lesson_01
-from labkit.exercises.harness import Trial
+from labkit.exercises.shared.harness import Trial
 
 LESSONS = [
     importlib.import_module(f"labkit.exercises.{module.name}")

@@ -9,9 +9,9 @@ import pytest
 from support.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b
-from labkit.exercises.channels import is_for_blocking
-from labkit.exercises.harness import Trial
-from labkit.exercises.worker_trial import try_worker
+from labkit.exercises.shared.channels import is_for_blocking
+from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.worker_trial import try_worker
 from labkit.tap import amqp_events
 from labkit.trial import WireLog
 

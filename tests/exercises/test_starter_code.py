@@ -6,7 +6,7 @@ from support.kernels import client_of, kernel_of, run
 from labkit.lesson.kept_programs import digest
 
 CELLS = {
-    "setup": """from labkit.exercises.exercise import Exercise, expect
+    "setup": """from labkit.exercises.shared.exercise import Exercise, expect
 from labkit.lab import Lab
 from labkit.lesson import votes
 lab = Lab("starter", progress=False)

@@ -129,9 +129,9 @@ def test_a_folder_without_write_permission_is_refused_before_a_lesson_runs(
 
 
 def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):
-    from labkit.exercises import recorded_runs
+    from labkit.exercises.shared import recorded_runs
 
-    saved = recorded_runs.FOLDER / "01-pager.jsonl"
+    saved = recorded_runs.FOLDER / "lesson_01" / "pager.jsonl"
     page.goto(live.export(saved, tmp_path / "run.html").as_uri())
     page.get_by_role("button", name="Replay").click()
     page.get_by_role("button", name="Pause").click()

@@ -272,7 +272,7 @@ def live_notebook():
 
 PAGE = """
 from labkit import charts, lesson
-from labkit.exercises.recorded_runs import recorded
+from labkit.exercises.shared.recorded_runs import recorded
 who = lesson.predict("Who?", options=["Ada", "Ben"])
 many = lesson.predict("How many?", number=True, unit="tasks")
 charts.timeline(recorded("06-pager"))

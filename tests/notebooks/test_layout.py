@@ -279,7 +279,7 @@ def test_a_lesson_ends_with_a_recap_a_table_of_other_clients_and_folded_answers(
 
 @pytest.mark.parametrize("path", named(LESSONS))
 def test_no_outcome_is_a_fixed_value(path):
-    answers = FOLDER.parent / "labkit" / "exercises" / f"answers_{number_of(path)}.py"
+    answers = FOLDER.parent / "labkit" / "exercises" / f"lesson_{number_of(path)}" / "answers.py"
     for node in ast.walk(ast.parse(answers.read_text("utf-8"))):
         if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".reveal"):
             assert any(isinstance(part, ast.Name) for part in ast.walk(node.args[0])), node.lineno

@@ -7,7 +7,8 @@ from support.exercise_answers import accepted, refused, variant
 from support.waiting import until
 
 from labkit import management, tasks
-from labkit.exercises import Mark, lesson_02, recorded_runs
+from labkit.exercises import Mark, lesson_02
+from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
 

@@ -5,7 +5,7 @@ from support.exercise_answers import accepted, refused, variant
 
 from labkit import management
 from labkit.exercises import lesson_03
-from labkit.exercises.harness import Trial
+from labkit.exercises.shared.harness import Trial
 
 ACK = "channel.basic_ack(method.delivery_tag)"
 CONSUME = "channel.basic_consume(queue, work)"

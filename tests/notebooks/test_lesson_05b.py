@@ -12,7 +12,8 @@ from support.lessons import FOLDER
 from support.waiting import until
 
 from labkit.compare import SCENARIOS, STRATEGIES
-from labkit.exercises import lesson_05b, recorded_runs
+from labkit.exercises import lesson_05b
+from labkit.exercises.shared import recorded_runs
 
 NOTEBOOK = nbformat.read(FOLDER / "05b_dispatch_strategies.ipynb", as_version=4)
 CELLS = {cell.id: cell.source for cell in NOTEBOOK.cells}

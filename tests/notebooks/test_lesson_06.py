@@ -5,7 +5,8 @@ import pytest
 from support.exercise_answers import accepted, refused, solution, variant
 from support.lesson_programs import run_program, write_program
 
-from labkit.exercises import Mark, lesson_06, lesson_07, recorded_runs
+from labkit.exercises import Mark, lesson_06, lesson_07
+from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind
 
 # ---------------------------------------------------------------- declare

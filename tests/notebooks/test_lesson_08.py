@@ -21,8 +21,8 @@ from support.waiting import PATIENCE, until
 from labkit import tasks
 from labkit.alerts import RULES, named, rules_for
 from labkit.exercises import Mark, lesson_08
-from labkit.exercises.incident import CAUSES
-from labkit.exercises.real_prometheus import prometheus, rule_file
+from labkit.exercises.lesson_08.incidents import CAUSES
+from labkit.exercises.lesson_08.real_prometheus import prometheus, rule_file
 from labkit.management import metrics_of
 
 NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "08_observability.ipynb"

@@ -10,8 +10,10 @@ from pathlib import Path
 import pytest
 from support.exercise_answers import written
 
-from labkit.exercises import Mark, answers_11, lesson_11, recorded_runs
-from labkit.exercises.shop import Shop
+from labkit.exercises import Mark, lesson_11
+from labkit.exercises.lesson_11 import answers as answers_11
+from labkit.exercises.lesson_11.shop_effects import Shop
+from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.program_versions import LESSONS

@@ -12,7 +12,9 @@ from support.lessons import FOLDER
 from support.waiting import until
 
 from labkit import lesson, tasks
-from labkit.exercises import Mark, answers_12, harness, lesson_12
+from labkit.exercises import Mark, lesson_12
+from labkit.exercises.lesson_12 import answers as answers_12
+from labkit.exercises.shared import harness
 from labkit.tap import amqp_events
 from labkit.tap.connection_observer import ConnectionObserver
 

@@ -5,7 +5,7 @@ from support.exercise_answers import refused
 
 from labkit import tasks
 from labkit.exercises import lesson_13
-from labkit.exercises.recorded_runs import recorded
+from labkit.exercises.shared.recorded_runs import recorded
 from labkit.plan import plan
 
 WRONG = [

@@ -55,7 +55,7 @@ def test_an_outcome_cell_only_passes_on_the_variables_of_its_experiment(path):
 def test_every_call_fits_its_function_in_the_answers_module(path):
     """This finds a wrong call without running the lesson."""
     module_name = f"answers_{number_of(path)}"
-    module = importlib.import_module(f"labkit.exercises.{module_name}")
+    module = importlib.import_module(f"labkit.exercises.lesson_{number_of(path)}.answers")
     for cell in python_cells(path):
         for node in ast.walk(ast.parse(cell.source)):
             if isinstance(node, ast.Call) and ast.unparse(node.func).startswith(f"{module_name}."):

@@ -122,8 +122,8 @@ def definitions():
 
 before = definitions()
 from labkit import exercises
-for module in pkgutil.iter_modules(exercises.__path__):
-    importlib.import_module(f"labkit.exercises.{module.name}")
+for module in pkgutil.walk_packages(exercises.__path__, "labkit.exercises."):
+    importlib.import_module(module.name)
 after = definitions()
 print([key for key in before if after[key] is not before[key]])
 """

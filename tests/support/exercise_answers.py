@@ -6,8 +6,9 @@ import re
 import nbformat
 import pytest
 
-from labkit.exercises import Mark, harness
-from labkit.exercises.channels import is_for_blocking
+from labkit.exercises import Mark
+from labkit.exercises.shared import harness
+from labkit.exercises.shared.channels import is_for_blocking
 
 
 def styles(answer):

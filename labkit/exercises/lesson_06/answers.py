@@ -1,0 +1,208 @@
+"""Spoilers for lesson 06: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
+
+from __future__ import annotations
+
+import pika
+
+from labkit import lesson
+from labkit.clients.program import Program
+from labkit.clients.retries import Retries
+from labkit.exercises.lesson_06.dead_letters import dead_letter_reasons, describe_dead_letters
+from labkit.exercises.lesson_06.retry_runs import retry_order, start_times, tasks_behind_a_retry
+from labkit.exercises.shared.supervisor import count_crashes
+from labkit.lab import Lab
+from labkit.lesson import Prediction
+from labkit.lesson.claims import Claims, Timed
+from labkit.results.run import Run
+
+
+def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
+    """Show the outcome for “A poison message blocks the queue”."""
+    prediction.reveal(
+        run.counts.done,
+        "Email 3 goes back to the front of the queue every time. With a prefetch of 1, it's"
+        " the only message Ada ever sees again, and seven good emails are stuck behind it."
+        " A message whose task fails on every attempt is called a poison message.",
+    )
+    lesson.claims(
+        lab,
+        {
+            "only the first two emails were sent": (run.counts.done, 2),
+            "email 3 was delivered repeatedly": len(run.ledger.deliveries()) > 4,
+            "the other eight emails are still in the queue": (lab.depth("tasks")[0], 8),
+        },
+    )
+
+
+def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
+    """Show the outcome for “Delivery limits and dead-letter exchanges”."""
+    crashes = count_crashes(run)
+    reasons = dead_letter_reasons(lab, "failed")
+    prediction.reveal(
+        crashes,
+        "Ada's process died on the first delivery and on each of the three redeliveries,"
+        " and was restarted every time. Then RabbitMQ moved email 3 to the queue 'failed',"
+        " and Ada could finally send email 4. Email 2 was dead-lettered right away, because Ada"
+        " rejected it with requeue=False.",
+    )
+    print(describe_dead_letters(reasons, "failed"))
+    lesson.claims(
+        lab,
+        {
+            "email 3 crashed the worker four times": (crashes, 4),
+            "the two good emails were sent": (run.counts.done, 2),
+            "the other two were dead-lettered": (list(reasons.values()), ["rejected", "delivery_limit"]),
+        },
+    )
+
+
+def ask_ui_question(lab: Lab) -> None:
+    """Ask the question that only the management UI can answer."""
+    lesson.look(
+        lab,
+        "Open Get messages, press Get Message(s), and find the x-death header. What reason does it give?",
+        at="queues",
+        queue="failed",
+        answer=lambda: ["delivery_limit", "delivery limit"],
+        why="The other possible reasons are rejected, expired and maxlen. In production,"
+        " set an alert on this queue (lesson 08).",
+    )
+
+
+def check_dead_letter(lab: Lab, error_code: int, death: dict[str, object]) -> None:
+    """Check the results for “Add dead-lettering to an existing queue with a policy”."""
+    lesson.claims(
+        lab,
+        {
+            "redeclaring the queue fails with 406": (error_code, 406),
+            "x-death says that the message was rejected": (death["reason"], "rejected"),
+            "x-death names the original queue": (death["queue"], "orders"),
+            "x-death counts one rejection": (death["count"], 1),
+        },
+    )
+
+
+def check_later(lab: Lab, properties: pika.BasicProperties, body: bytes) -> None:
+    """Check the results for “Delayed retries with a TTL”."""
+    death = (properties.headers or {})["x-death"][0]
+    lesson.claims(
+        lab,
+        {
+            "the same message came back": (body, b"a task that failed"),
+            "it expired in the delay queue": ((death["reason"], death["queue"]), ("expired", "tasks.wait")),
+        },
+    )
+
+
+def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[str]) -> None:
+    """Show the outcome for “Retries with exponential backoff”."""
+    prediction.reveal(
+        tasks_behind_a_retry(run),
+        "Email 3 waits in a delay queue, so it doesn't hold up the other emails. It's delayed twice, and the"
+        " second delay is longer. Click email 3 in the chart to see its history.",
+    )
+    starts = start_times(run)["3"]
+    lesson.claims(
+        lab,
+        {
+            "email 3 was tried three times": (len(starts), 3),
+            "the first delay was at least half a second": starts[1] - starts[0] >= 0.48,
+            "the second delay was at least a second": starts[2] - starts[1] >= 0.98,
+            "email 4 was tried only once": (attempts.count("4"), 1),
+            "nothing was lost": (run.ledger.lost(), []),
+        },
+    )
+
+
+def reveal_delay_order(lab: Lab, prediction: Prediction, runs: list[Run]) -> None:
+    """Show the outcome for “Why use one queue per delay?”"""
+    orders = [retry_order(run) for run in runs]
+    prediction.reveal(
+        orders[0],
+        "RabbitMQ expires a message only when it reaches the front of its queue, so tasks 2"
+        " and 3 are stuck behind task 1. This is called head-of-line blocking. When all the"
+        " messages in a queue have the same TTL, the oldest is always the first to expire.",
+    )
+    shared, separate = (start_times(run)["2"] for run in runs)
+    lesson.claims(
+        lab,
+        {
+            "with one queue, tasks return in the order they failed": (orders[0], "1, 2, 3"),
+            "with a queue per delay, the shortest delay ends first": Timed((orders[1], "2, 3, 1")),
+            "the 0.2 s delay grew to more than 1.2 s": Timed(shared[1] - shared[0] > 1.2),
+            "task 2 didn't come back early": separate[1] - separate[0] >= 0.18,
+        },
+    )
+
+
+def check_counted_deliveries(lab: Lab, counts: dict[tuple[str, str], int | None]) -> None:
+    """Check the results for “What counts toward the delivery limit?”"""
+    claims: Claims = {}
+    for version in dict.fromkeys(version for _, version in counts):
+        for way in ("basic_reject", "crash"):
+            claims[f"{way} counts on {version}"] = (counts[way, version], 2)
+        claims[f"basic_nack counts only before 4.3 (this is {version})"] = (
+            counts["basic_nack", version],
+            None if version >= "4.3" else 2,
+        )
+    lesson.claims(lab, claims)
+
+
+def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
+    """Show the outcome for “When good tasks hit the delivery limit”."""
+    dead_lettered = lab.depth("failed")[0]
+    prediction.reveal(
+        dead_lettered,
+        "A crash counts against every message the worker was holding, even those it hadn't"
+        " started. To protect good tasks, keep the prefetch small and the limit generous.",
+    )
+    lesson.claims(
+        lab,
+        {
+            "all ten tasks are in the dead-letter queue": (dead_lettered, 10),
+            "the table counts them as dead-lettered": (run.counts.dead_lettered, 10),
+            "at most three tasks were ever started": len(start_times(run)) <= 3,
+        },
+    )
+
+
+def reveal_crash_between(lab: Lab, prediction: Prediction, copies: dict[str, int]) -> None:
+    """Show the outcome for “A crash between publish and ack”."""
+    places = {0: "lost", 1: "in one queue", 2: "in both queues"}
+    prediction.reveal(
+        {(step, "the task is"): places.get(count, f"there {count} times") for step, count in copies.items()},
+        "Always publish first, because a duplicate is harmless if the task is idempotent (lesson 03). Rejecting"
+        " into a dead-letter exchange is a single step inside RabbitMQ, so a worker crash can't leave it half"
+        " done. The trade-off is that every rejected message goes to the same place, and you can't add a header.",
+    )
+    lesson.claims(
+        lab,
+        {
+            "publishing first leaves a duplicate": (copies["publish"], 2),
+            "acknowledging first loses the task": (copies["ack"], 0),
+        },
+    )
+
+
+def check_replay(lab: Lab, replay: Program, run: Run, retries: Retries) -> None:
+    """Check the results for “Replay dead-lettered tasks”."""
+    lesson.claims(
+        lab,
+        {
+            "five tasks were replayed": "replayed 5" in replay.output,
+            "all five tasks are done": (run.counts.done, 5),
+            "nothing is parked anymore": (lab.depth(retries.parked)[0], 0),
+        },
+    )
+
+
+def check_delayed_retry(lab: Lab, gaps: list[float], starts: list[float]) -> None:
+    """Check the results for “Built-in delayed retries in RabbitMQ 4.3”."""
+    delayed = gaps[0] >= 0.29 and gaps[1] >= 0.59 and gaps[2] >= 0.79
+    lesson.claims(
+        lab,
+        {
+            "the task was tried at least four times": len(starts) >= 4,
+            "on 4.3 and later, the delays are 0.3 s, 0.6 s and 0.8 s": lab.version < (4, 3) or delayed,
+        },
+    )

@@ -1,0 +1,280 @@
+"""Lesson 07, publisher confirms: questions, exercises, and a button that raises a memory alarm."""
+
+from __future__ import annotations
+
+import html
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from queue import Empty, SimpleQueue
+from typing import Any
+
+import pika
+
+from labkit import tasks
+from labkit.brokers.faults import can_alarm, memory_alarm
+from labkit.clients.producer import Producer
+from labkit.errors import LabError
+from labkit.exercises.shared.call_answer import call_function
+from labkit.exercises.shared.exercise import Function, Wrong, expect
+from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.texts import Texts
+from labkit.lab import Lab
+from labkit.lesson import card, html_lines
+from labkit.lesson.asking import ask
+from labkit.log import ignoring
+from labkit.waiting import becomes_true
+from labkit.words import brief, listed, natural, plural
+
+texts = Texts("lesson_07")
+before, pager = texts.questions("before", "pager")
+PUBLISH_TIMEOUT = 20.0  # seconds that a learner's function may take to publish a few messages
+ALARM_DURATION = 10.0  # seconds, at most
+STORED_TIMEOUT = 15.0  # seconds after an alarm in which a blocked message is stored
+_MESSAGES, _PER_SECOND = 1500, 5  # enough for five minutes
+ANSWER_TIMEOUT = 10.0  # seconds to wait for RabbitMQ's answer to a publish
+ANSWERS = {"Basic.Ack": "a confirm", "Basic.Nack": "a nack", "Basic.Return": "a return"}
+
+
+def wait_for_answers(answers: SimpleQueue[str], timeout: float = ANSWER_TIMEOUT) -> list[str]:
+    """Return RabbitMQ's answers to one publish: everything up to its ack or nack, or until ``timeout`` seconds pass."""
+    received: list[str] = []
+    with ignoring(Empty):
+        while not received or received[-1] == "Basic.Return":
+            received.append(answers.get(timeout=timeout))
+    return received
+
+
+def describe_answers(received: Sequence[str]) -> str:
+    """Return answers in words, such as "a return, then a confirm"."""
+    return ", then ".join(ANSWERS.get(answer, answer) for answer in received) or "no answer"
+
+
+def peek(lab: Lab, queue: str) -> list[tuple[pika.BasicProperties, bytes]]:
+    """Return the properties and body of each ready message, oldest first, and leave the messages in the queue."""
+    messages = []
+    with lab.channel() as channel:  # closing the channel requeues them
+        while True:
+            _, properties, body = channel.basic_get(queue)
+            if properties is None:
+                break
+            messages.append((properties, body or b""))
+    return messages
+
+
+def set_aside(filename: str) -> None:
+    """Rename a file left by an earlier run, if there is one. It may be the learner's, so it's never deleted."""
+    path = Path(filename)
+    if path.exists():
+        renamed = path.rename(path.with_stem(f"{path.stem}-{int(time.time())}"))
+        print(f"The existing {path} was renamed to {renamed}.")
+
+
+def keep_publishing(lab: Lab, name: str, routing_key: str) -> None:
+    """Publish to this routing key, with confirms, until the experiment ends. A queue for it need not exist."""
+    producer = Producer(
+        lab.parameters(name), routing_key, tasks.equal(_MESSAGES), name=name, rate=_PER_SECOND
+    )
+    producer.start()
+    lab.at_end(producer.stop)
+
+
+def channel_of(lab: Lab, name: str) -> set[str]:
+    """Return the names of this connection's channel that a learner may type, among them that of the management page."""
+    names = {name}
+    for connection in lab.management.connections():
+        if connection.user_provided_name == name:
+            address = connection.name.partition(" -> ")[0]
+            names |= {f"{address} (1)", address, address.rpartition(":")[2]}
+    return names
+
+
+@texts.exercise
+def deliver(answer: Function) -> str:
+    bodies = [f"order {number}".encode() for number in range(1, 9)]
+    typo, for_full = (
+        {bodies[2], bodies[5]},
+        [bodies[3], bodies[6], bodies[7]],
+    )  # a queue that takes one message
+    with Trial(answer) as trial:
+        paid, full = trial.queue("paid"), trial.queue("full", x_max_length=1, x_overflow="reject-publish")
+        keys = {body: trial.unique_name("piad") for body in typo} | dict.fromkeys(for_full, full)
+        orders = [(keys.get(body, paid), body) for body in bodies]
+        left = trial.call(trial.channel(), list(orders), timeout=PUBLISH_TIMEOUT)
+        found = [*trial.fetch_messages(paid), *trial.fetch_messages(full)]
+    if isinstance(left, list | tuple | set):  # the pairs that it got are as good as their orders
+        left = [each[1] if each in orders else each for each in left]
+    if not isinstance(left, list) or any(order not in bodies for order in left):
+        raise Wrong(
+            f"Return a list of the orders that didn't reach a queue. Your function returned {brief(left)}."
+        )
+    stored = Counter(body for _, body in found)
+    gone = {*bodies} - {*stored}
+    possible = _names(gone - typo - {*for_full[1:]})
+    expect(
+        not possible,
+        f"Your function didn't get {possible} into a queue, even though there was room. Does your function keep"
+        " going after the first error?",
+    )
+    missed = gone - {*left}
+    why = f"The queue only had room for {for_full[0].decode()}. How does RabbitMQ tell you that a queue is full?"
+    if missed & typo:
+        why = "How does RabbitMQ tell you that a queue doesn't exist?"
+    expect(
+        not missed,
+        f"Your list is missing {_names(missed)}, which never reached a queue. {why} Keep in mind that a returned"
+        " message is confirmed too, so don't mistake that confirm for the next order's.",
+    )
+    wrongly = _names({*left} - gone)
+    expect(
+        not wrongly,
+        f"Your list includes {wrongly}, which did reach a queue. Republishing a stored order creates a duplicate.",
+    )
+    twice = _names(body for body, count in stored.items() if count > 1)
+    expect(not twice, f"Your function published {twice} more than once.")
+    expect(
+        {properties.delivery_mode for properties, _ in found} == {2},
+        "Your list is correct, but the messages aren't persistent, so they would be lost if RabbitMQ restarted.",
+    )
+    return f"{len(stored)} orders reached their queues, and your function reported the other {len(left)} as lost."
+
+
+def _names(bodies: Iterable[bytes]) -> str:
+    """Return the bodies for a sentence: "order 1 and order 2"."""
+    return listed(sorted(body.decode() for body in bodies))
+
+
+@texts.exercise
+def next_step(answer: Mapping[str, object]) -> str:
+    steps = {  # by answer: the right letter, and why
+        "Basic.Ack": ("a", "RabbitMQ confirmed the order without returning it, so it's safely in its queue."),
+        "Basic.Nack": (
+            "c",
+            "The queue is full or its node is down. If you retry immediately, RabbitMQ will refuse it again.",
+        ),
+        "returned": (
+            "d",
+            "No queue has this name, and RabbitMQ won't create one. Someone has to fix the name.",
+        ),
+        "no answer": (
+            "b",
+            "The order is in doubt, so it may already be stored. Reusing its ID lets the worker spot a duplicate.",
+        ),
+    }
+    form = f"Keep the dictionary's four keys, and fill in a letter for each. You passed {brief(answer)}."
+    expect(isinstance(answer, Mapping) and answer.keys() >= steps.keys(), form)
+    for event, (letter, why) in steps.items():
+        found = str(answer[event]).strip().lower()
+        expect(found in {*"abcd"}, f"For {event!r}, choose a letter from a to d, not {answer[event]!r}.")
+        expect(found == letter, f"Option {found} isn't the right way to handle {event!r}. {why}")
+    return "Only a confirm without a return means that the order is safe. In every other case, hold on to the order."
+
+
+# How many were published; the frames that arrived before the connection was lost (what, tag, multiple); a hint.
+_CASES: list[tuple[int, list[tuple[str, int, bool]], str]] = [
+    (
+        3,
+        [("ack", 1, False), ("ack", 2, False), ("ack", 3, False)],
+        "An ack confirms the message with that tag",
+    ),
+    (
+        6,
+        [("ack", 4, True), ("ack", 6, False)],
+        "A frame with multiple=True covers every tag up to its own, and any other frame covers only its own tag",
+    ),
+    (5, [("ack", 2, False), ("ack", 1, False)], "Confirms can arrive out of order, such as 2 before 1"),
+    (
+        5,
+        [("ack", 2, True), ("nack", 4, True)],
+        "A nack can have multiple=True too. It then covers only the tags that are still in doubt",
+    ),
+    (4, [("nack", 2, False), ("ack", 3, True)], "A refused tag stays refused"),
+    (3, [], "If no frame arrives, every message is in doubt"),
+]
+
+
+@texts.exercise
+def settle(answer: Function) -> str:
+    for count, frames, hint in _CASES:
+        found = call_function(answer, count, list(frames))
+        try:
+            doubt, refused = (set(each) for each in found)
+        except (TypeError, ValueError):
+            raise Wrong(
+                f"Return two sets: in_doubt and refused. Your function returned {brief(found)}."
+            ) from None
+        expect(
+            (doubt, refused) == _expected_sets(count, frames),
+            f"settle({count}, {frames}) reported {_in_order(doubt)} as in doubt and {_in_order(refused)} as refused,"
+            f" which isn't correct. {hint}.",
+        )
+    return (
+        "Republish the messages that are in doubt, with the same IDs. It's up to you what to do with the"
+        " refused messages."
+    )
+
+
+def _in_order(tags: Iterable[object]) -> list[object]:
+    """Return the tags sorted, even if the learner has mixed numbers with other values."""
+    return sorted(tags, key=lambda tag: natural(str(tag)))
+
+
+def _expected_sets(count: int, frames: Sequence[tuple[str, int, bool]]) -> tuple[set[int], set[int]]:
+    """Return the tags that are in doubt, and those that were refused."""
+    doubt, refused = set(range(1, count + 1)), set()
+    for what, tag, multiple in frames:
+        meant = {each for each in doubt if each == tag or (multiple and each < tag)}
+        doubt -= meant
+        refused |= meant if what == "nack" else set()
+    return doubt, refused
+
+
+# ---------------------------------------------------------------- the alarm
+
+
+def alarmed(lab: Lab, publish: Callable[[], object], queue: str) -> tuple[str, int, int]:
+    """Call ``publish`` in a memory alarm. Return its result, and how many messages the queue had then and has now."""
+    with memory_alarm(lab.broker, ALARM_DURATION):
+        began = time.monotonic()
+        said = f"{publish()} (after {time.monotonic() - began:.1f} s)"
+        during, _ = lab.depth(queue)
+    # No error if nothing arrives: RabbitMQ sometimes drops the message of a connection that has given up.
+    becomes_true(lambda: lab.depth(queue)[0] > during, STORED_TIMEOUT)
+    return said, during, lab.depth(queue)[0]
+
+
+def alarm_button(lab: Lab, publish: Callable[[], object], queue: str) -> None:
+    """Show a button that does the same and shows the result. Nothing happens unless it is clicked."""
+    if can_alarm(lab.broker):
+        text = "The lab raises the alarm with rabbitmqctl while the shop publishes, and clears it a few seconds later."
+    else:
+        text = "The lab doesn't own this broker, so it won't raise an alarm that would block every producer."
+
+    def widgets() -> list[Any]:
+        import ipywidgets
+
+        button = ipywidgets.Button(
+            description="Raise the alarm", disabled=not can_alarm(lab.broker), layout={"margin": ".3em 1em"}
+        )
+        said = ipywidgets.HTML()
+
+        def clicked(_: object) -> None:
+            button.disabled = True
+            said.value = card("neutral", "", "Raising the alarm. This can take up to half a minute.")
+            try:
+                result, during, after = alarmed(lab, publish, queue)
+                text = (
+                    f"The shop's result: {result}.\nThe queue held {plural(during, 'message')} during the alarm,"
+                    f" and {after} after it cleared."
+                )
+                said.value = card("neutral", "", html_lines(text))
+            except LabError as error:
+                said.value = card("wrong", "", html.escape(str(error)))
+            finally:
+                button.disabled = False
+
+        button.on_click(clicked)
+        return [button, said]
+
+    ask(card("question", "Trigger a memory alarm", html_lines(text)), text, widgets)

@@ -1,0 +1,232 @@
+"""Spoilers for lesson 08: its outcomes, explanations and self-checks, which the notebook's folded cells call."""
+
+from __future__ import annotations
+
+import pika
+from IPython.display import Markdown
+
+from labkit import lesson
+from labkit.alerts.watcher import Alert, Watcher
+from labkit.exercises import lesson_08
+from labkit.exercises.lesson_08.staged_failures import Watched
+from labkit.lab import Lab
+from labkit.lab.lab_tap import LabTap
+from labkit.lesson import Prediction
+from labkit.lesson.claims import Claims, Timed
+from labkit.results.run import Run
+from labkit.words import plural
+
+
+def reveal_forgetful(
+    lab: Lab,
+    prediction: Prediction,
+    last: tuple[int, int, int],
+    first: tuple[int, int, int],
+    done: list[bytes],
+) -> None:
+    """Show the outcome for “Three queue metrics to monitor”."""
+    ready, consumers, acknowledged = last
+    outcome = f"{ready}, {consumers}, {acknowledged - first[2]}"
+    prediction.reveal(
+        outcome,
+        "No messages are waiting and a worker is connected, so all seems well. Only the third metric reveals the bug.",
+    )
+    lesson.claims(
+        lab,
+        {
+            "all five tasks were processed": (len(done), 5),
+            "the queue had one consumer and no ready messages": (last[:2], (0, 1)),
+            "the acknowledgement counter didn't grow": (last[2], first[2]),
+        },
+    )
+
+
+def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) -> None:
+    """Show the outcome for “Alert rules for nine common failures”."""
+    latest = max(seen, key=lambda watched: watched.detection.alert_delay)
+    prediction.reveal(
+        latest.failure.name,
+        "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
+        " acknowledged, a rule has to wait longer than the longest task takes. To be sure that a backlog keeps"
+        " growing, a rule has to wait longer than a burst of traffic lasts.",
+    )
+    claims: Claims = {
+        **{
+            f"{watched.failure.alert} was raised for “{watched.failure.name}”": (
+                watched.detection.alert,
+                watched.failure.alert,
+            )
+            for watched in seen
+        },
+        "no alert was raised too early": Timed(
+            all(watched.detection.visible > watched.detection.started - 0.1 for watched in seen)
+        ),
+    }
+    # On a broker that the lab did not start, others may be at work, too.
+    if lab.broker.can_restart:
+        quiet = [watched.quiet for watched in seen]
+        claims["no alert was raised while the system was healthy"] = (quiet, [[]] * len(seen))
+    lesson.claims(lab, claims)
+
+
+def check_table(lab: Lab, seen: list[Watched]) -> None:
+    """Check the results for “Alert rules for nine common failures”."""
+    by_alert = {watched.failure.alert: watched for watched in seen}
+
+    grew = {
+        figure: [
+            alert
+            for alert, watched in by_alert.items()
+            if getattr(watched.after, figure) > getattr(watched.before, figure)
+        ]
+        for figure in ("acknowledged", "redelivered", "dead_lettered", "unroutable")
+    }
+    nobody = by_alert["NobodyConsumes"]
+    killed = by_alert["ConsumersFell"]
+    few = by_alert["BacklogGrows"]
+    alarm = by_alert.get("ResourceAlarm")
+    claims: Claims = {
+        "with no consumer, five messages are ready": ((nobody.after.ready, nobody.after.consumers), (5, 0)),
+        "a worker that forgets to acknowledge holds five messages": (
+            by_alert["NothingAcknowledged"].after.unacknowledged,
+            5,
+        ),
+        "killing a worker leaves one less consumer": (
+            (killed.before.consumers, killed.after.consumers),
+            (2, 1),
+        ),
+        "with too few workers, the backlog grows even though tasks are being acknowledged": Timed(
+            few.after.ready > 5 and "BacklogGrows" in grew["acknowledged"]
+        ),
+        "low memory raises an alarm": not alarm or alarm.after.alarms > 0,
+    }
+    # On a broker that the lab did not start, others may be at work, too.
+    if lab.broker.can_restart:
+        claims |= {
+            "only the poison message is redelivered": (grew["redelivered"], ["RedeliveryLoop"]),
+            "only the rejected task is dead-lettered": (
+                grew["dead_lettered"],
+                ["DeadLettered"] if "DeadLettered" in by_alert else [],
+            ),
+            "only the wrong queue name makes messages unroutable": (grew["unroutable"], ["Unroutable"]),
+        }
+    lesson.claims(lab, claims)
+
+
+def ask_ui_question(lab: Lab) -> None:
+    """Ask the question that only the management UI can answer."""
+    _, parcels, _ = lesson_08.three(lab)
+    lesson.look(
+        lab,
+        "Which queue is redelivering the same task over and over: emails, parcels or reports?",
+        at="queues",
+        answer=lambda: parcels,
+        why="Its deliver / get rate is high, but its ack rate is 0. The queue 'emails' has 5 unacked messages, and"
+        " the queue 'reports' has 5 ready messages.",
+    )
+
+
+def check_per_queue(lab: Lab, alert: Alert, stuck: str, total: int) -> None:
+    """Check the results for “Prometheus alerts for each queue”."""
+    claims: Claims = {
+        "the alert names the stuck queue": (alert.queue, stuck),
+        "the broker's total kept growing": Timed(total > 0),
+    }
+    lab.begin()
+    lesson.claims(lab, claims)
+
+
+def reveal_late(
+    lab: Lab, prediction: Prediction, last: dict[str, float], counts: dict[str, int], run: Run
+) -> Markdown:
+    """Show the outcome for “Queue length versus waiting time”."""
+    slowest = max(last, key=lambda queue: last[queue])
+    outcome = f"{slowest}, with {plural(counts[slowest], 'task')}"
+    if min(last.values()) > 0.9 * last[slowest]:
+        outcome = "about the same in both"
+    rate = {queue: max(counts[queue] - 1, 1) / last[queue] for queue in counts}
+    law = {queue: counts[queue] / rate[queue] for queue in counts}
+    prediction.reveal(
+        outcome,
+        f"A new email would wait {counts['emails']} / {rate['emails']:.0f} = {law['emails']:.1f} s, and a new"
+        f" report would wait {counts['reports']} / {rate['reports']:.1f} = {law['reports']:.1f} s.",
+    )
+    claims: Claims = {
+        "every task was processed": (run.counts.done, 38),
+        "tasks wait longer in the shorter queue": Timed(last["reports"] > last["emails"]),
+        "dividing the queue length by the rate predicts the same result": Timed(
+            law["reports"] > law["emails"]
+        ),
+    }
+    lesson.claims(lab, claims)
+    return Markdown(
+        "To estimate how long a new message will wait, divide the number of *ready* messages by the"
+        " *acknowledgements per second*. (This is Little's law, which you'll meet again in lesson 13.) Alert on"
+        " the waiting time (`WaitsTooLong`) or on the age of the oldest message (`OldestTooOld`) rather than on"
+        " the length of the queue."
+    )
+
+
+def check_age(lab: Lab, age: float, properties: pika.BasicProperties, now: int) -> None:
+    """Check the results for “The age of the oldest message”."""
+    lesson.claims(
+        lab,
+        {
+            "the metric reports the age of the first message": 3500 < age < 3900,
+            "the consumer can read the timestamp too": (properties.timestamp, now - 3600),
+        },
+    )
+
+
+def reveal_frozen(
+    lab: Lab,
+    prediction: Prediction,
+    watcher: Watcher,
+    alert_delay: float,
+    broker_delay: float,
+    tap: LabTap,
+    queue: str,
+) -> Markdown:
+    """Show the outcome for “Detect a frozen worker or a dead connection”."""
+    watcher.stop()
+    prediction.reveal(
+        "the alert" if alert_delay < broker_delay else "RabbitMQ's heartbeat check",
+        "Until the heartbeat check fails, RabbitMQ keeps showing two healthy consumers.",
+    )
+    counts = lab.ledger.counts()
+    lab.begin()
+    tap.close()
+    lesson.claims(
+        lab,
+        {
+            "both the alert and RabbitMQ noticed the problem": (
+                sorted(watcher.raised),
+                ["ConsumersFell", "NothingAcknowledged"],
+            ),
+            "the alert wasn't raised before the failure": Timed(alert_delay > 0),
+            "both workers' messages were requeued": (lab.depth(queue), (90 - counts.done, 0)),
+        },
+    )
+    return Markdown(
+        "RabbitMQ closes a silent connection after about three times the heartbeat timeout. With the default"
+        " of 60 s, the queue looks healthy for about three minutes. The alert only has to wait a little longer"
+        " than your longest task."
+    )
+
+
+def check_logs(lab: Lab, search_terms: dict[str, str]) -> None:
+    """Check the results for “Read RabbitMQ's log”."""
+
+    def matching_lines() -> dict[str, list[str]]:
+        text = lab.broker.logs(400).splitlines()
+        return {number: [line for line in text if words in line] for number, words in search_terms.items()}
+
+    if lab.broker.can_restart:
+        lab.wait(lambda: all(matching_lines().values()), "the log")
+        for number, log in matching_lines().items():
+            print(f"{number}. {log[-1][:300]}")
+        lesson.claims(lab, {"all three errors are in the log": all(matching_lines().values())})
+    else:
+        print(
+            "The lab didn't start this broker, so you'll have to read its log on the machine where it runs."
+        )

@@ -1,0 +1,188 @@
+"""Lesson 10, security: a view of what an eavesdropper sees, and two exercises."""
+
+from __future__ import annotations
+
+import html
+import json
+import re
+import ssl
+import tempfile
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+
+import trustme
+
+from labkit.exercises.lesson_10.tls_parties import (  # noqa: F401 - the notebook finds them here
+    Authority,
+    Stranger,
+    expired,
+    meet,
+    order,
+    server_context,
+    try_rights,
+)
+from labkit.exercises.shared.call_answer import call_function
+from labkit.exercises.shared.exercise import Function, Wrong, expect
+from labkit.exercises.shared.texts import Texts
+from labkit.lab import Lab
+from labkit.notebook import show
+from labkit.words import brief, plural
+
+SHOWN = 1100  # characters of the eavesdropped bytes
+UNREADABLE = re.compile(rb"[^ -~]")
+
+texts = Texts("lesson_10")
+before, pager = texts.questions("before", "pager")
+
+
+# ---------------------------------------------------------------- what an eavesdropper sees
+
+
+def show_bytes(heard: Iterable[bytes], *secrets: str) -> str:
+    """Show the bytes ``heard`` as an eavesdropper sees them, with the ``secrets`` marked; return them as text.
+
+    A dot stands for a byte that is not a letter, digit or sign.
+    """
+    text = UNREADABLE.sub(b"\xb7", b"".join(heard)).decode("latin-1")
+    start = max(0, min((at for each in secrets if (at := text.find(each)) >= 0), default=0) - SHOWN // 2)
+    part, more = text[start : start + SHOWN], len(text) - SHOWN
+    markup = html.escape(part)
+    for each in map(html.escape, secrets):
+        markup = markup.replace(
+            each, f'<b style="background:#D55E00; color:#fff; padding:0 .2em; white-space:nowrap">{each}</b>'
+        )
+    rest = f"… and {plural(more, 'more byte')}" if more > 0 else ""
+    style = "white-space:pre-wrap; word-break:break-all; font-size:1.05em; line-height:1.35; max-width:60em"
+    # In <pre> because JupyterLab takes a dollar for the beginning of a formula elsewhere.
+    show(f"{part}\n{rest}", f'<pre style="{style}">{markup}</pre><div style="opacity:.75">{rest}</div>')
+    return text
+
+
+def show_results(rows: Mapping[str, object]) -> None:
+    """Show the result of each attempt: an error with its class and message, anything else as it is."""
+    cell = 'style="text-align:left; vertical-align:top; padding:.25em 1em .25em 0; white-space:normal"'
+    text, body = [], ""
+    for attempted, outcome in rows.items():
+        name, words = str(outcome), ""
+        if isinstance(outcome, BaseException):
+            name, words = type(outcome).__name__, error_text(outcome)
+        text.append(f"{attempted}: {name} {words}".rstrip())
+        first = cell.replace("white-space:normal", "white-space:nowrap")
+        body += f"<tr style='background:transparent'><td {first}>{html.escape(attempted)}</td>"
+        body += f"<td {cell}><b>{html.escape(name)}</b><br>{html.escape(words)}</td></tr>"
+    show("\n".join(text), f'<table style="font-size:1.1em; max-width:58em">{body}</table>')
+
+
+def error_text(error: BaseException) -> str:
+    """Return the code and the message of an error of pika or ssl, without the lab's long queue names."""
+    code, words = getattr(error, "reply_code", ""), getattr(error, "reply_text", "")
+    # The quote ends where nothing of the broker's message follows, which has quotes of its own.
+    quoted = r"""\w+: .*?(?:\((\d+)\) )?(['"])(.*?)\2(?= \(host=|[,)]|$)"""
+    wrapped = re.match(quoted, " ".join(map(str, error.args)))
+    if wrapped:  # pika has put the broker's message into one of its own
+        code, words = wrapped[1] or "", wrapped[3]
+    words = getattr(error, "verify_message", "") or words or str(error)
+    words = re.sub(r"^.*Error\(\d+, '", "", words)  # of the operating system, or ssl
+    text = re.sub(r"\blab-10(-\d+)?\.", "", f"{code} {words}".strip())
+    return re.split(r" \(_ssl\.c|',\)", text)[0]
+
+
+# ---------------------------------------------------------------- which broker do you trust?
+
+_RIGHT, _OTHER = "rabbit.shop", "rabbit.bank"
+
+
+def _accepts(client: ssl.SSLContext, server: ssl.SSLContext, name: str) -> bool:
+    """Return True if the client accepts the server's certificate. Both are in this process: no connection is made."""
+    to_server, to_client = ssl.MemoryBIO(), ssl.MemoryBIO()
+    ends = [
+        client.wrap_bio(to_client, to_server, server_hostname=name),
+        server.wrap_bio(to_server, to_client, server_side=True),
+    ]
+    for _ in range(10):  # each reads what the other has written
+        for end in list(ends):
+            try:
+                end.do_handshake()
+                ends.remove(end)
+            except ssl.SSLWantReadError:
+                continue
+            except ssl.SSLError:
+                return False
+        if not ends:
+            return True
+    return False
+
+
+@texts.exercise
+def careful(answer: Function) -> str:
+    ours, stranger = trustme.CA(), trustme.CA()
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder) / "authority.pem"
+        ours.cert_pem.write_to_path(file)
+        context = call_function(answer, str(file))
+    if not isinstance(context, ssl.SSLContext):
+        raise Wrong(f"Return the ssl.SSLContext itself. Your function returned {brief(context)}.")
+    expect(
+        context.protocol != ssl.PROTOCOL_TLS_SERVER,
+        "That's a context for a server, but you need one for a client.",
+    )
+    expect(
+        not _accepts(context, server_context(stranger, _RIGHT), _RIGHT),
+        "Your client would send its password to an attacker with a self-signed certificate for rabbit.shop.",
+    )
+    expect(
+        _accepts(context, server_context(ours, _RIGHT), _RIGHT),
+        "Your client also refuses the right broker. Which certificate authority does it trust?",
+    )
+    expect(
+        not _accepts(context, server_context(ours, _OTHER), _RIGHT),
+        "Your client accepts a certificate for rabbit.bank. The signature is valid, but the hostname is wrong.",
+    )
+    return "Your client connects to the right broker and refuses all others."
+
+
+# ---------------------------------------------------------------- bodies
+
+_DEEP = b"[" * 100_000
+_JOB = {"job_id": "1", "operation": "sum", "payload": {"start": 1, "end": 10}}
+_BODIES: list[tuple[bytes, object, str]] = [
+    (json.dumps(_JOB).encode(), _JOB, "a valid job"),
+    (b"{", None, "truncated JSON"),
+    (b"\xff\xfe", None, "bytes that aren't valid UTF-8"),
+    (b'"sum"', None, "JSON that isn't a dictionary"),
+    (b"[]", None, "JSON that isn't a dictionary"),
+    (_DEEP, None, "100,000 opening brackets"),
+]
+
+
+@texts.exercise
+def unpack(answer: Function) -> str:
+    for body, wanted, what in _BODIES:
+        shown = brief(body[:20].decode("latin-1"))
+        try:
+            found = call_function(answer, body)
+        except Wrong as error:
+            raise Wrong(f"Given {what} ({shown}), {error}") from None
+        if found != wanted:
+            raise Wrong(
+                f"Given {what} ({shown}), your function returned {brief(found)} instead of {brief(wanted)}."
+            )
+    return "None of these messages crashes your worker. When unpack returns None, dead-letter the message."
+
+
+# ---------------------------------------------------------------- on the management page
+
+
+def three_users(lab: Lab, vhost: str, names: Sequence[str], chosen: str) -> Callable[[], set[str]]:
+    """Create these users, of which the ``chosen`` one may see all queues; return a function that gives its names."""
+    for name in names:
+        lab.user(name, vhost, read="^orders$", tag="monitoring" if name == chosen else "")
+
+    def found() -> set[str]:
+        rows = lab.management.get("users")
+        full = {
+            row["name"] for row in rows if "monitoring" in row["tags"] and row["name"].startswith("lab-10")
+        }
+        return full | {name.rpartition(".")[2] for name in full}
+
+    return found

@@ -1,0 +1,79 @@
+"""Lesson 11: run service.py with a program for orders, and let everything go wrong that goes wrong in a bad week."""
+
+from __future__ import annotations
+
+import math
+from pathlib import Path
+
+from labkit import checks, lesson
+from labkit.clients.program import Program
+from labkit.exercises.lesson_11.shop_effects import Shop, shop
+from labkit.lab import Lab, survival
+from labkit.ledger import Kind
+from labkit.results.run import Run
+
+QUEUE = "orders"  # service.py declares it
+ORDERS = 24
+MIN_ORDERS = 16  # enough for each fault to hit an order in progress
+
+
+def start_service(lab: Lab, program: str, *names: str) -> list[Program]:
+    """Start service.py for each name, and return them when they consume. Their orders are done by this ``program``."""
+    module = Path(lesson.version(f"{program}.py")).stem
+    for queue in (QUEUE, "failed"):
+        lab.name(queue)  # service.py declares them, and the lab deletes them
+    return lab.program("service.py", len(names), arguments=[module], names=names, consumers=QUEUE)
+
+
+def bad_week(
+    lab: Lab,
+    program: str,
+    *,
+    orders: int = ORDERS,
+    kill_worker: bool = True,
+    drop_ack: bool = True,
+    restart_broker: bool = True,
+) -> tuple[Shop, Run]:
+    """Run three workers on ``orders`` orders while the chosen faults happen, and return the shop and the run.
+
+    The faults kill Ada, drop one of Ben's acknowledgements, and restart the broker. The mail server stalls the workers
+    before each fault, so that it hits them in the middle of an order. Ada dies at the worst moment: her email has
+    been accepted, but she doesn't know that yet.
+    """
+    checks.whole("orders", orders, least=MIN_ORDERS)
+    open_shop, tap = shop(lab), lab.tap()
+    ada, *_ = start_service(lab, program, "Ada", "Ben", "Cleo")
+    lab.publish(QUEUE, open_shop.orders(orders))
+    lab.wait(lambda: len(open_shop.emails) > 3, "the first emails")
+    with open_shop.withholding_replies():
+        lab.wait(lambda: open_shop.unanswered == 3, "an email from each worker")
+        if kill_worker:
+            ada.kill()
+        if drop_ack:
+            tap.swallow_ack("Ben")
+    if drop_ack:
+        lost = {Kind.DISCONNECTED, Kind.CRASHED}
+        lab.wait(
+            lambda: "Ben" in {event.worker for event in tap.ledger.events(lost)}, "Ben to lose his connection"
+        )
+    if restart_broker:
+        with open_shop.stalled():
+            lab.wait(lambda: open_shop.busy > 0, "a worker in the middle of an order")
+            survival.interrupt(lab)
+    start_service(lab, program, "Dora")
+    return open_shop, lab.finish()
+
+
+def orders_struck(run: Run) -> dict[str, set[str]]:
+    """Return by fault the orders that a worker had in a bad week when it struck, and that were delivered again."""
+    disconnects = run.ledger.connection_times()["Ben"].disconnects
+    ack_lost = disconnects[0].time if disconnects else math.inf
+    struck: dict[str, set[str]] = {"kill": set(), "lost ack": set(), "restart": set()}
+    earlier: dict[str | None, tuple[str | None, float]] = {}  # by order: who had it, and since when
+    for event in run.ledger.events({Kind.DELIVERED, Kind.REDELIVERED}):
+        if event.kind is Kind.REDELIVERED and event.task_id in earlier:
+            worker, since = earlier[event.task_id]
+            first = {"Ada": "kill", "Ben": "lost ack"}.get(str(worker), "restart")
+            struck[first if since < ack_lost else "restart"].add(str(event.task_id))
+        earlier[event.task_id] = event.worker, event.time
+    return struck

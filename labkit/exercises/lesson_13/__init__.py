@@ -1,0 +1,100 @@
+"""Lesson 13, how many workers: two exercises, and orders that keep workers busy to a chosen degree."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import numpy as np
+
+from labkit import checks
+from labkit.exercises.shared.exercise import expect, expect_numbers
+from labkit.exercises.shared.texts import Texts
+from labkit.lab import Lab
+from labkit.tasks.reading.recorded import RecordedWorkload
+
+texts = Texts("lesson_13")
+before, pager = texts.questions("before", "pager")
+
+SECONDS = 0.1  # that an order takes on average
+WORKERS = 4
+DURATION = 6.0  # seconds in which the orders arrive
+FALLS = 30  # per cent by which the consumer capacity falls while a learner looks at it and types
+SEED = 4  # gives orders that wait about as long as in a very long run
+
+
+def orders(busy: float, duration: float = DURATION, *, workers: int = WORKERS) -> RecordedWorkload:
+    """Return ``duration`` seconds of orders that keep the ``workers`` ``busy`` for this share of the time (0.9 is 90%).
+
+    They arrive at random moments and take different times, 0.1 s on average. Each call returns the same orders.
+    """
+    checks.number("busy", busy, above=0, most=0.95)
+    checks.whole("workers", workers, least=1)
+    count = round(busy * workers * duration / SECONDS)
+    random = np.random.default_rng(SEED)
+    work, gaps = random.exponential(1.0, count), random.exponential(1.0, count)
+    arrivals = np.cumsum(gaps) - gaps[0]
+    return RecordedWorkload(arrivals / arrivals[-1] * duration, work / work.mean() * SECONDS)
+
+
+def example(path: str | Path) -> Path:
+    """Write an example of a workload to a file, unless it exists: 400 pictures, 100 of them at each full hour."""
+    path = Path(path)
+    if path.exists():  # it may be the learner's own
+        return path
+    random = np.random.default_rng(SEED)
+    rows = [
+        f"2026-11-02 {hour:02}:00:{at:02},{took:.2f}"
+        for hour in range(9, 13)
+        for at, took in zip(sorted(random.integers(0, 20, 100)), random.uniform(0.2, 9, 100), strict=True)
+    ]
+    path.write_text("\n".join(["enqueued_at,runtime", *rows, ""]), encoding="utf-8")
+    return path
+
+
+def capacity(lab: Lab, queue: str) -> set[str]:
+    """Return the queue's consumer capacity as a learner may write it: "60%", "60".
+
+    It is a moving average, which falls while the workers are busy: what the page showed a moment ago is right, too.
+    """
+    for row in lab.management.get("queues", columns="name,consumer_capacity,consumer_utilisation"):
+        if row["name"] == queue:
+            share = row.get("consumer_capacity", row.get("consumer_utilisation")) or 0
+            now = round(share * 100)
+            return {f"{seen}{unit}" for seen in range(now, min(now + FALLS, 100) + 1) for unit in ("%", "")}
+    return set()
+
+
+# ---------------------------------------------------------------- staff
+
+
+@texts.exercise
+def staff(answer: object) -> str:
+    fewest, busy = (expect_numbers(answer, "fewest", "busy")[name] for name in ("fewest", "busy"))
+    expect(
+        fewest != 3,
+        "fewest: 3 workers would be busy all the time, so the backlog would never shrink.",
+    )
+    expect(
+        fewest == 4,
+        "fewest: how many seconds of work arrive per minute? How much of that work can one worker handle?",
+    )
+    expect(
+        busy in (60, 0.6),
+        "busy: 5 workers have 300 seconds per minute between them. How many of those seconds are spent working?",
+    )
+    return "30 × 6 s is 180 s of work per minute. That keeps 3 workers fully busy, or 5 workers 60% busy."
+
+
+# ---------------------------------------------------------------- little
+
+
+@texts.exercise
+def little(answer: object) -> str:
+    expect(checks.is_number(answer), f"The answer should be a number of seconds, not {answer!r}.")
+    expect(
+        answer != 20 * 300,
+        "Don't multiply. If tasks arrive faster and the queue stays the same length, each task spends less time"
+        " waiting.",
+    )
+    expect(answer == 15, "How long does it take for 300 new tasks to arrive?")
+    return "It takes 15 s for 300 tasks to pass through the queue, so each one waits 15 s on average."
