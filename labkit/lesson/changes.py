@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labkit.clients.program_lookup import lesson_versions
 from labkit.lesson.cards import card, html_lines
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
@@ -64,7 +63,7 @@ def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:
 def _program_differs(name: str, writer: Cell) -> bool:
     magic_line = writer.source.partition("\n")[0]
     with ignoring(OSError):  # a missing program gets its own error when it is started
-        text = Path(lesson_versions.get(name, name)).read_text(encoding="utf-8", errors="replace")
+        text = Path(name).read_text(encoding="utf-8", errors="replace")
         return digest(f"{magic_line}\n{text}") != writer.checksum
     return False
 
