@@ -47,6 +47,8 @@ class Program:
             ProgramError: The operating system couldn't start the command.
         """
         self.name, self.command = name, list(command)
+        # Called with the program and a signal's name just before the lab sends that signal.
+        self.on_signal: Callable[[Program, str], object] = lambda program, signal_name: None
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
         # Called while ``wait_for`` waits. It raises an error if the text is never going to come.
@@ -284,6 +286,7 @@ class Program:
 
     def _send(self, name: str) -> None:
         self.signaled = True
+        self.on_signal(self, name)
         if sys.platform == "win32" and name in ("SIGSTOP", "SIGCONT"):
             self._set_suspended(name == "SIGSTOP")
             return

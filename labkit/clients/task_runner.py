@@ -22,6 +22,7 @@ from labkit.clients.retries import Retries
 from labkit.clients.worker_listener import VERDICTS, Listener
 from labkit.errors import LabError, TaskError, UsageError
 from labkit.ledger import Kind
+from labkit.ledger.lab_actions import Action
 from labkit.tasks import TEXT, Task
 from labkit.tasks.handlers import HANDLERS, parse, perform
 from labkit.words import as_text
@@ -108,6 +109,8 @@ class TaskRunner(ConsumingClient):
 
     def cut(self) -> bool:
         """Drop the worker's TCP connection, as a network failure would. Return False if it wasn't connected."""
+        if not self.leaving:
+            self.ledger.record_action(Action.CUT, self._label)
         with self._state_lock:  # what is answered until then is recorded, and nothing after it
             self._cut_socket = self._socket
             self._return_nameless()
@@ -233,11 +236,15 @@ class TaskRunner(ConsumingClient):
         """Return True if the worker is to crash in this task, and at this point of it."""
         return self._task_count == self.settings.crash_in and self.settings.crash_when == when
 
+    def _crash_as_planned(self) -> None:
+        self.ledger.record_action(Action.PLANNED_CRASH, self._label)
+        self.crash()
+
     def _time_is_up(self, delivery: ReceivedMessage, task: Task | None) -> None:
         """Run the handler, if the task has one, and finish the task."""
         self._timer = None
         if self._crashes_in_this_task("middle"):
-            self.crash()
+            self._crash_as_planned()
             return
         computes = task is not None and self.handlers.get(task.kind) is not COUNT_DOTS  # it may take time
         if computes and not self._is_closed and self._anything_unsent:
@@ -306,7 +313,7 @@ class TaskRunner(ConsumingClient):
     def _acknowledge(self, delivery: ReceivedMessage) -> None:
         """Acknowledge a finished task, unless its setting says otherwise, and go on to the next."""
         if self._crashes_in_this_task("after"):
-            self.crash()
+            self._crash_as_planned()
             return
         if self.ack == "manual" and self.ack_when == "after":
             self._answer(ACKNOWLEDGED, delivery)

@@ -16,6 +16,7 @@ from labkit.clients.worker_listener import Listener, OnEvent
 from labkit.clients.worker_settings import Ack, AckWhen, CrashWhen, OnError, WorkerSettings
 from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
+from labkit.ledger.lab_actions import Action
 from labkit.tasks.handlers import HANDLERS, Handler
 from labkit.waiting import becomes_true
 
@@ -185,6 +186,8 @@ class Worker(TaskRunner):
         Raises:
             WaitTimeoutError: The task didn't finish in time.
         """
+        if not self.leaving:
+            self.ledger.record_action(Action.STOP, self._label)
         self._stopping = True
         if self._paused:
             self.resume()
@@ -197,6 +200,8 @@ class Worker(TaskRunner):
         RabbitMQ may drop an acknowledgement that was sent just before the crash, and then redeliver that task.
         """
         in_own_thread = threading.current_thread() is self  # nothing finishes while it waits here
+        if not in_own_thread:
+            self.ledger.record_action(Action.KILL, self._label)
         if in_own_thread or not becomes_true(self._mark_crashed, HANDLER_GRACE, poll=HANDLER_GRACE / 40):
             self._mark_crashed(force=True)
         self._cut_after_last_acks()

@@ -16,6 +16,7 @@ from labkit.errors import BrokerError, PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.lab.lanes import Lanes
 from labkit.ledger import Kind, Ledger
+from labkit.ledger.lab_actions import Action
 
 REMOTE_RESTART_TIMEOUT = 600.0  # seconds that a person has for restarting a remote broker
 QUEUE_PERSISTED_AFTER = 3.0  # seconds until a new queue is surely on disk: RabbitMQ can forget a younger one
@@ -25,6 +26,7 @@ START_STOP_TIMEOUT = 15.0  # seconds for this thread to start, and to end
 
 def restart(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float:
     """Restart the broker gracefully and return the seconds in which no connection was possible."""
+    _record(session, lanes, Action.RESTART_BROKER)
     return _measure_outage(session, lanes.ledgers(), session.broker.restart, timeout, "restart it now")
 
 
@@ -36,13 +38,21 @@ def kill(session: LabSession, lanes: Lanes[Any], timeout: float | None) -> float
         session.broker.kill(on_progress=on_progress)
         session.broker.start(timeout=timeout, on_progress=on_progress)
 
+    _record(session, lanes, Action.KILL_BROKER)
     instruction = "kill it now (SIGKILL) and start it again"
     return _measure_outage(session, lanes.ledgers(), kill_and_start, timeout, instruction)
 
 
 def kill_node(session: LabSession, lanes: Lanes[Any], node: str) -> None:
     _wait_until_queues_persist(lanes)
+    _record(session, lanes, Action.KILL_NODE)
     session.broker.kill(node, on_progress=session.say)
+
+
+def _record(session: LabSession, lanes: Lanes[Any], action: Action) -> None:
+    if session.broker.can_restart:
+        for ledger in lanes.ledgers():
+            ledger.record_action(action)
 
 
 def _wait_until_queues_persist(lanes: Lanes[Any]) -> None:

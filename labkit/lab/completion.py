@@ -70,6 +70,7 @@ def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot:
                 "prefetch": worker.prefetch,
                 "speed": worker.speed,
                 "queues": list(worker.queues),
+                "crash_in": worker.settings.crash_in,
             }
             for worker in experiment.workers
         ],

@@ -286,7 +286,9 @@ class Lab:
         if name in self._experiment.queues:
             self.begin()
         self._session.declare(name, arguments, durable=durable)
-        self._experiment.use(name, fresh=True, delays=Queue(name, arguments=arguments).delays)
+        queue = Queue(name, str(arguments["x-queue-type"]), durable, arguments)
+        self._experiment.use(name, fresh=True, delays=queue.delays)
+        self._experiment.ledger.routing.add_queue(queue)
         return name
 
     def name(self, name: str) -> str:

@@ -56,6 +56,7 @@ class MissingTasks:
                 self._before = {each.name: each for each in api.queues()}
             if not fresh:
                 self._counted[queue] = api.queue(queue)
+                self._ledger.routing.add_queue(self._counted[queue])
         if fresh and self._before:
             self._before.pop(queue, None)
 
@@ -128,6 +129,8 @@ class MissingTasks:
         except (BrokerError, ManagementError):
             logger.debug("Could not read the broker's counters", exc_info=True)
             return None
+        for queue in queues:
+            self._ledger.routing.add_queue(queue)
         held = sum(one.unacknowledged for one in queues)
         acknowledged = automatic = 0
         for now, before in zip(queues, self._counted.values(), strict=True):

@@ -28,8 +28,9 @@ from labkit.errors import (
 from labkit.lab.diagnosis import diagnose_output, failed_to_connect
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
+from labkit.lab.program_actions import ProgramActions
 from labkit.lab.program_probes import ProgramProbes, is_learners_program
-from labkit.ledger import Kind, Ledger
+from labkit.ledger import Ledger
 from labkit.log import ignoring
 from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
@@ -58,6 +59,7 @@ class Programs:
 
     def __init__(self, session: LabSession, taps: OpenTaps, ledger: Ledger) -> None:
         self._session, self._taps, self._ledger = session, taps, ledger
+        self._actions = ProgramActions(taps, ledger)
         self.by_name: dict[str, Program] = {}  # the dead ones, too
         self.probes = ProgramProbes()
         self._relays: list[TcpProxy] = []
@@ -213,6 +215,7 @@ class Programs:
                 else:
                     started.append(Program(name, words, variables))
                 started[-1].on_wait = self._stop_if_broken
+                self._actions.follow(started[-1])
                 if queue is not None and in_order:
                     self._await_consumers(started, environment, queue, before, timeout)
             if queue is None:
@@ -224,21 +227,7 @@ class Programs:
             raise
         # A new dictionary, because threads iterate over the old one.
         self.by_name = self.by_name | {one.name: one for one in started}
-        self._record_freezing(started)
         return started
-
-    def _record_freezing(self, started: Sequence[Program]) -> None:
-        """Record in the ledger when the lab freezes one of them: the traffic does not show it."""
-        frozen: dict[str, list[str]] = {}  # by program: its names in the ledger; a frozen one cannot be asked
-
-        def record(one: Program, state: str) -> None:
-            if state == "frozen":
-                frozen[one.name] = [client.name for tap in self._taps for client in tap.consuming(one)]
-            for name in frozen.get(one.name, ()):
-                self._ledger.record(Kind.PAUSED if state == "frozen" else Kind.RESUMED, worker=name)
-
-        for one in started:
-            one.on_freeze = record
 
     def _raise_if_failing(self, started: list[Program], environment: Mapping[str, str]) -> None:
         """Raise ProgramError if one exits early with an error. A producer may end early without one."""

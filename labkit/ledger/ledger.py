@@ -22,6 +22,7 @@ from labkit.ledger.connections import (
 )
 from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
+from labkit.ledger.lab_actions import MAX_ACTIONS, Action, LabAction
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import Routing
 from labkit.ledger.session import Session
@@ -60,6 +61,7 @@ class Ledger(EventLog):
         self.gaps: tuple[str, ...] = ()  # see ``record_gap``
         self.depths: QueueDepths | None = None  # see ``record_depths``
         self.routing = Routing()
+        self.actions: tuple[LabAction, ...] = ()  # see ``record_action``
         self._states = TaskStates()
         self._missing: set[str] = set()  # IDs of added tasks that no producer is about to publish
         super().__init__(self.message_ids.lock)
@@ -114,6 +116,11 @@ class Ledger(EventLog):
             task_ids = [task.id for task in tasks if task.id not in store.tasks]
         for task_id in task_ids:
             self.record(Kind.UNPUBLISHED, task_id, note=reason)
+
+    def record_action(self, what: Action, client: str = "") -> None:
+        """Record that the lab is about to do something to a client or the broker, such as killing a worker."""
+        with self._lock:
+            self.actions = (*self.actions, LabAction(self.now(), what, client))[-MAX_ACTIONS:]
 
     def record_gap(self, description: str) -> None:
         """Record that something couldn't be observed, which makes ``Counts.adds_up`` False. Repeats are ignored."""

@@ -14,9 +14,10 @@ from typing import Any, TextIO, TypeVar
 from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
+from labkit.ledger.lab_actions import Action, LabAction
 from labkit.ledger.ledger import Ledger
 from labkit.ledger.queue_depths import QueueDepths
-from labkit.ledger.routing import Routing, Subscription
+from labkit.ledger.routing import QueueSettings, Routing, Subscription
 from labkit.setup.shared_files import replace_file
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY
@@ -43,6 +44,8 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
         "gaps": ledger.gaps,
         "depths": depths,
         "subscriptions": {worker: _subscription_fields(how) for worker, how in subscriptions.items()},
+        "queues": {name: asdict(settings) for name, settings in ledger.routing.queues.copy().items()},
+        "actions": [[round(time, 6), what.value, client] for time, what, client in ledger.actions],
     }
     yield json.dumps(header)
     unrecorded = [task.id for task in ledger.unrecorded_tasks()]
@@ -88,6 +91,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     gaps: list[str] = []
     depths: QueueDepths | None = None
     routing = Routing()
+    actions: list[LabAction] = []
 
     def events() -> Iterator[tuple[Any, ...]]:
         nonlocal number, started_at, complete, file_format, gaps, depths
@@ -115,6 +119,8 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
                 gaps = [str(gap) for gap in entry.get("gaps", ())]
                 depths = _depths(entry.get("depths"))
                 routing.subscriptions = _subscriptions(entry)
+                routing.queues = _queues(entry)
+                actions.extend(_actions(entry))
             elif "events" in entry:
                 complete = entry["events"] == count
             elif "task" in entry:
@@ -139,6 +145,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     found.gaps = tuple(gaps)
     found.depths = depths
     found.routing = routing
+    found.actions = tuple(actions)
     found.add(task for task in tasks.values() if task is not None)
     found.mark_pending(pending)
     return found
@@ -197,6 +204,25 @@ def _subscription(saved: Any) -> Subscription:
         priority=_whole(saved, "priority", -(2**31), 2**31 - 1),
         polls=_field(saved, "polls", False),
     )
+
+
+def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:
+    saved: dict[str, Any] = _field(header, "queues", {})
+    _require(all(isinstance(fields, dict) for fields in saved.values()), "a queue is not an object")
+    return {
+        name: QueueSettings(
+            type=_field(fields, "type", "classic"),
+            durable=_field(fields, "durable", True),
+            delivery_limit=_whole(fields, "delivery_limit", 0, 2**64),
+            drops_by=_field(fields, "drops_by", ""),
+        )
+        for name, fields in saved.items()
+    }
+
+
+def _actions(header: dict[str, Any]) -> list[LabAction]:
+    saved: list[Any] = _field(header, "actions", [])
+    return [LabAction(_finite(time), Action(what), str(client)) for time, what, client in saved]
 
 
 def _field(entry: dict[str, Any], name: str, default: T) -> T:

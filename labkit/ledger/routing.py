@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import islice
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from labkit.management.api_objects import Queue
 
 MAX_TASKS = 20_000  # a tap may run for days
+MAX_QUEUES = 1000
+DROPPING_SETTINGS = ("message-ttl", "max-length", "max-length-bytes")
 
 
 @dataclass(frozen=True)
@@ -31,6 +37,16 @@ class Subscription:
             object.__setattr__(self, "queues", (self.queue,))
 
 
+@dataclass(frozen=True)
+class QueueSettings:
+    """The settings that decide whether a queue keeps its messages. ``drops_by`` is one of DROPPING_SETTINGS, or ""."""
+
+    type: str = "classic"
+    durable: bool = True
+    delivery_limit: int | None = None
+    drops_by: str = ""
+
+
 @dataclass
 class Routing:
     """The queues of one experiment's tasks and workers, as far as they are known.
@@ -42,6 +58,21 @@ class Routing:
     transient: set[str] = field(default_factory=set)  # ids of tasks whose messages aren't persistent
     priority_of: dict[str, int] = field(default_factory=dict)  # by task id; of messages that have a priority
     subscriptions: dict[str, Subscription] = field(default_factory=dict)  # by worker
+    queues: dict[str, QueueSettings] = field(default_factory=dict)  # by name
+
+    def add_queue(self, queue: Queue) -> None:
+        """Record a queue's settings, or add those that a policy has set since."""
+        if len(self.queues) >= MAX_QUEUES:
+            return
+        # A worker may declare a durable queue in place of a non-durable one that a restart has deleted.
+        settings = self.queues.get(queue.name, QueueSettings(queue.type, bool(queue.durable)))
+        limits = (queue.arguments.get("x-delivery-limit"), queue.policy.get("delivery-limit"))
+        if valid_limits := [int(limit) for limit in limits if isinstance(limit, int) and limit >= 0]:
+            settings = replace(settings, delivery_limit=min(valid_limits))
+        for name in DROPPING_SETTINGS:
+            if queue.setting(name) is not None:
+                settings = replace(settings, drops_by=name)
+        self.queues[queue.name] = settings
 
     def add_task(self, task_id: str, queue: str, persistent: bool, priority: int | None = None) -> None:
         """Record where a task was published, whether its message is persistent, and the message's priority."""

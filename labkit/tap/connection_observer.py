@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit.ledger import Kind
+from labkit.ledger.lab_actions import Action
 from labkit.tap.amqp_events import (
     ConnectionBlocked,
     ConnectionClosed,
@@ -113,6 +114,11 @@ class ConnectionObserver:
                     self.client.disconnected(kind, reason)
             except Exception as error:
                 self._report_failure(error)
+
+    def record_action(self, action: Action) -> None:
+        """Record that the lab is interfering with this connection."""
+        if self.client is not None:
+            self.client.recorder.ledger.record_action(action, self.client.name)
 
     def report_if_opaque(self) -> None:
         """Record a gap in the current ledger if this connection's bytes pass unseen."""

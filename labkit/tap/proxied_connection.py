@@ -14,6 +14,7 @@ from typing import Any, cast
 from pika import frame, spec
 
 from labkit.ledger import Kind
+from labkit.ledger.lab_actions import Action
 from labkit.log import ignoring
 from labkit.tap.amqp_events import LoggedIn
 from labkit.tap.amqp_frames import MethodRewriter
@@ -267,6 +268,7 @@ class ProxiedConnection:
         if before is None:
             return data
         self.swallowed += 1
+        self.observer.record_action(Action.DROP_ACK if client else Action.DROP_CONFIRM)
         self._swallowing, self._muted = None, client
         self._loop.call_later(CUT_AFTER, self.cut)
         return before

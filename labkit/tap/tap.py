@@ -14,6 +14,7 @@ from labkit import checks
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
+from labkit.ledger.lab_actions import Action
 from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
@@ -220,15 +221,17 @@ class Tap(TcpProxy):
 
     def cut(self, name: str | None = None) -> int:
         """Reset connections with a TCP RST, as if a machine had crashed and rebooted."""
-        return self._strike("cut", name, ProxiedConnection.cut)
+        return self._strike("cut", name, ProxiedConnection.cut, Action.CUT)
 
     def disconnect(self, name: str | None = None) -> int:
         """Close connections with a TCP FIN but no AMQP close, as if the process had died."""
-        return self._strike("disconnect", name, ProxiedConnection.close)
+        return self._strike("disconnect", name, ProxiedConnection.close, Action.DISCONNECT)
 
     def silence(self, name: str | None = None) -> int:
         """Hold back all traffic in both directions, like a network partition, until you call ``release``."""
-        return self._strike_both_ways("silence", name, lambda forwarder: forwarder.set_silent(True))
+        return self._strike_both_ways(
+            "silence", name, lambda forwarder: forwarder.set_silent(True), Action.SILENCE
+        )
 
     def release(self, name: str | None = None) -> int:
         """End a ``silence``, and forward the traffic that was held back, in order."""
@@ -237,12 +240,16 @@ class Tap(TcpProxy):
     def delay(self, seconds: float, name: str | None = None) -> int:
         """Add ``seconds`` of latency in each direction. Use 0 to remove the delay."""
         checks.seconds("The delay", seconds)
-        return self._strike_both_ways("delay", name, lambda forwarder: forwarder.set_delay(seconds))
+        action = Action.DELAY if seconds else None
+        return self._strike_both_ways("delay", name, lambda forwarder: forwarder.set_delay(seconds), action)
 
     def limit(self, bytes_per_second: float | None, name: str | None = None) -> int:
         """Limit the bandwidth in each direction. Use None to remove the limit."""
         check_rate(bytes_per_second)
-        return self._strike_both_ways("limit", name, lambda forwarder: forwarder.set_rate(bytes_per_second))
+        action = Action.LIMIT if bytes_per_second else None
+        return self._strike_both_ways(
+            "limit", name, lambda forwarder: forwarder.set_rate(bytes_per_second), action
+        )
 
     def swallow_ack(self, name: str | None = None) -> int:
         """Drop each connection's next acknowledgement, and then cut the connection.
@@ -264,7 +271,7 @@ class Tap(TcpProxy):
 
         The tap triggers this by acknowledging a delivery tag that doesn't exist.
         """
-        return self._strike("close_channel", name, ProxiedConnection.close_channels)
+        return self._strike("close_channel", name, ProxiedConnection.close_channels, Action.CLOSE_CHANNEL)
 
     def schedule(self, steps: Iterable[tuple[Any, ...]]) -> None:
         """Schedule faults to be injected later, and return immediately.
@@ -291,14 +298,26 @@ class Tap(TcpProxy):
 
         self.call(start_timers)
 
-    def _strike_both_ways(self, fault: str, name: str | None, change: Callable[[ByteForwarder], None]) -> int:
+    def _strike_both_ways(
+        self,
+        fault: str,
+        name: str | None,
+        change: Callable[[ByteForwarder], None],
+        action: Action | None = None,
+    ) -> int:
         def strike(connection: ProxiedConnection) -> None:
             for forwarder in connection.forwarders.values():
                 change(forwarder)
 
-        return self._strike(fault, name, strike)
+        return self._strike(fault, name, strike, action)
 
-    def _strike(self, fault: str, name: str | None, strike: Callable[[ProxiedConnection], object]) -> int:
+    def _strike(
+        self,
+        fault: str,
+        name: str | None,
+        strike: Callable[[ProxiedConnection], object],
+        action: Action | None = None,
+    ) -> int:
         def strike_all() -> int:
             found = [one for one in self.open_connections if name is None or one.name == name]
             self.struck.append(InjectedFault(self.ledger.now(), fault, name, len(found)))
@@ -307,6 +326,8 @@ class Tap(TcpProxy):
                 do = f"Open connections: {names}."
                 raise UsageError(f"There is no connection named {name!r}.", do=do, field="name")
             for one in found:
+                if action is not None:
+                    one.observer.record_action(action)
                 strike(one)
             return len(found)
 

@@ -210,6 +210,7 @@ class TrafficRecorder:
     def queue_declared(self, event: amqp_events.QueueDeclared) -> None:
         """Add a queue that was declared through the tap."""
         self.queues.declared(event.settings)
+        self.ledger.routing.add_queue(event.settings)
         self._count_unseen([event.settings])
 
     def routes_changed(self, event: amqp_events.RoutesChanged) -> None:
@@ -220,6 +221,8 @@ class TrafficRecorder:
         """Add what the broker knows: queues and bindings that were made elsewhere, and policies."""
         with self.locked:  # the search for missing tasks reads it in another thread
             self.queues.update(topology)
+            for name in topology.queues.keys() & self.ledger.routing.queues.copy():
+                self.ledger.routing.add_queue(topology.queues[name])
             self._count_unseen(topology.queues.values())
             self._explain_cancellations(topology.queues)
 

@@ -1,0 +1,47 @@
+"""Record what the lab does to the programs of an experiment, which their traffic doesn't show."""
+
+from __future__ import annotations
+
+from labkit.clients.program import Program
+from labkit.lab.lab_tap import OpenTaps
+from labkit.ledger import Kind, Ledger
+from labkit.ledger.lab_actions import Action
+
+SIGNAL_ACTIONS = {"SIGKILL": Action.KILL, "SIGTERM": Action.STOP, "SIGINT": Action.STOP}
+
+
+class ProgramActions:
+    """Records in a ledger when the lab restarts, kills, stops or freezes a worker's process."""
+
+    def __init__(self, taps: OpenTaps, ledger: Ledger) -> None:
+        self._taps = taps
+        self._ledger = ledger
+        self._started: set[str] = set()
+        # A frozen program may lose its connections, and with them its names in the ledger.
+        self._frozen: dict[str, list[str]] = {}
+
+    def follow(self, program: Program) -> None:
+        """Record what happens to a program that has just been started."""
+        if program.name in self._started:
+            self._ledger.record_action(Action.RESTART, program.name)
+        self._started.add(program.name)
+        program.on_signal = self._record_signal
+        program.on_freeze = self._record_freeze
+
+    def _worker_names(self, program: Program) -> list[str]:
+        return [client.name for tap in self._taps for client in tap.consuming(program)]
+
+    def _record_signal(self, program: Program, signal_name: str) -> None:
+        if signal_name in SIGNAL_ACTIONS and program.exit_code is None:
+            names = [program.name]
+            # Asking the taps delays the signal, so it is done only for a worker that goes by another name.
+            if program.name not in self._ledger.workers:
+                names = self._worker_names(program)
+            for name in dict.fromkeys(names):
+                self._ledger.record_action(SIGNAL_ACTIONS[signal_name], name)
+
+    def _record_freeze(self, program: Program, state: str) -> None:
+        if state == "frozen":
+            self._frozen[program.name] = self._worker_names(program)
+        for name in self._frozen.get(program.name, ()):
+            self._ledger.record(Kind.PAUSED if state == "frozen" else Kind.RESUMED, worker=name)
