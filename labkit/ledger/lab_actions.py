@@ -16,6 +16,7 @@ class Action(Enum):
     PLANNED_CRASH = "crash_in"
     STOP = "stop"
     RESTART = "restart"
+    END_LOOP = "end loop"
     CUT = "cut"
     DISCONNECT = "disconnect"
     SILENCE = "silence"
@@ -30,7 +31,7 @@ class Action(Enum):
 
 
 class LabAction(NamedTuple):
-    """An action, at a time of the ledger just before it took effect. ``client`` is "" for the broker."""
+    """An action, at a time of the ledger just before it took effect. ``client`` is "" if it hit no single client."""
 
     time: float
     what: Action

@@ -31,6 +31,8 @@ class Conditions:
         speeds: The speed of each worker, by name.
         poll_intervals: How long each polling worker slept when it found no task, by name.
         workers: The names of the workers that were set up, in order.
+        final_speeds: The speed of each of those workers at the end of the run, by name.
+        planned_crashes: The ``crash_in`` setting of those workers that had one, by name.
     """
 
     title: str
@@ -48,6 +50,8 @@ class Conditions:
     speeds: Mapping[str, float]
     poll_intervals: Mapping[str, float]
     workers: tuple[str, ...]
+    final_speeds: Mapping[str, float]
+    planned_crashes: Mapping[str, int]
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Conditions:
@@ -73,6 +77,8 @@ class Conditions:
             speeds=speeds,
             poll_intervals=_numbers(about.get("poll_intervals")),
             workers=tuple(str(_mapping(worker).get("name")) for worker in as_list(about.get("workers"))),
+            final_speeds=_worker_setting(about, "speed"),
+            planned_crashes={name: int(task) for name, task in _worker_setting(about, "crash_in").items()},
         )
 
     def in_order(self, workers: Iterable[str]) -> list[str]:
@@ -101,6 +107,11 @@ def _text(value: object) -> str:
 
 def _positive(value: object) -> float:
     return max(0.0, value) if is_number(value) else 0.0
+
+
+def _worker_setting(about: Mapping[str, Any], setting: str) -> dict[str, float]:
+    workers = map(_mapping, as_list(about.get("workers")))
+    return _numbers({str(worker.get("name")): worker.get(setting) for worker in workers})
 
 
 def _numbers(value: object) -> dict[str, float]:

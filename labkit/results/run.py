@@ -12,6 +12,7 @@ from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, ledger_file
 from labkit.ledger.events import Counts, Outcome
 from labkit.loads import Loads
+from labkit.results.explanation.sentences import explain
 from labkit.results.facts import RunFacts
 from labkit.words import plain, plural
 
@@ -133,6 +134,14 @@ class Run:
 
     def __repr__(self) -> str:
         return f"<Run {self.name!r}: {self.summary()}>"
+
+    def explain(self) -> str:
+        """Return two to four sentences that say what happened in the run, and why.
+
+        They name whatever the lab itself did, such as killing a worker, and give a cause only if the record shows it.
+        Code, such as ``auto_ack=True``, is enclosed in single backticks.
+        """
+        return explain(self.facts)
 
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""

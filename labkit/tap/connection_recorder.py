@@ -20,6 +20,7 @@ from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, routing_k
 
 MOST_REVOCABLE = 200  # answers, and publishes, that the broker may turn out not to have read
 NOT_DUE = "the broker requeued it before it was due"
+RELEASED = "the worker closed its channel or called basic_recover"
 SIBLING_ENDED = "the broker requeued it when one of the worker's connections closed"
 
 
@@ -405,7 +406,9 @@ HANDLERS: dict[type, Callable[[ConnectionRecorder, Any], None]] = {
     amqp_events.Unsubscribed: ConnectionRecorder._unsubscribed,
     amqp_events.Delivered: ConnectionRecorder._delivered,
     amqp_events.Answered: ConnectionRecorder._answered,
-    amqp_events.Requeued: lambda client, event: client.requeued_by_broker(event[:2], event.reason),
+    amqp_events.Requeued: lambda client, event: client.requeued_by_broker(
+        event[:2], event.reason or RELEASED
+    ),
     amqp_events.IgnoredByBroker: ConnectionRecorder._ignored_by_broker,
     amqp_events.ConnectionBlocked: lambda client, event: setattr(client, "blocked", event.blocked),
     amqp_events.ChannelClosed: ConnectionRecorder._channel_closed,

@@ -1,0 +1,58 @@
+"""Say where a run's tasks ended up."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from labkit.ledger import Outcome
+from labkit.results.explanation.trails import Trail, trails_of
+from labkit.results.explanation.wording import all_of
+from labkit.results.facts import RunFacts
+from labkit.words import listed
+
+_DONE = "{was} {done}"
+_UNACKNOWLEDGED = "{was} processed but never acknowledged"
+_PREDICATES = {
+    Outcome.DONE: _DONE,
+    Outcome.LOST: "{was} lost",
+    Outcome.DEAD_LETTERED: "{was} dead-lettered",
+    Outcome.IN_FLIGHT: "{was} delivered but not {done}",
+    Outcome.WAITING: "{was} left in the queue",
+    Outcome.UNROUTABLE: "never reached a queue",
+    Outcome.HANDED_OVER: "went to a consumer whose work the lab can't see",
+    Outcome.DONE_ELSEWHERE: "{was} acknowledged by a consumer outside the lab",
+    Outcome.UNKNOWN: "can't be accounted for",
+    Outcome.UNPUBLISHED: "{was} never published",
+}
+_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, *_PREDICATES.values()]))
+
+
+def ending(facts: RunFacts) -> str:
+    """Return a clause that accounts for every task: "18 of the 20 tasks were lost"."""
+    total = facts.counts.total
+    if not total:
+        return "the lab didn't see any tasks"
+    counts = Counter(map(_predicate, facts.once(trails_of)))
+    done = facts.done_word.replace("done", "processed")
+    parts = [
+        (count, predicate.format(was="was" if count == 1 else "were", done=done))
+        for predicate in _ORDER
+        if (count := counts[predicate])
+    ]
+    (count, predicate), *others = parts
+    if not others:
+        clause = f"{all_of(total)} {predicate}"
+        if counts[_DONE] and facts.makespan:
+            clause += f" in {facts.time_text(facts.makespan)}"
+        return clause
+    if len(others) == 1 and counts[_DONE]:
+        other_count, other_predicate = others[0]
+        rest = "the other one" if count == 1 else f"the other {count:,}"
+        return f"{other_count:,} of the {total:,} tasks {other_predicate}; {rest} {predicate}"
+    return listed([f"{count:,} of the {total:,} tasks {predicate}", *(f"{n:,} {text}" for n, text in others)])
+
+
+def _predicate(trail: Trail) -> str:
+    if trail.outcome is Outcome.IN_FLIGHT and trail.times_done:
+        return _UNACKNOWLEDGED
+    return _PREDICATES[trail.outcome]

@@ -1,0 +1,107 @@
+"""Say why tasks were still unacknowledged or waiting at the end, or why the lab can't tell what became of them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from labkit.ledger import Kind, Outcome
+from labkit.results.explanation.departures import deliveries_of, departures_of
+from labkit.results.explanation.disturbances import notable_departures
+from labkit.results.explanation.trails import Trail, receivers, trails_of
+from labkit.results.explanation.wording import names, pronouns
+from labkit.results.facts import RunFacts
+from labkit.results.run_history import history_of
+from labkit.words import plural
+
+
+def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:
+    return [trail for trail in facts.once(trails_of) if trail.outcome is outcome]
+
+
+def missing_acks(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the messages that workers still held at the end."""
+    held = [trail.deliveries[-1] for trail in _with_outcome(facts, Outcome.IN_FLIGHT)]
+    held = [delivery for delivery in held if not delivery.acked_early]
+    if not held:
+        return
+    workers = receivers(facts, held)
+    yield (
+        f"{names(workers)} still held {plural(len(held), 'message')} at the end, because RabbitMQ keeps waiting for an"
+        " ack until the worker disconnects or the consumer timeout expires"
+    )
+
+
+def backlog(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that were still in the queue at the end."""
+    waiting = _with_outcome(facts, Outcome.WAITING)
+    if not waiting:
+        return
+    queues = {trail.queue for trail in waiting}
+    subscriptions = facts.ledger.routing.subscriptions
+    consumers = [
+        worker
+        for worker in facts.workers
+        if None in queues or worker not in subscriptions or queues & set(subscriptions[worker].queues)
+    ]
+    stopped_by_cleanup = {departure.worker for departure in facts.once(departures_of) if departure.is_cleanup}
+    present = [
+        worker
+        for worker in consumers
+        if facts.records[worker].state == "connected" or worker in stopped_by_cleanup
+    ]
+    tasks = "the waiting task" if len(waiting) == 1 else f"the {len(waiting):,} waiting tasks"
+    if not consumers:
+        yield f"No worker subscribed to the queue, so RabbitMQ kept {tasks}"
+    elif not present:
+        yield f"No worker was left to receive {tasks}"
+    elif _are_all_full(facts, present):
+        yield f"RabbitMQ held back {tasks} because {names(present)} had reached the prefetch limit"
+
+
+def _are_all_full(facts: RunFacts, workers: list[str]) -> bool:
+    subscriptions = facts.ledger.routing.subscriptions
+    all_workers = facts.ledger.workers
+    last_deliveries = (trail.deliveries[-1] for trail in _with_outcome(facts, Outcome.IN_FLIGHT))
+    held = Counter(all_workers[last.worker] for last in last_deliveries if not last.acked_early)
+    return all(
+        worker in subscriptions and 0 < subscriptions[worker].prefetch <= held[worker] for worker in workers
+    )
+
+
+def unseen_work(facts: RunFacts) -> Iterator[str]:
+    """Yield sentences about workers whose acknowledgements say nothing about their work."""
+    handed_over = [delivery for delivery in facts.once(deliveries_of) if delivery.end == Kind.HANDED_OVER]
+    if handed_over:
+        yield (
+            f"{names(receivers(facts, handed_over))} used `auto_ack=True`, so RabbitMQ deleted each message as soon as"
+            " it was delivered, and nothing shows whether the work was done"
+        )
+    # For tasks that take no time, an immediate acknowledgement is what a correct worker sends, too.
+    hasty = history_of(facts).early_acks
+    if not hasty or not all(task.cost for task in facts.tasks):
+        return
+    interrupted = hasty.keys() & {departure.worker for departure in notable_departures(facts)}
+    risk = (
+        "the task in progress may have been lost"
+        if interrupted
+        else "an ack doesn't prove that the work was done"
+    )
+    yield f"{names(interrupted or hasty)} appeared to acknowledge tasks before working on them, so {risk}"
+
+
+def lucky_acks(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence if tasks were acknowledged before their work was done, but none was lost."""
+    early = [delivery for delivery in facts.once(deliveries_of) if delivery.acked_early]
+    if not early or facts.counts.lost or any(delivery.result != Kind.FINISHED for delivery in early):
+        return
+    automatic = [delivery for delivery in early if delivery.mode.auto_ack]
+    workers = receivers(facts, automatic or early)
+    they = pronouns(workers[0]).they if len(workers) == 1 else "they"
+    if automatic:
+        habit = "used `auto_ack=True`"
+        tasks = f"every task {they} received"
+    else:
+        habit = "acknowledged tasks before doing the work"
+        tasks = f"every task {they} had acknowledged"
+    yield f"{names(workers)} {habit}, but nothing was lost because {they} finished {tasks}"

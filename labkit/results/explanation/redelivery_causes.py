@@ -1,0 +1,174 @@
+"""Say why tasks went back to the queue, and why some were processed more than once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from labkit.ledger import Kind, Outcome
+from labkit.ledger.evidence import Evidence
+from labkit.ledger.worker_record import Delivery
+from labkit.results.explanation.departures import departures_of, rejections_of
+from labkit.results.explanation.disturbances import notable_departures
+from labkit.results.explanation.trails import (
+    Removal,
+    Trail,
+    receivers,
+    removals_of,
+    trails_behind,
+    trails_of,
+    words_for,
+)
+from labkit.results.explanation.wording import names, times
+from labkit.results.facts import RunFacts
+from labkit.words import plural
+
+
+def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:
+    """Return the next delivery of the same task, for each delivery that has one."""
+    return {first: second for trail in facts.once(trails_of) for first, second in pairwise(trail.deliveries)}
+
+
+def _explained_elsewhere(facts: RunFacts) -> set[Delivery]:
+    """Return the deliveries of tasks that hit a delivery limit, and the last delivery of any other removed task."""
+    explained: set[Delivery] = set()
+    for cause, trails in facts.once(removals_of).items():
+        for trail in trails:
+            explained.update(trail.deliveries if cause is Removal.DELIVERY_LIMIT else trail.deliveries[-1:])
+    return explained
+
+
+def returns(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that workers were holding when they left."""
+    explained = facts.once(_explained_elsewhere)
+    returned = [
+        delivery
+        for departure in facts.once(departures_of)
+        for delivery in departure.held
+        if not (departure.is_cleanup or delivery.acked_early or delivery in explained)
+    ]
+    if not returned:
+        return
+    trails = trails_behind(facts, returned)
+    tasks = words_for(facts, trails)
+    reason = f"no ack for {tasks.it} had arrived from {names(receivers(facts, returned))}"
+    successors = facts.once(_successors)
+    redeliveries = [successors[delivery] for delivery in returned if delivery in successors]
+    heirs = names(receivers(facts, redeliveries))
+    redelivered = len(trails_behind(facts, redeliveries))
+    if redelivered == len(trails):
+        yield f"RabbitMQ redelivered {tasks} to {heirs}, because {reason}"
+    elif redelivered:
+        yield f"RabbitMQ requeued {tasks} because {reason}, and redelivered {redelivered:,} of them to {heirs}"
+    else:
+        yield f"RabbitMQ put {tasks} back in the queue, because {reason}"
+
+
+def duplicates(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the work that was done more than once."""
+    trails = [trail for trail in facts.once(trails_of) if trail.times_done > 1]
+    if not trails:
+        yield from _dropped_acks(facts)
+        return
+    tasks = words_for(facts, trails)
+    how_often = "twice" if all(trail.times_done == 2 for trail in trails) else "more than once"
+    verb = facts.done_word.replace("done", "processed")
+    sentence = f"{tasks.subject} {tasks.was} {verb} {how_often}"
+    held = {delivery for departure in facts.once(departures_of) for delivery in departure.held}
+    wasted = [
+        delivery
+        for trail in trails
+        for delivery in trail.deliveries[:-1]
+        if delivery.result == Kind.FINISHED and delivery in held
+    ]
+    if trails_behind(facts, wasted) == trails:
+        who = names(receivers(facts, wasted))
+        sentence += f": {who} had already finished {tasks.it}, but RabbitMQ had no way of knowing that"
+    elif all(trail.times_published >= trail.times_done for trail in trails):
+        sentence += f", because {tasks.they} had been published more than once"
+    yield sentence
+
+
+def _dropped_acks(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about work that only a dropped acknowledgement shows."""
+    trails = facts.once(trails_of)
+    workers = [
+        departure.worker
+        for departure in facts.once(departures_of)
+        if departure.dropped_ack
+        and departure.held
+        and all(trails[delivery.task].outcome is Outcome.DONE for delivery in departure.held)
+    ]
+    if workers:
+        yield f"Any work that {names(workers)} had done before sending the dropped ack was therefore repeated"
+
+
+def requeues(facts: RunFacts) -> Iterator[str]:
+    """Yield sentences about the tasks that workers rejected with ``requeue=True``."""
+    rejections = facts.once(rejections_of) - facts.once(_explained_elsewhere)
+    if not rejections:
+        return
+    trails = trails_behind(facts, rejections)
+    tasks = words_for(facts, trails)
+    sentence = f"{names(receivers(facts, rejections))} rejected {tasks} with `requeue=True`"
+    if len(rejections) > len(trails):
+        total = times(len(rejections)) + tasks.choose("", " in total")
+        sentence += f" {total}, and RabbitMQ put {tasks.it} back in the queue each time"
+    else:
+        sentence += f", so RabbitMQ put {tasks.it} back in the queue"
+    yield sentence + _eventual_success(facts, trails)
+    if starved := _overtaken(facts, trails):
+        others = words_for(facts, starved)
+        yield (
+            f"The requeued {tasks.messages} went back in front of {others}, which {others.was} never delivered"
+        )
+
+
+def _overtaken(facts: RunFacts, requeued: list[Trail]) -> list[Trail]:
+    """Return the tasks that were never delivered, although they were waiting when a requeued one was redelivered."""
+    redelivered = {
+        trail.queue: trail.deliveries[-1].delivered for trail in requeued if len(trail.deliveries) > 1
+    }
+    return [
+        trail
+        for trail in facts.once(trails_of)
+        if trail.outcome is Outcome.WAITING
+        and trail.queue is not None
+        and not trail.deliveries
+        and trail.published < redelivered.get(trail.queue, 0.0)
+    ]
+
+
+def _eventual_success(facts: RunFacts, trails: list[Trail]) -> str:
+    last_deliveries = [trail.deliveries[-1] for trail in trails if trail.outcome is Outcome.DONE]
+    if len(last_deliveries) < len(trails) or any(last.end != Kind.ACKNOWLEDGED for last in last_deliveries):
+        return ""
+    verb = (
+        "finished" if all(last.mode.evidence is Evidence.WORK for last in last_deliveries) else "acknowledged"
+    )
+    return f"; in the end, {names(receivers(facts, last_deliveries))} {verb} {words_for(facts, trails).it}"
+
+
+def retries(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that came back as a copy, or by way of a dead-letter exchange."""
+    routes = {Kind.DELAYED: "being republished by {who}", Kind.DEAD_LETTERED: "being dead-lettered"}
+    for kind, route in routes.items():
+        if retried := [delivery for delivery in facts.once(_successors) if delivery.end == kind]:
+            trails = trails_behind(facts, retried)
+            tasks = words_for(facts, trails)
+            total = plural(len(retried), "retry", "retries")
+            yield (
+                f"{tasks.subject} came back for {tasks.choose(total, f'a total of {total}')} after"
+                f" {route.format(who=names(receivers(facts, retried)))}{_eventual_success(facts, trails)}"
+            )
+
+
+def harmless_departures(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence if workers left without holding anything."""
+    departures = notable_departures(facts)
+    workers = {departure.worker for departure in departures}
+    if not departures or facts.redelivered or any(departure.held for departure in departures):
+        return
+    if all(facts.records[worker].evidence is not Evidence.DELIVERIES for worker in workers):
+        verb = "wasn't" if len(workers) == 1 else "weren't"
+        yield f"{names(workers)} {verb} holding any messages at that point, so there was nothing to redeliver"

@@ -1,0 +1,142 @@
+"""Find out how RabbitMQ shared a queue's tasks among the workers, and which rule decided it."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import Counter
+from functools import cached_property
+from math import inf
+
+from labkit.ledger import Kind
+from labkit.ledger.evidence import Evidence
+from labkit.results import worker_activity
+from labkit.results.explanation.departures import deliveries_of
+from labkit.results.explanation.trails import trails_of
+from labkit.results.facts import RunFacts
+from labkit.results.run_history import history_of
+
+_ANSWERS = (Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED, Kind.DELAYED)
+
+
+class Sharing:
+    """Who received each task first. Get one with ``facts.once(Sharing)``.
+
+    Attributes:
+        workers: The workers, in the order in which they subscribed.
+        subscribed: When each worker first subscribed, in the ledger's time.
+        order: The first worker to receive each task, in the order of the tasks.
+        received: How many tasks each worker was the first to receive.
+        backlog: The tasks that were published before any worker had subscribed, and delivered later.
+    """
+
+    def __init__(self, facts: RunFacts) -> None:
+        self._facts = facts
+        self._subscriptions = facts.ledger.routing.subscriptions
+        self._delivered = [trail for trail in facts.once(trails_of) if trail.deliveries]
+        self.subscribed = dict.fromkeys(facts.workers, -inf)
+        for worker, times in facts.ledger.connection_times().items():
+            if worker in self.subscribed and times.connected:
+                self.subscribed[worker] = times.connected[0][0]
+        self.workers = sorted(self.subscribed, key=self.subscribed.__getitem__)
+        names = facts.ledger.workers
+        self.order = [names[trail.deliveries[0].worker] for trail in self._delivered]
+        self.received = Counter(self.order)
+        first_subscription = min(self.subscribed.values(), default=-inf)
+        self.backlog = [trail for trail in self._delivered if trail.published < first_subscription]
+
+    @cached_property
+    def has_one_queue(self) -> bool:
+        """True if all workers are known to have subscribed to the same single queue, with the same priority."""
+        if not self._subscriptions.keys() >= set(self.workers):
+            return False
+        subscriptions = [self._subscriptions[worker] for worker in self.workers]
+        kinds = {(subscription.queues, subscription.priority or 0) for subscription in subscriptions}
+        return len(kinds) == 1 and all(len(own.queues) == 1 and not own.polls for own in subscriptions)
+
+    def prefetch(self, worker: str) -> int:
+        """Return the prefetch limit that applied to a worker, or 0 if there was none or it isn't known."""
+        if worker not in self._subscriptions or self._facts.records[worker].auto_ack:
+            return 0
+        return self._subscriptions[worker].prefetch
+
+    def had_room(self, worker: str) -> bool:
+        """Return True if the worker's prefetch limit was enough for all the tasks that it received first."""
+        return not 0 < self.prefetch(worker) < self.received[worker]
+
+    @cached_property
+    def took_turns(self) -> bool:
+        """True if the tasks went to all workers in a fixed rotation that no prefetch limit shaped."""
+        count = len(self.workers)
+        if not self.has_one_queue or count < 2 or len(self.order) < 2 or self.backlog or self.too_late:
+            return False
+        first_round = self.order[:count]
+        rotates = len(set(first_round)) == len(first_round) and self.order[count:] == self.order[:-count]
+        return rotates and all(map(self.had_room, self.workers))
+
+    @cached_property
+    def first_took_backlog(self) -> bool:
+        """True if the first of several workers received the whole backlog, and had room for all of it at once."""
+        if not self.has_one_queue or len(self.workers) < 2 or len(self.backlog) < 2:
+            return False
+        first = self.workers[0]
+        number = self._facts.ledger.workers.index(first)
+        took_all = all(trail.deliveries[0].worker == number for trail in self.backlog)
+        return took_all and not 0 < self.prefetch(first) < len(self.backlog)
+
+    @cached_property
+    def too_late(self) -> list[str]:
+        """The workers that received nothing, and that subscribed only after the last delivery."""
+        deliveries = self._facts.once(deliveries_of)
+        if not deliveries or self._facts.counts.waiting:
+            return []
+        return [worker for worker in self.workers if self.subscribed[worker] > deliveries[-1].delivered]
+
+    @cached_property
+    def latecomers(self) -> dict[str, int]:
+        """For each worker that subscribed after the first delivery, how many tasks had been delivered by then."""
+        first_deliveries = sorted(trail.deliveries[0].delivered for trail in self._delivered)
+        missed = {worker: bisect_left(first_deliveries, self.subscribed[worker]) for worker in self.workers}
+        return {worker: count for worker, count in missed.items() if count}
+
+    @cached_property
+    def shared_limit(self) -> int:
+        """The prefetch limit of all workers, if tasks had to wait in the queue because of it. Otherwise 0."""
+        limits = set(map(self.prefetch, self.workers))
+        if (
+            not self.has_one_queue
+            or len(limits) != 1
+            or not all(self.received[name] for name in self.workers)
+        ):
+            return 0
+        (limit,) = limits
+        published = {trail.task_id: trail.published for trail in self._delivered}
+        held: Counter[str | None] = Counter()
+        last_full: dict[str | None, float] = {}
+        for event in self._facts.ledger.events({Kind.CONNECTED, Kind.DELIVERED, Kind.REDELIVERED, *_ANSWERS}):
+            worker = event.worker
+            if event.kind is Kind.CONNECTED:
+                held[worker] = 0
+            elif event.kind in _ANSWERS:
+                if held[worker] == limit:
+                    last_full[worker] = event.time
+                held[worker] -= 1
+            else:
+                held[worker] += 1
+                had_waited = published.get(event.task_id or "", inf) < last_full.get(worker, -inf)
+                if event.kind is Kind.DELIVERED and had_waited:
+                    return limit
+        return 0
+
+    @cached_property
+    def shows_work(self) -> bool:
+        """True if the record shows how long each worker was busy."""
+        records = [self._facts.records[worker] for worker in self.workers]
+        is_visible = all(record.evidence is Evidence.WORK or record.mode.parallel == 1 for record in records)
+        return is_visible and not history_of(self._facts).early_acks
+
+    @cached_property
+    def with_long_tasks(self) -> list[str]:
+        """The workers that received the long tasks, if there are tasks of exactly two lengths."""
+        if len({task.cost for task in self._facts.tasks}) != 2:
+            return []
+        return worker_activity.workers_of(self._facts, worker_activity.long_tasks(self._facts))
