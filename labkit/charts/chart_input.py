@@ -31,7 +31,7 @@ class ChartInput:
     def __init__(self, name: str, run: Run) -> None:
         self.name = name
         self.run = run
-        self.ledger = run.ledger
+        self.ledger = run.facts.ledger
         self.loads = run.loads
         self.about = run.about
         self.facts = run.facts

@@ -321,6 +321,7 @@ class Experiment:
     def stop(self) -> None:
         """Stop everything that takes part, then run the ``at_end`` callbacks. No error skips a step."""
         self.stopped = True
+        self.ledger.record_cleanup()
         # Connections that end now are not crashes: the taps record them in a ledger that is thrown away.
         self._taps.record_in(Ledger(self._session.message_ids))
         self._stop_parts()

@@ -1079,6 +1079,7 @@ class Lab:
         ``at_end`` callback, the remaining steps still run, and the error is raised afterward.
         """
         open_labs.discard(self)
+        self.ledger.record_cleanup()
         if self.lane_name:
             self.cancel()  # its own thread must not start anything more
         # An ExitStack runs these in reverse order.

@@ -52,6 +52,8 @@ def taps() -> list[Tap]:
 
 def begin_all(keep: Sequence[object]) -> None:
     """Begin an experiment without workers and queues in each open lab, and close all taps but those to ``keep``."""
+    for lab in labs():
+        lab.ledger.record_cleanup()
     for tap in taps():
         if tap not in keep:
             tap.close()

@@ -10,6 +10,7 @@ import threading
 import time
 from array import array
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import islice
 from operator import itemgetter
 from typing import Literal, TypeAlias
 
@@ -94,6 +95,20 @@ class EventStore:
         if not self.tasks.without_event:
             self.tasks.without_event = {}  # an emptied dictionary keeps its size
         return new
+
+    def first(self, count: int) -> EventStore:
+        """Return a copy with only the first ``count`` events. Their tasks and workers keep their numbers."""
+        store = EventStore()
+        times, kinds, tasks, workers, deliveries = self.columns
+        store.columns = times[:count], kinds[:count], tasks[:count], workers[:count], deliveries[:count]
+        store.notes = {number: note for number, note in self.notes.items() if number < count}
+        task_count = max(store.columns[2], default=-1) + 1
+        worker_count = max(store.columns[3], default=-1) + 1
+        # The first entry is the one for None.
+        store.tasks.update(islice(self.tasks.items(), task_count + 1))
+        store.workers.update(islice(self.workers.items(), worker_count + 1))
+        store.tasks.by_number = self.tasks.by_number[:task_count]
+        return store
 
 
 def _to_array(typecode: str, values: list[int]) -> array[int]:

@@ -30,6 +30,13 @@ class Action(Enum):
     KILL_NODE = "kill node"
 
 
+class Cleanup(NamedTuple):
+    """When the lab began to stop an experiment's clients: the ledger's time, and its number of events."""
+
+    time: float
+    event_count: int
+
+
 class LabAction(NamedTuple):
     """An action, at a time of the ledger just before it took effect. ``client`` is "" if it hit no single client."""
 

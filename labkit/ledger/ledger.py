@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from itertools import islice
 from typing import Any
 
@@ -20,9 +21,9 @@ from labkit.ledger.connections import (
     ConnectionTimes,
     connection_times,
 )
-from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog
+from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog, Row
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
-from labkit.ledger.lab_actions import MAX_ACTIONS, Action, LabAction
+from labkit.ledger.lab_actions import MAX_ACTIONS, Action, Cleanup, LabAction
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import Routing
 from labkit.ledger.session import Session
@@ -62,6 +63,8 @@ class Ledger(EventLog):
         self.depths: QueueDepths | None = None  # see ``record_depths``
         self.routing = Routing()
         self.actions: tuple[LabAction, ...] = ()  # see ``record_action``
+        self.cleanup: Cleanup | None = None  # see ``record_cleanup``
+        self._before_cleanup: _BeforeCleanup | None = None
         self._states = TaskStates()
         self._missing: set[str] = set()  # IDs of added tasks that no producer is about to publish
         super().__init__(self.message_ids.lock)
@@ -120,7 +123,29 @@ class Ledger(EventLog):
     def record_action(self, what: Action, client: str = "") -> None:
         """Record that the lab is about to do something to a client or the broker, such as killing a worker."""
         with self._lock:
-            self.actions = (*self.actions, LabAction(self.now(), what, client))[-MAX_ACTIONS:]
+            if self.cleanup is None:
+                self.actions = (*self.actions, LabAction(self.now(), what, client))[-MAX_ACTIONS:]
+
+    def record_cleanup(self) -> None:
+        """Record that the run is over, and that the lab is about to stop its clients. Repeats are ignored."""
+        with self._reading() as store:
+            if self.cleanup is None:
+                self.cleanup = Cleanup(self.now(), len(store))
+
+    def before_cleanup(self) -> Ledger:
+        """Return the record without the effects of the lab's cleanup, or this ledger if the cleanup hasn't begun.
+
+        Workers are still connected there, and still hold the messages that they didn't acknowledge. What the lab found
+        out afterward about the other tasks is included, such as which of them were lost in a restart. Don't record
+        anything in the result.
+        """
+        with self._lock:
+            if self.cleanup is None:
+                return self
+            if self._before_cleanup is None:
+                self._before_cleanup = _BeforeCleanup(self, self.cleanup)
+            self._before_cleanup.catch_up(self)
+            return self._before_cleanup
 
     def record_gap(self, description: str) -> None:
         """Record that something couldn't be observed, which makes ``Counts.adds_up`` False. Repeats are ignored."""
@@ -413,3 +438,47 @@ class Ledger(EventLog):
         """Return how many seconds the broker was down in total, counting from the first task."""
         first = self.first_task_time() or 0.0
         return sum(up - max(down, first) for down, up in self.downtimes() if up > first)
+
+
+class _BeforeCleanup(Ledger):
+    """A copy of a ledger whose clock and workers stand still from the moment that the cleanup began."""
+
+    def __init__(self, whole: Ledger, cleanup: Cleanup) -> None:
+        super().__init__()
+        self.started_at = whole.started_at
+        self.message_ids = whole.message_ids
+        self.routing = whole.routing
+        self.actions = whole.actions
+        self.cleanup = cleanup
+        self._ended = cleanup.time
+        self._events_read = cleanup.event_count
+        self._problems: tuple[str, ...] = ()
+        self._store = whole._store.first(cleanup.event_count)
+        self._stored(self._store.columns)
+
+    def catch_up(self, whole: Ledger) -> None:
+        """Add what has been found out since the last call. The caller has the lock of the ``whole`` ledger."""
+        self.gaps = whole.gaps
+        # The queue depths are read after the cleanup, so only the whole record can be checked against them.
+        self._problems = whole.counts().problems
+        self.add(whole.unrecorded_tasks())
+        if len(whole) == self._events_read:
+            return
+        events = list(whole.events(since=self._events_read))
+        self._events_read += len(events)
+        held = set(self.task_ids(Outcome.IN_FLIGHT))
+        rows: list[Row] = []
+        for event in events:
+            if event.worker is not None or event.task_id is None or event.task_id in held:
+                continue
+            if (task := whole.task(event.task_id)) is not None:
+                self.add([task])
+            rows.append((self.now(), event.kind, event.task_id, None, event.note, event.delivery))
+        with self._lock:
+            self._append(rows, 0.0)
+
+    def before_cleanup(self) -> Ledger:
+        return self
+
+    def counts(self) -> Counts:
+        return replace(super().counts(), problems=self._problems)

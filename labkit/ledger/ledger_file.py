@@ -14,7 +14,7 @@ from typing import Any, TextIO, TypeVar
 from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
-from labkit.ledger.lab_actions import Action, LabAction
+from labkit.ledger.lab_actions import Action, Cleanup, LabAction
 from labkit.ledger.ledger import Ledger
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import QueueSettings, Routing, Subscription
@@ -35,6 +35,7 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
     Other threads may go on recording: later events are left out.
     """
     pending = ledger.pending_ids()  # first, so that a task that is published meanwhile isn't saved as missing
+    cleanup = ledger.cleanup
     count = len(ledger)  # before the tasks are listed, so that every task of these events is among them
     depths = None if ledger.depths is None else asdict(ledger.depths)
     subscriptions = ledger.routing.subscriptions.copy()
@@ -46,6 +47,7 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
         "subscriptions": {worker: _subscription_fields(how) for worker, how in subscriptions.items()},
         "queues": {name: asdict(settings) for name, settings in ledger.routing.queues.copy().items()},
         "actions": [[round(time, 6), what.value, client] for time, what, client in ledger.actions],
+        "cleanup": None if cleanup is None else [round(cleanup.time, 6), cleanup.event_count],
     }
     yield json.dumps(header)
     unrecorded = [task.id for task in ledger.unrecorded_tasks()]
@@ -92,9 +94,10 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     depths: QueueDepths | None = None
     routing = Routing()
     actions: list[LabAction] = []
+    cleanup: Cleanup | None = None
 
     def events() -> Iterator[tuple[Any, ...]]:
-        nonlocal number, started_at, complete, file_format, gaps, depths
+        nonlocal number, started_at, complete, file_format, gaps, depths, cleanup
         count = 0
         for number, line in enumerate(lines, 1):  # noqa: B007 (the error has it)
             _require(len(line) <= LONGEST_LINE, "the line is too long")
@@ -121,8 +124,9 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
                 routing.subscriptions = _subscriptions(entry)
                 routing.queues = _queues(entry)
                 actions.extend(_actions(entry))
+                cleanup = _cleanup(entry.get("cleanup"))
             elif "events" in entry:
-                complete = entry["events"] == count
+                complete = entry["events"] == count and (cleanup is None or cleanup.event_count <= count)
             elif "task" in entry:
                 tasks[entry["task"]] = _task(entry)
                 _read_route(entry, routing)
@@ -146,6 +150,7 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     found.depths = depths
     found.routing = routing
     found.actions = tuple(actions)
+    found.cleanup = cleanup
     found.add(task for task in tasks.values() if task is not None)
     found.mark_pending(pending)
     return found
@@ -223,6 +228,15 @@ def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:
 def _actions(header: dict[str, Any]) -> list[LabAction]:
     saved: list[Any] = _field(header, "actions", [])
     return [LabAction(_finite(time), Action(what), str(client)) for time, what, client in saved]
+
+
+def _cleanup(saved: Any) -> Cleanup | None:
+    """Return when the cleanup began; None if the header doesn't say."""
+    if saved is None:
+        return None
+    time, event_count = saved
+    _require(type(event_count) is int and event_count >= 0, "the cleanup has no valid event number")
+    return Cleanup(_finite(time), event_count)
 
 
 def _field(entry: dict[str, Any], name: str, default: T) -> T:

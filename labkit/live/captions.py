@@ -67,9 +67,11 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
     cause = _cause(ending)
     counts = [(tally.count(states.DONE), "was", ending.done_word)]
     counts += [(tally.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
+    unacked = len(tally.done_but_held())
     counts += [
+        (unacked, "was", "processed but not acknowledged"),
         (tally.count(RETRYING), "is", ELSEWHERE[RETRYING]),
-        (tally.count(states.IN_FLIGHT), "is", "still with a worker"),
+        (tally.count(states.IN_FLIGHT) - unacked, "is", "still with a worker"),
         (tally.count(states.WAITING), "is", "still queued"),
     ]
     counts = [(count, verb, words) for count, verb, words in counts if count]

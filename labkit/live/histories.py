@@ -36,6 +36,7 @@ def _title(state: RunState, number: int) -> str:
 def history(ledger: Ledger, task: int | str) -> str:
     """Return the history of a task as HTML, or why there is none; ``task`` is its number in the ledger or its label."""
     state = RunState(ledger)
+    ledger = state.ledger
     numbers = range(len(ledger.task_ids()))
     if isinstance(task, str):
         wanted = task.strip()

@@ -59,7 +59,7 @@ class LanePicture(Picture):
         self._stopped = stopped
         self._run = run
         # A lane that was stopped may still be recording, in which case the picture is behind its run.
-        if final and run is not None and len(run.ledger) == state.event_count:
+        if final and run is not None and len(run.facts.ledger) == state.event_count:
             self._tally = tally_of(run.facts, self._where.sightings)
         self._total = max(workload.total, len(state.state))
         self._done = self._tally.count(states.DONE, states.HANDED_OVER)

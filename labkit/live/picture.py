@@ -332,11 +332,12 @@ class Picture:
             status = "working"
         elif not status and not tasks.buffer and (log.reports_work or not worker.auto_ack):
             status = "idle"
-        is_waiting = status == "idle" or (self._final and status == "stopped")
+        # In a record that doesn't say when the cleanup began, every worker ends up stopped.
+        may_be_cleanup = self._final and self.state.ledger.cleanup is None
+        is_waiting = status == "idle" or (may_be_cleanup and status == "stopped")
         if is_waiting and self._is_on_standby(worker):
             return "standby"
-        # The lab stops every worker at the end, which isn't part of the result.
-        return "" if self._final and status in ("stopped", "idle") else status
+        return "" if self._final and is_waiting else status
 
     def _finished(self, delivery: Delivery, log: WorkerLog) -> Token:
         look = "handed" if delivery.end == Kind.HANDED_OVER and delivery not in log.sent else "done"

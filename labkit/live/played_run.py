@@ -21,19 +21,22 @@ class PlayedRun:
     """
 
     def __init__(self, run: Run) -> None:
-        self.run, self.times = run, run.ledger.columns()[0]
+        ledger = run.facts.ledger
+        self.run = run
+        self.times = ledger.columns()[0]
         if not self.times:
             what = "This run has no events to play."
             raise UsageError(what, do="Choose a run that has recorded events.")
         _read_settings(run)
         self.began = self.times[0]  # seconds
-        self.length = max([self.times[-1], *self.observed_times()]) + AFTER_LAST_EVENT
-        self._ends = {(span.worker, span.started): span.ended for span in run.ledger.spans()}
+        end = self.times[-1] if ledger.cleanup is None else ledger.cleanup.time
+        self.length = max([end, *self.observed_times()]) + AFTER_LAST_EVENT
+        self._ends = {(span.worker, span.started): span.ended for span in ledger.spans()}
         whole = RunState(run.ledger)
         whole.read()
         self.clock_start = whole.clock_start or 0.0  # like the time axis of the charts
         self.race_start = whole.race_start
-        self.work_end = whole.end(self.times[-1])
+        self.work_end = whole.end(end)
         self.position = self.length + 1
         self.seek(self.began)
 

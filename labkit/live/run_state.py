@@ -38,10 +38,14 @@ REFUSALS = frozenset((int(Kind.REJECTED), int(Kind.DELAYED)))
 
 
 class RunState(TaskStates):
-    """The state of a run; ``read()`` applies the new events of its ledger, up to a given moment."""
+    """The state of a run; ``read()`` applies the new events of its ledger, up to a given moment.
+
+    The lab's cleanup is left out, from the state as well as from ``ledger``.
+    """
 
     def __init__(self, ledger: Ledger) -> None:
-        self.ledger = ledger
+        self._whole_ledger = ledger
+        self.ledger = ledger.before_cleanup()
         self.highest_cost = 1.0  # of a task so far, in dots
         self.clock_start: float | None = None  # seconds of the ledger at the first task
         self.first_connections: dict[str, float] = {}  # by worker, in seconds of the ledger
@@ -63,7 +67,10 @@ class RunState(TaskStates):
         return self._read_events(until) + self._read_reports(math.inf if until is None else until)
 
     def _read_events(self, until: float | None) -> int:
-        columns = self.ledger.columns(self.event_count)
+        # The lock keeps the cleanup from beginning between these two steps.
+        with self._whole_ledger.locked():
+            self.ledger = self._whole_ledger.before_cleanup()
+            columns = self.ledger.columns(self.event_count)
         if until is not None:
             count = bisect_right(columns[0], until)
             times, kinds, tasks, workers, deliveries = columns
@@ -153,6 +160,8 @@ class RunState(TaskStates):
 
     def end(self, otherwise: float) -> float:
         """Return when the work ended, in the ledger's time, or ``otherwise`` if that is not known."""
+        if self.ledger.cleanup is not None:
+            otherwise = min(otherwise, self.ledger.cleanup.time)
         return (
             otherwise
             if any(worker.evidence is Evidence.DELIVERIES for worker in self.workers)

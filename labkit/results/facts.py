@@ -36,17 +36,17 @@ class RunFacts:
     workload's own units, which differ after a speed-up, use ``time_text``.
 
     Attributes:
-        ledger: The record that the facts come from.
+        ledger: The record that the facts come from. It ends before the lab's cleanup.
         conditions: The settings and circumstances of the run.
         counts: The number of tasks with each outcome.
         records: What each worker has done, by name.
     """
 
     def __init__(self, ledger: Ledger, about: Mapping[str, Any]) -> None:
-        self.ledger = ledger
+        self.ledger = ledger.before_cleanup()
         self.conditions = Conditions.from_about(about)
-        self.counts = ledger.counts()
-        self.records = ledger.worker_records()
+        self.counts = self.ledger.counts()
+        self.records = self.ledger.worker_records()
         self._about = about
         self._computed: dict[object, object] = {}
 

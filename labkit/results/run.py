@@ -29,7 +29,7 @@ class Run:
 
     Attributes:
         name: The run's name, which charts use as a label.
-        ledger: The record of what happened to every task.
+        ledger: The record of what happened to every task, including the lab's cleanup. ``facts.ledger`` ends before it.
         loads: The counts that the management API reported for each worker.
         about: Metadata such as the date, the versions and the settings. You can add any value that JSON supports.
 
@@ -60,7 +60,8 @@ class Run:
     @property
     def facts(self) -> RunFacts:
         """The waits, totals, shares and faults of the run, which tables, verdicts and charts are made from."""
-        source = (self.ledger, len(self.ledger), self.ledger.gaps, self.ledger.depths, self.about)
+        ledger = self.ledger
+        source = (ledger, len(ledger), ledger.gaps, ledger.depths, ledger.cleanup, self.about)
         if self._facts is None or source != self._facts_source:
             about = copy.deepcopy(self.about)
             self._facts = RunFacts(self.ledger, about)
@@ -79,11 +80,15 @@ class Run:
         If the lab can't observe a worker directly, a task counts as finished once it is acknowledged. The time is 0 if
         no task finished.
         """
-        return self.ledger.makespan()
+        return self.facts.makespan
 
     @property
     def counts(self) -> Counts:
-        """The number of tasks that are done, lost, still waiting and so on."""
+        """The number of tasks that are done, lost, still waiting and so on, after the lab has stopped the workers.
+
+        By then, RabbitMQ has requeued any unacknowledged messages, so they count as waiting. In ``facts.counts``,
+        ``summary`` and the charts, they are still in flight.
+        """
         return self.ledger.counts()
 
     def save(self, path: str | Path) -> Path:
@@ -145,7 +150,7 @@ class Run:
 
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
-        counts = self.counts
+        counts = self.facts.counts
         done = self.facts.done_word
         known = f"known to be {done}" if counts.handed_over else done
         parts = [f"{counts.done:,} of {plural(counts.total, 'task')} {known}", *other_outcomes(counts)]

@@ -82,8 +82,10 @@ class RunHistory:
         ends += [at for _, at in self.crashes]
         ends += [end for _, end in self.downtimes]
         if any(record.evidence is Evidence.DELIVERIES for record in self.records.values()):
-            # Nothing shows how long such a worker was busy, so the run lasts until its last event.
+            # Nothing shows how long such a worker was busy, so the run lasts until its last event or the cleanup.
             ends += [at - self.zero for at in self.ledger.columns()[0][-1:]]
+            if self.ledger.cleanup is not None:
+                ends.append(self.ledger.cleanup.time - self.zero)
         return max(ends)
 
     def _find_lost_connections(self) -> list[tuple[str, float, str]]:

@@ -44,6 +44,7 @@ _STYLES = {
     "done": ("✔", "done", _GREEN, "solid"),
     "redone": ("↻", "redelivered and done", _BLUE, "solid"),
     "done twice": ("✔✔", "done a second time", _PURPLE, "double"),
+    "unacked": ("✔…", "done, but not acknowledged", _PURPLE, "dashed"),
     "not acked": ("✔↩", "done, but requeued because it was never acknowledged", _PURPLE, "dotted"),
     "requeued": ("↩", "requeued", _ORANGE, "dotted"),
     "lost": ("✘", "lost", _RED, "dashed"),
@@ -162,6 +163,7 @@ def who_had_what(run: Run | Ledger) -> DeliveryTable:
         raise UsageError(
             f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
+    ledger = ledger.before_cleanup()
     outcomes = ledger.outcomes()
     deliveries = ledger.deliveries()
     workers = ledger.workers
@@ -209,6 +211,8 @@ def _only_acked(delivery: Delivery) -> bool:
 
 def _result(delivery: Delivery, done_before: bool) -> str:
     """Return the result of a delivery as a key of the styles."""
+    if delivery.result == Kind.FINISHED and not delivery.end:
+        return "unacked"
     if delivery.result == Kind.FINISHED and (delivery.acked_early or delivery.end not in DISCONNECTS):
         return "done twice" if done_before else "redone" if delivery.redelivered else "done"
     if delivery.end in DISCONNECTS:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
-from labkit.ledger.task_states import LOST, WAITING
+from labkit.ledger.task_states import IN_FLIGHT, LOST, WAITING
 from labkit.results.facts import RunFacts
 
 # Places in addition to the ledger's outcomes
@@ -86,6 +86,10 @@ class Tally:
     def done_but_queued(self) -> list[int]:
         """Return the tasks that were finished, but went back to the queue for lack of an acknowledgement."""
         return [task for task in self.tasks(WAITING) if self.times_done(task)]
+
+    def done_but_held(self) -> list[int]:
+        """Return the tasks that were finished, but are still with a worker for lack of an acknowledgement."""
+        return [task for task in self.tasks(IN_FLIGHT) if self.times_done(task)]
 
 
 @dataclass(frozen=True)

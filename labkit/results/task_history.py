@@ -134,12 +134,13 @@ def task_history(run: Run | Ledger, task: str) -> TaskHistory:
         raise UsageError(
             f"Expected a run, got {run!r}.", do="Pass the run that lab.finish() or lab.run() returned."
         )
-    task_id = _find(ledger, task)
+    task_id = _find(ledger.before_cleanup(), task)
     return task_histories(ledger, [task_id])[task_id]
 
 
 def task_histories(ledger: Ledger, task_ids: Sequence[str]) -> dict[str, TaskHistory]:
     """Return the history of each of these tasks by its id; all of them take one pass over the events."""
+    ledger = ledger.before_cleanup()
     numbers = {number: task_id for number, task_id in enumerate(ledger.task_ids()) if task_id in task_ids}
     lines: dict[int, list[tuple[Event, str]]] = {number: [] for number in numbers}
     for number, event, what in _lines(ledger, lines):

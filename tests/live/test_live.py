@@ -335,7 +335,7 @@ def test_the_view_reads_every_event_exactly_once(lab, monkeypatch):
         until(lambda: sum(read) >= len(lab.ledger), "the view to catch up")
     run = lab.finish(timeout=TIMEOUT)
     view.stop()
-    assert len(run.ledger) <= sum(read) <= len(run.ledger) + 5
+    assert len(run.facts.ledger) <= sum(read) <= len(run.facts.ledger) + 5
     assert sum(1 for count in read if count) > 3
 
 
