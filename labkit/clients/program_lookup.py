@@ -16,24 +16,18 @@ WINDOWS = sys.platform == "win32"
 WINDOWS_EXTENSIONS = (".com", ".exe", ".bat", ".cmd")  # what Windows can start without a shell
 STORE_ALIASES = "windowsapps"  # the folder whose python.exe may only open the Microsoft Store
 
-# Where a learner has changed a program of the lessons, the file with the lesson's version, by the program's name.
-lesson_versions: dict[str, str] = {}
-
-
-def lesson_version(command: str | Path) -> str | Path:
-    """Return the file with the present lesson's version of a program, or the command itself."""
-    return lesson_versions.get(command, command) if isinstance(command, str) else command
+# The names of the programs that the notebook in this process saves with %%keep.
+kept_names: set[str] = set()
+lesson_versions = kept_names
 
 
 def command_line(command: object, arguments: Sequence[object]) -> list[str]:
     """Return the words of a command with its arguments. A ``.py`` file runs with this Python.
 
-    For a program's mere name, such as "worker.py", it is the lesson's version; "./worker.py" is the learner's file.
-
     UsageError if the file or the command does not exist, or if ``command`` is neither a file nor a list.
     """
     if isinstance(command, str | Path):
-        file = with_extension(Path(lesson_version(command)))
+        file = with_extension(Path(command))
         if not command or not file.is_file():
             do = "Check the path. To run a command with arguments, pass a list such as ['node', 'worker.js']."
             raise UsageError(

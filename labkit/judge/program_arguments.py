@@ -51,7 +51,7 @@ class WorkerCommand:
 def program_name(command: str | Path | Sequence[object]) -> str:
     """Return a short name for the program that a command starts, such as "worker.js" for "node worker.js"."""
     if isinstance(command, Path) or (isinstance(command, str) and Path(command).is_file()):
-        return Path(program_lookup.lesson_version(command)).name
+        return Path(command).name
     if not isinstance(command, str):
         return name_of_command([str(word) for word in command])
     try:

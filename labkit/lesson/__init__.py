@@ -1,14 +1,11 @@
 """The building blocks of a lesson: predictions, quizzes, management UI questions, self-checks and cards."""
 
-from labkit.clients.program_lookup import lesson_version
 from labkit.lesson import cell_hooks  # noqa: F401 - it prepares a notebook's kernel
 from labkit.lesson.cards import card, folded, html_lines
 from labkit.lesson.claims import ClaimError, claims, tested_versions
 from labkit.lesson.management_page import PageQuestion, look, page
 from labkit.lesson.predictions import Prediction, predict
 from labkit.lesson.questions import Question, Questions
-
-version = lesson_version
 
 __all__ = [
     "ClaimError",
@@ -24,5 +21,4 @@ __all__ = [
     "page",
     "predict",
     "tested_versions",
-    "version",
 ]

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import html
 import os
+import re
 from pathlib import Path
 from typing import Any
 
-from labkit.clients.program_lookup import lesson_versions
 from labkit.errors import LabError
 from labkit.lab import open_labs
 from labkit.lesson import changes
@@ -21,7 +21,7 @@ from labkit.lesson.cards import card, html_lines
 from labkit.lesson.cell_finder import CellFinder, Request
 from labkit.lesson.cell_history import CellHistory, Execution
 from labkit.lesson.cell_names import names_in
-from labkit.lesson.kept_programs import keep
+from labkit.lesson.kept_programs import keep, mention_edits, provide
 from labkit.lesson.lesson_file import KEEPS, SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
 from labkit.live.display import show_players
@@ -48,7 +48,6 @@ class CellHooks:
         self._history = CellHistory(shell.user_ns)
         self._execution: Execution | None = None  # of the present cell
         self._finder = CellFinder()
-        self._cell_id = ""  # of the present cell
         self._folder_checked = False
 
     def before(self, info: Any) -> None:
@@ -61,7 +60,6 @@ class CellHooks:
         if not (info.store_history or (lesson and lesson.count_cells([request.source.strip()]))):
             return  # the front end's own code: VS Code sends some to list variables, for example
         cell = self._finder.find(lesson, request) if lesson else None
-        self._cell_id = cell.id if cell else request.handle
         if SET_UP.search(request.source):
             self._start_set_up(lesson, request.source)
         elif lesson:
@@ -79,10 +77,6 @@ class CellHooks:
         if SET_UP.search(request.source) and (lesson := self._find_lesson(request)):
             self._finder.find(lesson, request)
             self._start_set_up(lesson, request.source)
-
-    def keep(self, line: str, cell: str) -> None:
-        """Save the cell as a program without overwriting your changes to the file: ``%%keep 04 worker.py``."""
-        keep(line, cell, self._cell_id)
 
     def visit(self, tree: Any) -> Any:
         """Keep IPython from running a refused cell, in the way that it provides for transformers of the syntax tree."""
@@ -148,8 +142,8 @@ class CellHooks:
                 self._postpone(cell, needed)
                 return
             self._ran[cell.id] = source
-            self._skipped = any(step.uses_lab and step.id not in self._ran for step in lesson.above(cell))
-        self._write_programs(lesson.program_cells(cell), source, saved=cell is not None)
+            self._skipped = any(self._was_skipped(step) for step in lesson.above(cell))
+        self._write_programs(lesson, cell, source)
         self._execution = self._record(lesson, cell, source)
         self._execution.load.start()
         if cell and cell.is_outcome:
@@ -177,8 +171,16 @@ class CellHooks:
 
     def _is_baseline(self, lesson: LessonFile, step: Cell, outcome: Cell) -> bool:
         """Return True if this step is a finished run that a later one is compared with, so it needn't be repeated."""
+        return step != lesson.experiment_of(outcome)[-1] and self._has_finished_run(step)
+
+    def _was_skipped(self, step: Cell) -> bool:
+        """Return True if the experiment lacks this step. A finished run outlasts a visit to another section."""
+        return step.uses_lab and step.id not in self._ran and not self._has_finished_run(step)
+
+    def _has_finished_run(self, step: Cell) -> bool:
+        execution = self._history.latest(step)
         values = [self._shell.user_ns.get(name) for name in names_in(step.source).assigns]
-        return step != lesson.experiment_of(outcome)[-1] and bool(changes.runs_among(values))
+        return bool(execution and execution.succeeded and changes.runs_among(values))
 
     def _postpone(self, cell: Cell, needed: Cell) -> None:
         """Show which cell has to run first, instead of running this one."""
@@ -255,20 +257,23 @@ class CellHooks:
                 return
             self._ran[cell.id] = sources[cell.id]
 
-    def _write_programs(self, writing: dict[str, Cell], source: str, *, saved: bool) -> None:
-        """Write the programs whose cells were skipped: all if this cell names one, and those that are missing.
+    def _write_programs(self, lesson: LessonFile, cell: Cell | None, source: str) -> None:
+        """Provide the programs of the cells above: all of them if this cell names one, and those that are missing.
 
-        A helper may start a program, and a program may import another. A cell that was never ``saved`` has no place in
+        A helper may start a program, and a program may import another. A cell that was never saved has no place in
         the lesson, so it gets programs only if it names one.
         """
-        named = any(name in source for name in writing)
-        if KEEPS.match(source) or source.startswith(CLOSES) or not (named or saved):
+        writers = lesson.program_cells(cell)
+        named = [name for name in writers if re.search(rf"\b{re.escape(name)}", source)]
+        if KEEPS.match(source) or source.startswith(CLOSES) or not (named or cell):
             return
-        for name in [name for name in writing if name not in lesson_versions]:
-            line, _, text = writing[name].source.partition("\n")
+        for name, writer in writers.items():
+            line, _, text = writer.source.partition("\n")
             missing = not Path(name).exists()
             if line.startswith("%%keep") and (named or missing):
-                keep(line.removeprefix("%%keep"), text, writing[name].id)
+                provide(line.removeprefix("%%keep"), text, lesson.saved_at)
+                if name in named:
+                    mention_edits(name)
             elif missing:
                 Path(name).write_text(text, encoding="utf-8")
 
@@ -280,7 +285,7 @@ def register() -> None:
 
         shell = get_ipython()
         hooks = CellHooks(shell)
-        shell.register_magic_function(hooks.keep, "cell")  # %%keep
+        shell.register_magic_function(keep, "cell")  # %%keep
         shell.ast_transformers.append(hooks)
         shell.events.register("pre_run_cell", hooks.before)
         shell.events.register("post_run_cell", hooks.after)

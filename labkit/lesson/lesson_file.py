@@ -57,11 +57,12 @@ class LessonFile:
     """The code cells of a lesson; ``set_up`` is the first one.
 
     ``independent`` is True if each section needs only the set-up cell. Those of the first releases use what an earlier
-    section has made.
+    section has made. ``saved_at`` is when the file was written, in nanoseconds since 1970.
     """
 
     cells: tuple[Cell, ...]
     independent: bool
+    saved_at: int = 0
 
     @property
     def set_up(self) -> str:
@@ -147,4 +148,5 @@ def _parse(path: Path, modified: int) -> LessonFile | None:
             section = cell_id
     if not cells or not SET_UP.search(cells[0].source):
         return None
-    return LessonFile(tuple(cells), notebook["metadata"].get("labkit", {}).get("independent_sections", False))
+    independent = notebook["metadata"].get("labkit", {}).get("independent_sections", False)
+    return LessonFile(tuple(cells), independent, modified)

@@ -7,7 +7,7 @@ from support.kernels import client_of, interrupt, kernel_of, run
 from labkit.lesson.lesson_file import USES_UP
 from labkit.notebook import STOPPED
 
-SET_UP = """from labkit import lesson
+SET_UP = """from labkit import lesson, tasks
 from labkit.lab import Lab
 lab = Lab("any-cell", progress=False)
 tap = lab.tap()"""
@@ -24,6 +24,10 @@ SECTIONS = [
         "takes": "print(left.pop(), lab.depth('one'))",
     },
     {"helper": "%%writefile helper.py\nprint('from a helper')", "imports": "import helper"},
+    {
+        "baseline": "lab.workers(1, lab.queue('two'), loads=False); first = lab.run(tasks.equal(1, cost=0), 'two')",
+        "fails": "lab.depth('another')",
+    },
     {"close": "lab.close()"},
 ]
 FIRST = "Running the setup cell at the top first.\n"
@@ -115,12 +119,13 @@ def test_a_failed_set_up_is_shown_and_the_cell_does_not_run(kernel):
     assert kernel.run("others") == FIRST + "at work: []\n"
 
 
-def test_a_skipped_program_is_written_and_a_changed_one_stays(kernel):
+def test_a_skipped_program_is_written_and_an_edited_file_runs_until_its_cell_does(kernel):
     assert kernel.run("runs") == FIRST + "Saved hello.py.\nhello\n\n"
     kernel.path.with_name("hello.py").write_text("print('my own')")
-    assert "You have changed hello.py" in kernel.run("program")
-    assert kernel.run("runs") == "hello\n\n", "the lesson's version"
-    assert kernel.run("own", "print(lab.program('./hello.py')[0].output)") == "my own\n\n"
+    note, output = kernel.run("runs").split("\n", 1)
+    assert "hello.py" in note and output == "my own\n\n"
+    assert "hello-1.py" in kernel.run("program")
+    assert kernel.run("runs") == "hello\n\n"
 
 
 def test_a_skipped_program_is_written_also_for_a_cell_that_does_not_name_it(kernel):
@@ -132,6 +137,13 @@ def test_a_cell_that_fails_after_a_skipped_step_says_so(kernel):
     kernel.run("others")
     kernel.run("fills")
     assert "You skipped a step" not in kernel.run("takes", "lab.depth('another')")
+
+
+def test_a_finished_run_is_not_a_skipped_step_after_a_visit_to_another_section(kernel):
+    assert "You skipped a step" in kernel.run("fails")
+    kernel.run("baseline")
+    kernel.run("others")
+    assert "You skipped a step" not in kernel.run("fails")
 
 
 def test_a_cell_that_needs_a_variable_from_above_names_the_cell_to_run_first(kernel):

@@ -158,7 +158,7 @@ def test_nbconvert_keeps_sections_apart(broker, tmp_path):
     assert shown["first-list"] == "['Ada', 'Ben']\n"
     assert shown["outcome"].startswith("You changed the experiment.")
     assert shown["second-list"] == "[]\n"
-    assert (tmp_path / "hello.py").read_text() == "print('mine')\n", "another cell must not overwrite it"
+    assert (tmp_path / "hello.py").read_text() == "print('solved')\n"
 
 
 @pytest.fixture

@@ -1,80 +1,113 @@
-"""``%%keep`` writes a lesson's programs, and never overwrites what the learner has changed."""
+"""A kept program contains what its cell says, and an edit made to the file itself is never lost."""
+
+import os
+from pathlib import Path
 
 import pytest
 
-from labkit.clients import program_lookup
 from labkit.errors import UsageError
-from labkit.lesson import kept_programs, version
+from labkit.lesson import kept_programs
+from labkit.lesson.kept_programs import keep, provide
 
 pytestmark = pytest.mark.quick
 
-OLD, NEW, LATER = "print('lesson 03')\n", "print('lesson 04')\n", "print('lesson 06')\n"
+WORKER = Path("worker.py")
+ORIGINAL = "print('original')\n"
+EDITED = "print('edited')\n"
+OTHER = "print('another lesson')\n"
+LONG_AGO = 0
+JUST_NOW = 2**63
 
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path, monkeypatch):
-    """A learner's folder, and three lessons that bring a worker.py."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(kept_programs, "_written", {})
-    monkeypatch.setattr(program_lookup, "lesson_versions", versions := {})
-    monkeypatch.setattr(kept_programs, "lesson_versions", versions)
-    lessons = {
-        kept_programs.digest(text): lesson for text, lesson in ((OLD, "03"), (NEW, "04"), (LATER, "06"))
+
+
+def restart_kernel():
+    kept_programs._cells_run.clear()
+
+
+def keep_in_another_kernel(line, cell):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(kept_programs, "_cells_run", {})
+        keep(line, cell)
+
+
+def programs():
+    return {path.as_posix(): path.read_text() for path in Path().rglob("*.py")}
+
+
+@pytest.mark.parametrize("lesson", ["01", "04", "06"])
+def test_an_edit_made_in_any_lessons_cell_is_replaced_without_a_backup(lesson):
+    keep_in_another_kernel(f"{lesson} worker.py", EDITED)
+    keep("04 worker.py", ORIGINAL)
+    assert programs() == {"worker.py": ORIGINAL}
+
+
+def test_each_edit_to_the_file_gets_one_backup_across_restarts(capsys):
+    keep("04 worker.py", ORIGINAL)
+    for text, number in [("first", 1), ("second", 2), ("first", 1)]:
+        WORKER.write_text(text)
+        restart_kernel()
+        keep("04 worker.py", ORIGINAL)
+        assert f"backups{os.sep}worker-{number}.py" in capsys.readouterr().out
+    assert programs() == {
+        "worker.py": ORIGINAL,
+        "backups/worker-1.py": "first",
+        "backups/worker-2.py": "second",
     }
-    monkeypatch.setattr(kept_programs, "LESSONS", lessons)
-    return tmp_path
 
 
-@pytest.mark.parametrize("there", [None, OLD])
-def test_a_program_is_written_if_it_is_missing_or_of_an_earlier_lesson(folder, there):
-    if there:
-        (folder / "worker.py").write_text(there)
-    kept_programs.keep("04 worker.py", NEW)
-    assert (folder / "worker.py").read_text() == NEW
-    assert version("worker.py") == "worker.py"
+def test_a_file_of_unknown_origin_is_backed_up_exactly_and_other_files_stay():
+    WORKER.write_bytes(b"# caf\xe9\r\n")
+    Path("worker_05.py").write_text(EDITED)
+    keep("05 worker.py", ORIGINAL)
+    assert Path("backups/worker-1.py").read_bytes() == b"# caf\xe9\r\n"
+    assert (WORKER.read_text(), Path("worker_05.py").read_text()) == (ORIGINAL, EDITED)
 
 
-@pytest.mark.parametrize(
-    ("there", "why"),
-    [(OLD + "# mine\n", "You have changed worker.py"), (LATER, "Your worker.py is from lesson 06")],
-)
-def test_a_changed_program_and_a_later_version_stay(folder, capsys, there, why):
-    (folder / "worker.py").write_text(there)
-    kept_programs.keep("04 worker.py", NEW)
-    assert (folder / "worker.py").read_text() == there
-    assert (folder / version("worker.py")).read_text() == NEW
-    assert version("worker.py") == "worker_04.py"
-    said = capsys.readouterr().out
-    assert why in said
-    assert "+print('lesson 04')" in said, "the difference"
+def test_an_edit_stays_if_it_cannot_be_backed_up():
+    WORKER.write_text(EDITED)
+    Path("backups").touch()
+    with pytest.raises(FileExistsError):
+        keep("04 worker.py", ORIGINAL)
+    assert programs() == {"worker.py": EDITED}
 
 
-def test_a_changed_worker_04_stays_too(folder):
-    (folder / "worker.py").write_text("mine")
-    (folder / "worker_04.py").write_text("mine, too")
-    kept_programs.keep("04 worker.py", NEW)
-    assert (folder / "worker_04.py").read_text() == "mine, too"
-    assert (folder / version("worker.py")).read_text() == NEW
+def test_an_experiment_runs_an_edited_file_even_after_a_restart():
+    keep("04 worker.py", ORIGINAL)
+    WORKER.write_text(EDITED)
+    provide("04 worker.py", ORIGINAL, JUST_NOW)
+    restart_kernel()
+    provide("04 worker.py", ORIGINAL, JUST_NOW)
+    assert programs() == {"worker.py": EDITED}
 
 
-def test_a_changed_cell_replaces_what_it_wrote_before(folder):
-    kept_programs.keep("04 worker.py", NEW)
-    kept_programs.keep("04 worker.py", NEW + "# a change in the cell\n")
-    assert "a change" in (folder / "worker.py").read_text()
-    (folder / "worker.py").write_text("changed in the editor")
-    kept_programs.keep("04 worker.py", NEW)
-    assert (folder / "worker.py").read_text() == "changed in the editor"
+def test_a_skipped_cell_backs_up_an_edit_to_another_lessons_file():
+    keep_in_another_kernel("03 worker.py", OTHER)
+    WORKER.write_text(EDITED)
+    provide("04 worker.py", ORIGINAL, LONG_AGO)
+    assert programs() == {"worker.py": ORIGINAL, "backups/worker-1.py": EDITED}
 
 
-def test_another_cell_does_not_replace_what_was_changed_in_the_first(folder):
-    """As in lesson 11: the learner fixes a program in its cell, and a later cell has the solution."""
-    kept_programs.keep("04 worker.py", NEW + "# fixed\n", "first")
-    kept_programs.keep("04 worker.py", NEW, "second")
-    assert "fixed" in (folder / "worker.py").read_text()
-    assert version("worker.py") == "worker_04.py"
+@pytest.mark.parametrize("disturb", [WORKER.unlink, lambda: keep_in_another_kernel("05 worker.py", OTHER)])
+def test_an_experiment_restores_its_cells_version_including_unsaved_edits(disturb):
+    keep("04 worker.py", EDITED)
+    disturb()
+    provide("04 worker.py", ORIGINAL, LONG_AGO)
+    assert programs() == {"worker.py": EDITED}
+
+
+@pytest.mark.parametrize(("saved_at", "expected"), [(LONG_AGO, EDITED), (JUST_NOW, ORIGINAL)])
+def test_after_a_restart_the_most_recent_version_of_the_cell_counts(saved_at, expected):
+    keep("04 worker.py", EDITED)
+    restart_kernel()
+    provide("04 worker.py", ORIGINAL, saved_at)
+    assert programs() == {"worker.py": expected}
 
 
 def test_a_line_without_lesson_or_program_is_refused():
     for line in ("worker.py", "04", "04 ../worker.py", "04 worker.txt"):
         with pytest.raises(UsageError, match="keep"):
-            kept_programs.keep(line, NEW)
+            keep(line, ORIGINAL)

@@ -21,7 +21,6 @@ def terminals(lab, broker, tmp_path, monkeypatch):
     if not broker.can_restart:
         pytest.skip("The lab takes nothing out of the queues of a broker by URL.")
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(kept_programs, "lesson_versions", {})
     monkeypatch.setattr(old_mails, "QUEUES", ("never declared", "old-mails"))
     with brokers.connect(broker.parameters("terminal")) as connection:
         channel = connection.channel()

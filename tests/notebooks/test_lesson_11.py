@@ -15,8 +15,6 @@ from labkit.exercises.lesson_11 import answers as answers_11
 from labkit.exercises.lesson_11.shop_effects import Shop
 from labkit.exercises.shared import recorded_runs
 from labkit.ledger import Kind
-from labkit.lesson.kept_programs import digest
-from labkit.lesson.program_versions import LESSONS
 
 NOTEBOOK = Path(__file__).parents[2] / "notebooks" / "11_a_job_service.ipynb"
 (FIRST,) = written(NOTEBOOK, "orders.py")
@@ -90,11 +88,6 @@ def test_the_solution_and_safe_orders_are_accepted_and_so_is_looking_for_the_sal
     looks = 'books.execute("select 1 from sales where id = ?", [order_id]).fetchone() or '
     for changes in ({}, {SOLVED: KEPT}, {" primary key": "", NEW_SALE: looks + NEW_SALE}):
         assert check(changes).mark is Mark.RIGHT
-
-
-def test_the_programs_are_recognized_as_the_lessons_own():
-    for text in (FIRST, KEPT, *written(NOTEBOOK, "service.py")):
-        assert digest(text) in LESSONS, f"add {digest(text)} to 11 in labkit/lesson/program_versions.py"
 
 
 @pytest.fixture

@@ -9,8 +9,6 @@ from support.lessons import LESSONS, number_of
 from support.waiting import PATIENCE, until
 
 from labkit.lab import Lab
-from labkit.lesson.kept_programs import digest
-from labkit.lesson.program_versions import LESSONS as LESSON_OF
 
 NEW_MARKER = re.compile(r"# (new|--- (end of )?new ---)$", re.M)
 PROGRAMS = ("producer.py", "worker.py")
@@ -104,15 +102,6 @@ def test_both_programs_are_short_and_do_not_import_the_lab(stage):
     assert "labkit" not in text and "BlockingConnection" not in text
     for name in PROGRAMS:
         compile(STAGES[stage][name], name, "exec")
-
-
-@every_stage
-def test_a_program_is_recognised_as_the_lessons_own(stage):
-    """Otherwise the next lesson would take it for the learner's, and not replace it."""
-    for name, text in STAGES[stage].items():
-        assert digest(text) in LESSON_OF, (
-            f"{name}: add {digest(text)} to {stage} in labkit/lesson/program_versions.py"
-        )
 
 
 @stages_from("00")

@@ -116,9 +116,9 @@ def test_a_wire_log_is_connected_until_the_last_connection_closes(broker):
         until(lambda: not wire.connected, "the first connection to close")
 
 
-def test_version_accepts_the_argument_name_of_every_release(monkeypatch):
-    monkeypatch.setitem(lesson_versions, "worker.py", "worker_04.py")
-    assert lesson.version(program="worker.py") == lesson.version(command="worker.py") == "worker_04.py"
+def test_version_accepts_the_argument_name_of_every_release():
+    assert lesson_versions == {}
+    assert lesson.version(program="worker.py") == lesson.version(command="worker.py") == "worker.py"
     assert lesson.version(program="other.py") == "other.py"
 
 

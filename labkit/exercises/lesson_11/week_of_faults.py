@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import math
-from pathlib import Path
 
-from labkit import checks, lesson
+from labkit import checks
 from labkit.clients.program import Program
 from labkit.exercises.lesson_11.shop_effects import Shop, shop
 from labkit.lab import Lab, survival
@@ -19,10 +18,9 @@ MIN_ORDERS = 16  # enough for each fault to hit an order in progress
 
 def start_service(lab: Lab, program: str, *names: str) -> list[Program]:
     """Start service.py for each name, and return them when they consume. Their orders are done by this ``program``."""
-    module = Path(lesson.version(f"{program}.py")).stem
     for queue in (QUEUE, "failed"):
         lab.name(queue)  # service.py declares them, and the lab deletes them
-    return lab.program("service.py", len(names), arguments=[module], names=names, consumers=QUEUE)
+    return lab.program("service.py", len(names), arguments=[program], names=names, consumers=QUEUE)
 
 
 def bad_week(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import linecache
 from pathlib import Path
 
-from labkit.clients.program_lookup import lesson_versions
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import LessonFile, find_lesson
 from labkit.log import ignoring
@@ -32,6 +31,6 @@ def _is_unchanged_program(lesson: LessonFile, name: str) -> bool:
     if writer := lesson.program_cells(None).get(name):
         magic_line = writer.source.partition("\n")[0]
         with ignoring(OSError):
-            text = Path(lesson_versions.get(name, name)).read_text(encoding="utf-8", errors="replace")
+            text = Path(name).read_text(encoding="utf-8", errors="replace")
             return digest(f"{magic_line}\n{text}") == writer.checksum
     return False
