@@ -7,7 +7,6 @@ from typing import Any
 from labkit.lab import Lab
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
 from labkit.results.run import Run
-from labkit.words import listed
 
 TASK_DOTS = 10
 TASKS = 6  # in lesson 03
@@ -27,39 +26,24 @@ def acknowledgements(lab: Lab, *, ack_when: str, crash_when: str, crash_in: int)
 def _run(lab: Lab, tasks: int, workers: int, acks: dict[str, Any], crash: dict[str, Any]) -> Measurement:
     """Run workers that all acknowledge in the same way; ``crash`` has the settings that only Ada gets."""
     lab.queue(QUEUE)
-    (ada,) = lab.workers(1, QUEUE, names=NAMES[:1], loads=False, **acks, **crash)
+    lab.workers(1, QUEUE, names=NAMES[:1], loads=False, **acks, **crash)
     for name in NAMES[1:workers]:
         lab.workers(1, QUEUE, names=[name], loads=False, **acks)
     run = lab.run(emails([TASK_DOTS] * tasks), QUEUE)
-    if ada.state == "crashed":
-        return _fates(run, "Ada crashed. In the end,")
-    if crash.get("crash_in"):
-        ordinal = ORDINALS[crash["crash_in"]]
-        return _fates(run, f"Ada didn't crash, because she never received a {ordinal} task. In the end,")
-    return _fates(run, "Nobody crashed. In the end,")
+    return Measurement.of(run, _summary(run))
 
 
-def _fates(run: Run, opening: str) -> Measurement:
-    """Return how many tasks were processed, lost, redelivered, processed twice or left in the queue."""
-    facts = run.facts
-    counts = facts.counts
-    processed = len(facts.times_processed)
+def _summary(run: Run) -> str:
+    """Return the counts that the list of runs compares."""
+    counts = run.facts.counts
     fates = {
         "lost": counts.lost,
-        "redelivered": len(facts.times_redelivered),
+        "redelivered": len(run.facts.times_redelivered),
         "processed twice": counts.done_twice,
+        "unacknowledged": counts.in_flight,
         "returned to the queue": counts.waiting,
     }
-    clauses = [f"{processed} of {counts.total} tasks {_was(processed)} processed"]
-    if processed == counts.total:
-        clauses = [f"all {processed} tasks were processed"]
-    clauses += [f"{count} {_was(count)} {fate}" for fate, count in fates.items() if count]
-    summary = ", ".join(f"{count} {fate}" for fate, count in fates.items() if count)
-    return Measurement(f"{opening} {listed(clauses)}.", summary or "all processed once", run)
-
-
-def _was(count: int) -> str:
-    return "was" if count == 1 else "were"
+    return ", ".join(f"{count} {fate}" for fate, count in fates.items() if count) or "all processed once"
 
 
 LOST_MESSAGES = Experiment(

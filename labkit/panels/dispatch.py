@@ -6,16 +6,13 @@ from itertools import cycle, islice
 
 from labkit.lab import Lab
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
-from labkit.results import worker_activity
 from labkit.results.run import Run
-from labkit.words import listed
 
 COSTS = {"equal": (9,), "alternating": (15, 3)}  # in dots; both average 9, so their times can be compared
 ROUND_ROBIN_TASKS = 12
-TASKS_PER_WORKER = 8  # keeps every run long enough for the management API's numbers
+FAIR_DISPATCH_TASKS = 20  # keeps every run long enough for the management API's numbers
 PUBLISH_RATE = 12  # tasks per second: slow enough to see whose turn it is
 SLOW_SPEED = 0.5
-NOTABLE_IDLE_SHARE = 0.35
 
 MIX = Setting("mix", "Tasks", {"equal": "equal", "alternating": "long and short"}, "alternating", "{} tasks")
 
@@ -41,31 +38,19 @@ def fair_dispatch(lab: Lab, *, prefetch: int, workers: int, mix: str, slow_worke
     if slow_worker:
         speeds[1] = SLOW_SPEED
     lab.workers(workers, QUEUE, names=NAMES[:workers], speed=speeds, prefetch=prefetch or None)
-    return _shares(lab.run(emails(_costs(mix, TASKS_PER_WORKER * workers)), QUEUE))
+    return _shares(lab.run(emails(_costs(mix, FAIR_DISPATCH_TASKS)), QUEUE))
 
 
 def _shares(run: Run) -> Measurement:
-    """Return how long the run took, how many tasks each worker processed, and who was idle for much of it."""
+    """Return the result, summarized as the total time and the number of tasks that each worker processed."""
     facts = run.facts
     counts = facts.tasks_per_worker
     # Like the picture's clock and the timeline, this counts from the first task, even if the workers start later.
     time = facts.time_text(facts.makespan)
-    sentence = f"{facts.counts.done} tasks took {time}"
     if len(counts) == 1:
-        return Measurement(f"{sentence} with one worker.", time, run)
-    if len(set(counts.values())) == 1:
-        sentence += f". Each worker processed {max(counts.values())}"
-    else:
-        first, *others = counts
-        shares = [f"{first} processed {counts[first] or 'none'}"]
-        shares += [f"{name} {counts[name] or 'none'}" for name in others]
-        sentence += f". {listed(shares)}"
-    idlest = min(counts, key=facts.busy_seconds.__getitem__)
-    idle_share = worker_activity.idle_share(facts, [idlest])
-    if counts[idlest] and idle_share >= NOTABLE_IDLE_SHARE:
-        sentence += f", and {idlest} was idle {idle_share:.0%} of the time"
+        return Measurement.of(run, time)
     split = "/".join(map(str, counts.values()))
-    return Measurement(f"{sentence}.", f"{time}, split {split}", run)
+    return Measurement.of(run, f"{time}, split {split}")
 
 
 ROUND_ROBIN = Experiment(

@@ -29,11 +29,16 @@ class Setting:
 
 @dataclass(frozen=True)
 class Measurement:
-    """What was measured, as a ``sentence`` and as a ``summary`` of a few words. ``run`` is None if nothing ran."""
+    """The result, in full (``sentence``) and in a few words (``summary``). ``run`` is None if nothing ran."""
 
     sentence: str
     summary: str
     run: Run | None = None
+
+    @classmethod
+    def of(cls, run: Run, summary: str) -> Measurement:
+        """Return the result of a real run, which explains itself."""
+        return cls(run.explain(), summary, run)
 
 
 @dataclass(frozen=True)

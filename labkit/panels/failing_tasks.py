@@ -11,8 +11,9 @@ from pika.channel import Channel
 from labkit.clients.worker import Worker
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
+from labkit.ledger.lab_actions import Action
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
-from labkit.results.run import Run
+from labkit.results.run import outcome_text
 from labkit.tasks import Task
 from labkit.words import plural
 
@@ -22,6 +23,7 @@ BAD_TASK = WORKLOAD[1].id
 MAX_ATTEMPTS = 10  # the panel ends a requeue loop here, before RabbitMQ 4's default delivery limit of 20
 TEMPORARY_FAILURES = 2
 RESTART_DOTS = 3  # how long a crashed worker stays down: long enough to see the crash
+ENDLESS_LOOP = "endless requeue loop"
 RUN_TIMEOUT = 60.0  # seconds
 
 
@@ -55,6 +57,7 @@ class FailingHandler:
         if self._failure == "twice" and self.attempts > TEMPORARY_FAILURES:
             return
         if self.cut_off:
+            self._lab.ledger.record_action(Action.END_LOOP)
             for worker in self._lab.active:
                 worker.stop(timeout=None)
         current = threading.current_thread()
@@ -74,12 +77,8 @@ def rejections(lab: Lab, *, answer: str, requeue: bool, workers: int) -> Measure
         _start_worker(lab, name, worker_class, handlers={"dots": handler}, on_error=on_error)
     run = lab.run(WORKLOAD, QUEUE, timeout=RUN_TIMEOUT)
     if handler.cut_off:
-        return _endless_loop(run, "failed")
-    if answer == "ack":
-        return _result(
-            run, "failed and was acknowledged, so RabbitMQ deleted it as if it had succeeded", "deleted"
-        )
-    return _result(run, "failed once, and RabbitMQ discarded it", "discarded")
+        return Measurement.of(run, ENDLESS_LOOP)
+    return Measurement.of(run, "deleted" if answer == "ack" else "discarded")
 
 
 def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> Measurement:
@@ -102,6 +101,7 @@ def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> 
             return True
         if not lab.active[-1].is_alive():
             time.sleep(RESTART_DOTS * lab.seconds_per_dot)
+            lab.ledger.record_action(Action.RESTART, NAMES[0])
             start_ada()  # as systemd or Docker would
         exhausted = limit is not None and handler.attempts > limit
         if exhausted:
@@ -113,21 +113,11 @@ def retries(lab: Lab, *, limit: int | None, dead_letter: bool, failure: str) -> 
     lab.publish(QUEUE, WORKLOAD)
     lab.wait(settled, "every task to succeed or reach the delivery limit", RUN_TIMEOUT)
     run = lab.finish()
-    verb = "crashed Ada" if failure == "crash" else "failed"
     if handler.cut_off:
-        return _endless_loop(run, verb)
+        return Measurement.of(run, ENDLESS_LOOP)
     outcome = run.ledger.outcome(BAD_TASK)
-    deliveries = plural(handler.attempts, "delivery", "deliveries")
-    if outcome is Outcome.DONE:
-        return _result(
-            run, f"failed {_times(handler.attempts - 1)} and then succeeded", f"done after {deliveries}"
-        )
-    failures = f"{verb} {_times(handler.attempts)}, and then RabbitMQ"
-    if outcome is Outcome.DEAD_LETTERED:
-        return _result(
-            run, f"{failures} moved it to the dead-letter queue", f"dead-lettered after {deliveries}"
-        )
-    return _result(run, f"{failures} discarded it", f"discarded after {deliveries}")
+    fate = "discarded" if outcome is Outcome.LOST else outcome_text(outcome)
+    return Measurement.of(run, f"{fate} after {plural(handler.attempts, 'delivery', 'deliveries')}")
 
 
 def _start_worker(lab: Lab, name: str, worker_class: type[Worker], **settings: Any) -> None:
@@ -164,24 +154,6 @@ def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
     ready, _ = lab.depth(QUEUE)
     if before.in_flight and ledger.counts() == before and ready == before.waiting - 1:
         ledger.record(Kind.LOST, BAD_TASK)
-
-
-def _endless_loop(run: Run, verb: str) -> Measurement:
-    story = f"{verb} {MAX_ATTEMPTS} times and kept coming back, so the panel stopped the loop"
-    return _result(run, story, "endless requeue loop")
-
-
-def _result(run: Run, story: str, summary: str) -> Measurement:
-    """Return the ``story`` of the bad task, and how many of the others were processed."""
-    others = len(WORKLOAD) - 1
-    processed = len(run.facts.times_processed.keys() - {BAD_TASK})
-    rest = f"the other {others}" if processed == others else f"only {processed} of the other {others}"
-    verb = "was" if processed == 1 else "were"
-    return Measurement(f"Task {run.ledger.label(BAD_TASK)} {story}; {rest} {verb} processed.", summary, run)
-
-
-def _times(count: int) -> str:
-    return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
 REJECTIONS = Experiment(

@@ -36,8 +36,7 @@ def durability(lab: Lab, *, queue_type: QueueType, durable: bool, persistent: bo
     if queue_survived:
         lab.workers(1, QUEUE, names=NAMES[:1], prefetch=1, loads=False)
     run = lab.finish()
-    story, summary = _story(run.facts.counts.done if queue_survived else None, len(WORKLOAD))
-    return Measurement(f"After the restart, {story}.", summary, run)
+    return Measurement.of(run, _summary(run.facts.counts.done if queue_survived else None, len(WORKLOAD)))
 
 
 def _record_losses(lab: Lab) -> bool:
@@ -54,15 +53,10 @@ def _record_losses(lab: Lab) -> bool:
     return exists
 
 
-def _story(survivors: int | None, total: int) -> tuple[str, str]:
-    """Return what survived, as a clause and as a summary; ``survivors`` is None if the queue itself is gone."""
-    if survivors is None:
-        return f"the queue was gone, along with all {total} messages", "queue lost"
-    if survivors == total:
-        return f"the queue was still there, with all {total} messages", "everything survived"
-    if survivors == 0:
-        return f"the queue was still there, but all {total} messages were lost", "messages lost"
-    return f"the queue was still there, with {survivors} of its {total} messages", f"{survivors} survived"
+def _summary(survivors: int | None, total: int) -> str:
+    """Return what survived in a few words; ``survivors`` is None if the queue itself is gone."""
+    summaries = {None: "queue lost", 0: "messages lost", total: "everything survived"}
+    return summaries.get(survivors, f"{survivors} survived")
 
 
 def _recorded(queue_type: str, durable: bool, persistent: bool) -> Measurement:
@@ -71,7 +65,10 @@ def _recorded(queue_type: str, durable: bool, persistent: bool) -> Measurement:
     if queue_type == "classic":
         queue = "durable classic" if durable else "non-durable classic"
     recorded = survival.RESTART[queue, "persistent" if persistent else "transient"]
-    story, summary = _story(recorded.kept, recorded.sent)
+    summary = _summary(recorded.kept, recorded.sent)
+    story = "the queue was gone, along with its messages"
+    if recorded.kept is not None:
+        story = f"the queue survived with {recorded.kept or 'none'} of its {recorded.sent} messages"
     sentence = f"The lab can't restart this broker. When we restarted a different broker, {story}."
     return Measurement(sentence, f"{summary} (recorded)")
 
@@ -83,7 +80,7 @@ DURABILITY = Experiment(
         Setting("persistent", "Messages", {True: "persistent", False: "transient"}, False),
     ),
     questions=(
-        "Is a durable queue enough for messages to survive a restart? Is it enough to make them persistent?",
+        "Does a durable queue keep transient messages? Does a non-durable queue keep persistent ones?",
         "Does a quorum queue lose transient messages?",
         "Can a quorum queue be non-durable?",
     ),

@@ -45,19 +45,19 @@ def test_round_robin_gives_every_long_task_to_the_same_workers(lab):
         {ledger.task(task_id).cost for task_id in ledger.finished_by(name)} for name in result.run.workers
     ]
     assert costs == [{15}, {3}, {15}, {3}]
-    assert "Each worker processed 3" in result.sentence
+    assert shares(result.run) == [3] * 4 and "in turn" in result.sentence
 
 
 def test_the_first_worker_gets_everything_if_the_workers_start_late(lab):
     lab.seconds_per_dot = 0.002
     result = perform(lab, dispatch.ROUND_ROBIN, mix="equal", start_first=False)
     assert shares(result.run) == [12, 0]
-    assert result.sentence.endswith("Ada processed 12 and Ben none.")
+    assert result.sentence == result.run.explain() and "12 tasks were already waiting" in result.sentence
 
 
 def test_the_prefetch_limits_what_a_worker_holds(lab):
     run = perform(lab, dispatch.FAIR_DISPATCH, prefetch=2, workers=3, slow_worker=True).run
-    assert most_held(run) <= 2 and run.counts.done == 3 * dispatch.TASKS_PER_WORKER
+    assert most_held(run) <= 2 and run.counts.done == dispatch.FAIR_DISPATCH_TASKS
     assert [(worker["prefetch"], worker["speed"]) for worker in run.about["workers"]] == [
         (2, 1),
         (2, 0.5),
@@ -70,7 +70,7 @@ def test_the_prefetch_limits_what_a_worker_holds(lab):
 def test_prefetch_0_means_no_limit(lab):
     lab.seconds_per_dot = 0.1
     run = perform(lab, dispatch.FAIR_DISPATCH, prefetch=0).run
-    assert shares(run) == [6, 6] and most_held(run) > 1
+    assert shares(run) == [10, 10] and most_held(run) > 1
 
 
 # Crashes.
@@ -80,7 +80,7 @@ def test_a_crash_loses_tasks_with_automatic_acks(lab):
     result = perform(lab, crashes.LOST_MESSAGES, tasks=6)
     counts = result.run.counts
     assert counts.lost > 0 and counts.done + counts.lost == 6
-    assert result.sentence.startswith("Ada crashed") and result.summary == f"{counts.lost} lost"
+    assert result.sentence.startswith("The lab crashed Ada") and result.summary == f"{counts.lost} lost"
 
 
 def test_manual_acks_return_the_only_workers_tasks_to_the_queue(lab):
@@ -91,9 +91,13 @@ def test_manual_acks_return_the_only_workers_tasks_to_the_queue(lab):
 
 def test_the_result_says_so_if_ada_never_reached_the_task_to_crash_in(lab):
     result = perform(lab, crashes.LOST_MESSAGES, workers=3, tasks=4, crash_in=3)
-    assert result.sentence == (
-        "Ada didn't crash, because she never received a 3rd task. In the end, all 4 tasks were processed."
-    )
+    assert result.run.counts.done == 4 and "Ada didn't crash" in result.sentence
+
+
+def test_messages_that_are_never_acknowledged_stay_with_their_workers(lab):
+    result = perform(lab, crashes.ACKNOWLEDGEMENTS, ack_when="never", crash_when="never")
+    assert result.summary == "6 unacknowledged"
+    assert "held 6 messages" in result.sentence and "queue" not in result.sentence
 
 
 @pytest.mark.parametrize(

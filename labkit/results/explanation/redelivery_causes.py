@@ -8,7 +8,7 @@ from itertools import pairwise
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import Delivery
-from labkit.results.explanation.departures import departures_of, rejections_of
+from labkit.results.explanation.departures import deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.trails import (
     Removal,
@@ -21,7 +21,6 @@ from labkit.results.explanation.trails import (
 )
 from labkit.results.explanation.wording import names, times
 from labkit.results.facts import RunFacts
-from labkit.words import plural
 
 
 def _successors(facts: RunFacts) -> dict[Delivery, Delivery]:
@@ -111,9 +110,8 @@ def requeues(facts: RunFacts) -> Iterator[str]:
     trails = trails_behind(facts, rejections)
     tasks = words_for(facts, trails)
     sentence = f"{names(receivers(facts, rejections))} rejected {tasks} with `requeue=True`"
-    if len(rejections) > len(trails):
-        total = times(len(rejections)) + tasks.choose("", " in total")
-        sentence += f" {total}, and RabbitMQ put {tasks.it} back in the queue each time"
+    if how_often := _how_often(len(rejections), trails):
+        sentence += f"{how_often}, and RabbitMQ put {tasks.it} back in the queue each time"
     else:
         sentence += f", so RabbitMQ put {tasks.it} back in the queue"
     yield sentence + _eventual_success(facts, trails)
@@ -151,16 +149,26 @@ def _eventual_success(facts: RunFacts, trails: list[Trail]) -> str:
 
 def retries(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about the tasks that came back as a copy, or by way of a dead-letter exchange."""
-    routes = {Kind.DELAYED: "being republished by {who}", Kind.DEAD_LETTERED: "being dead-lettered"}
-    for kind, route in routes.items():
-        if retried := [delivery for delivery in facts.once(_successors) if delivery.end == kind]:
-            trails = trails_behind(facts, retried)
-            tasks = words_for(facts, trails)
-            total = plural(len(retried), "retry", "retries")
-            yield (
-                f"{tasks.subject} came back for {tasks.choose(total, f'a total of {total}')} after"
-                f" {route.format(who=names(receivers(facts, retried)))}{_eventual_success(facts, trails)}"
-            )
+    if republished := [delivery for delivery in facts.once(deliveries_of) if delivery.end == Kind.DELAYED]:
+        trails = trails_behind(facts, republished)
+        yield (
+            f"{names(receivers(facts, republished))} republished {words_for(facts, trails)} for another attempt"
+            f"{_how_often(len(republished), trails)}{_eventual_success(facts, trails)}"
+        )
+    if revived := [delivery for delivery in facts.once(_successors) if delivery.end == Kind.DEAD_LETTERED]:
+        trails = trails_behind(facts, revived)
+        tasks = words_for(facts, trails)
+        yield (
+            f"{tasks.subject} {tasks.was} dead-lettered and came back for another attempt"
+            f"{_how_often(len(revived), trails)}{_eventual_success(facts, trails)}"
+        )
+
+
+def _how_often(count: int, trails: list[Trail]) -> str:
+    """Return " twice" or " 5 times in total", or "" if it happened once to each of these tasks."""
+    if count == len(trails):
+        return ""
+    return f" {times(count)}" if len(trails) == 1 else f" {times(count)} in total"
 
 
 def harmless_departures(facts: RunFacts) -> Iterator[str]:

@@ -177,8 +177,8 @@ def _outage_between(facts: RunFacts, start: float, end: float) -> bool:
 
 def survivors_of(facts: RunFacts) -> list[Trail]:
     """Return the tasks that were published before the broker went down, and that it still had afterward."""
-    # Without the final depths, nothing shows that a task that should be waiting is really there.
-    waiting_is_checked = facts.ledger.depths is not None and facts.counts.adds_up
+    # Only the depths that are read after the cleanup show that a task that should be waiting is really there.
+    waiting_is_checked = bool(facts.ledger.depths or facts.ledger.cleanup) and facts.counts.adds_up
     survivors = []
     for trail in facts.once(trails_of):
         last_seen = trail.deliveries[-1].delivered if trail.deliveries else -inf
