@@ -67,7 +67,7 @@ class Sharing:
     def took_turns(self) -> bool:
         """True if the tasks went to all workers in a fixed rotation that no prefetch limit shaped."""
         count = len(self.workers)
-        if not self.has_one_queue or count < 2 or len(self.order) < 2 or self.backlog or self.too_late:
+        if not self.has_one_queue or count < 2 or len(self.order) < 2 or self.backlog or self.latecomers:
             return False
         first_round = self.order[:count]
         rotates = len(set(first_round)) == len(first_round) and self.order[count:] == self.order[:-count]
