@@ -65,7 +65,7 @@ class Edition:
         )
         run = lab.run(emails(BATCHES["burst"]), QUEUE)
         done = f"{run.counts.done} of {run.counts.total}"
-        return Measurement.of(run, f"{done} done")
+        return Measurement(f"This run shows one click on Burst. {run.explain()}", f"{done} done", run)
 
 
 # With prefetch 1, the backlog stays in the queue, which is the only place that lesson 00 has introduced.

@@ -8,6 +8,8 @@ from support.explanation_claims import CHECKS, check_explanation
 from support.simulated_experiments import Experiment
 
 from labkit import Run
+from labkit.exercises.shared.recorded_runs import recorded
+from labkit.ledger import Kind, Ledger
 
 SEEDS = range(1500)
 # What happened in the simulation, and the checks of which one must apply to the explanation
@@ -46,8 +48,9 @@ def test_every_clause_is_true_and_every_kind_of_clause_occurs():
 def test_two_to_four_sentences_account_for_all_tasks_and_name_what_the_lab_did():
     for truth, text, used in map(explained, SEEDS):
         assert 2 <= len(re.findall(r"\.(?: |$)", text)) <= 4 and "ending" in used, text
-        named = re.findall("he lab (?:killed|stopped|cut|restarted)", text)
+        named = re.findall(" (?:killed|stopped|cut|restarted) ", text)
         assert len(named) == len({action.what for action in truth.actions}), text
+        assert not named or f"he lab{named[0]}" in text, text
 
 
 def test_no_cause_is_left_out_while_there_is_room():
@@ -81,3 +84,35 @@ def test_the_checks_notice_any_wrong_number():
                 check_explanation(wrong, truth)
             changed += 1
     assert changed > 300
+
+
+def test_an_empty_run_claims_nothing():
+    assert not re.search(r"\d|because", Run("empty", Ledger()).explain())
+
+
+def test_an_incomplete_record_is_always_mentioned():
+    for seed in SEEDS[:100]:
+        run = Experiment(seed).run()
+        run.ledger.record_gap("the tap missed a connection")
+        assert run.explain().endswith("the tap missed a connection.")
+        assert run.explain().count(". ") <= 3
+
+
+def test_a_workers_name_and_the_brokers_reason_stay_plain_text():
+    name = "{a}`b`\x1b"
+    events = [
+        (0, Kind.CONNECTED, None, name, "foreign 1"),
+        (1, Kind.PUBLISHED, "t-1", None, None),
+        (2, Kind.DELIVERED, "t-1", name, None),
+        (3, Kind.CHANNEL_CLOSED, None, name, "406 PRECONDITION_FAILED - {tag} `7`"),
+        (3, Kind.REQUEUED, "t-1", name, "the broker closed the channel"),
+    ]
+    text = Run("odd", Ledger.from_events(events)).explain()
+    assert "406 PRECONDITION_FAILED - {tag} '7'" in text and text.count("{a}'b'") == 2
+    assert text.isprintable() and "`" not in text
+
+
+def test_the_cleanup_in_a_run_from_an_earlier_release_is_left_out():
+    run = recorded("08-pager")
+    assert run.counts.waiting == 60
+    assert "held 60 messages" in run.explain() and "queue" not in run.explain()

@@ -104,7 +104,7 @@ def left(truth, how, who, moment):
         assert (when == "during") == (worker.current is not None)
 
 
-@claim(f"the lab (killed|stopped|cut) (?:the connections of )?WHO(?:'s connection)?{MOMENT}")
+@claim(f"(?:the lab )?(killed|stopped|cut) (?:the connections of )?WHO(?:'s connection)?{MOMENT}")
 def lab_action(truth, how, who, moment):
     left(truth, how, who, moment)
 
@@ -115,7 +115,7 @@ def crash(truth, who, verb, moment):
     left(truth, "crashed", who, moment)
 
 
-@claim("the lab restarted RabbitMQ")
+@claim("(?:the lab )?restarted RabbitMQ")
 def restart(truth):
     assert truth.restarts
 
@@ -316,7 +316,7 @@ def whole_backlog(truth, count, name, limit):
 
 
 @claim(
-    r"(?:`prefetch_count=(\d+)` was too high [a-z ]+, so )?RabbitMQ delivered [a-z ]+? to WHO in turn(?:, wh[a-z ]+)?"
+    r"(?:`prefetch_count=(\d+)` left room [a-z ]+, so )?RabbitMQ delivered [a-z ]+? to WHO in turn(?:, wh[a-z ]+)?"
 )
 def turns(truth, limit, who):
     same(who, workers_that(truth, lambda worker: worker.received))

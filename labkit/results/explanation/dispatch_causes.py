@@ -26,7 +26,7 @@ def dispatch(facts: RunFacts) -> Iterator[str]:
         yield _backlog_to_first(facts, sharing)
         yield _latecomers(sharing) if sharing.too_late else _shares(facts, sharing)
     elif sharing.took_turns:
-        yield f"{_turns(sharing)}, and {_shares(facts, sharing, 'each')}"
+        yield f"{_turns(sharing)}; {_shares(facts, sharing, 'each worker')}"
     elif limit := sharing.shared_limit:
         room = (
             "had no unacknowledged messages"
@@ -76,15 +76,12 @@ def _backlog_to_first(facts: RunFacts, sharing: Sharing) -> str:
 
 def _turns(sharing: Sharing) -> str:
     limits = set(map(sharing.prefetch, sharing.workers))
-    sentence = (
-        f"RabbitMQ delivered the tasks to {names(sharing.workers)} in turn, whether or not they were busy"
-    )
+    who = names(sharing.order)
     if len(limits) == 1 and (limit := min(limits)):
         return (
-            f"`prefetch_count={limit}` was too high to hold any tasks back, so RabbitMQ delivered them to"
-            f" {names(sharing.workers)} in turn"
+            f"`prefetch_count={limit}` left room for every task, so RabbitMQ delivered them to {who} in turn"
         )
-    return sentence
+    return f"RabbitMQ delivered the tasks to {who} in turn, whether or not they were busy"
 
 
 def _shares(facts: RunFacts, sharing: Sharing, each: str = "Each worker") -> str:

@@ -49,8 +49,18 @@ def _opening(facts: RunFacts, room: int) -> list[str]:
     if len(events) == 1 and " and " not in events[0] + outcome:
         is_unharmed = facts.counts.done == facts.counts.total > 0
         return [f"{sentence_case(events[0])}, {'but' if is_unharmed else 'and'} {outcome}"]
-    *earlier, last = events
-    story = sentence_case(", ".join([*earlier, f"and {last}"]) if earlier else last)
+    story = sentence_case(_joined(events))
     if room > 1:
         return [story, f"In the end, {outcome}"]
     return [f"{story}; in the end, {outcome}"]
+
+
+def _joined(events: list[str]) -> str:
+    """Join the clauses, and name their subject only once if it is always the lab."""
+    subject = "the lab "
+    if all(event.startswith(subject) for event in events):
+        events = [events[0], *(event.removeprefix(subject) for event in events[1:])]
+    *earlier, last = events
+    if not earlier:
+        return last
+    return ", ".join([*earlier, f"and {last}"])
