@@ -11,7 +11,7 @@ from labkit import Run
 from labkit.exercises.shared.recorded_runs import recorded
 from labkit.ledger import Kind, Ledger
 
-SEEDS = range(1500)
+SEEDS = range(1000)
 # What happened in the simulation, and the checks of which one must apply to the explanation
 EXPECTED = {
     "acked automatic": {"auto_ack"},

@@ -312,7 +312,7 @@ def only_worker(truth, count):
 def whole_backlog(truth, count, name, limit):
     worker = truth.workers[name]
     assert worker.first_received[: number(count)] == truth.backlog and worker.limit == int(limit or 0)
-    assert not 0 < worker.limit < len(truth.backlog)
+    assert number(count) == len(truth.backlog) and not 0 < worker.limit < len(truth.backlog)
 
 
 @claim(

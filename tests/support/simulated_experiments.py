@@ -85,6 +85,10 @@ class Experiment:
         self.failures = Counter(
             {task: dice.randint(1, 4) for task in self.costs if failing and dice.random() < 0.3}
         )
+        # As in lesson 06, a task keeps being requeued until its workers have left.
+        self.poisoned = failing and self.on_error == "requeue" and dice.random() < 0.5
+        if self.poisoned:
+            self.failures[1] = 99
         self.restarts = dice.random() < 0.15
         self.now = 0.0
         self.last_finish = 0.0
@@ -120,7 +124,7 @@ class Experiment:
         for number, worker in enumerate(self.workers.values()):
             joins = begin + number * stagger
             self._at(joins, self._subscribe, worker)
-            if dice.random() < 0.22:
+            if self.poisoned or dice.random() < 0.22:
                 self._at(max(joins, 1) + dice.uniform(0.05, 4), self._leave, worker, dice.choice(list(EXITS)))
 
     def _at(self, time, step, *arguments):
