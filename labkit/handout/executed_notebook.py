@@ -17,12 +17,13 @@ from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 from nbformat import NotebookNode
 
+from labkit.lesson.claims import CHECKS_KEY
 from labkit.live.display import PLAYABLE_VARIABLE
 from labkit.words import plural
 
 CELL_TIMEOUT = 300  # seconds; the longest cell takes twenty on an idle machine
-# Notebooks saved by earlier releases say "claims hold".
-#: Matches the line that a lesson's self-checks print. Its groups are the number of checks and the RabbitMQ version.
+#: Matches the self-checks' line in a notebook saved by an earlier release. Its groups are the number of checks and
+#: the RabbitMQ version.
 CLAIMS = re.compile(r"✔ (\d+) (?:checks? passed|claims? holds?) on RabbitMQ ([\d.]+)")
 
 
@@ -58,8 +59,8 @@ class ExecutedNotebook:
         """The number of self-checks that passed, by RabbitMQ version."""
         found: dict[str, int] = {}
         for output in self._outputs():
-            for count, version in CLAIMS.findall(output.get("data", {}).get("text/plain", "")):
-                found[version] = found.get(version, 0) + int(count)
+            for version, count in checks_in(output).items():
+                found[version] = found.get(version, 0) + count
         return found
 
     @property
@@ -86,6 +87,15 @@ class ExecutedNotebook:
 
     def _outputs(self) -> list[NotebookNode]:
         return [output for cell in self.notebook.cells for output in cell.get("outputs", ())]
+
+
+def checks_in(output: NotebookNode) -> dict[str, int]:
+    """Return how many self-checks passed, by RabbitMQ version. The result is empty for any other output."""
+    if checks := output.get("metadata", {}).get(CHECKS_KEY):
+        return {checks["rabbitmq"]: checks["passed"]}
+    if line := CLAIMS.match(output.get("data", {}).get("text/plain", "")):
+        return {line[2]: int(line[1])}
+    return {}
 
 
 def saved_notebook(path: Path) -> ExecutedNotebook | None:

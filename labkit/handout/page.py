@@ -14,7 +14,7 @@ from nbconvert import HTMLExporter
 from nbconvert.filters import markdown2html
 from nbformat import NotebookNode
 
-from labkit.handout.executed_notebook import CLAIMS, ExecutedNotebook
+from labkit.handout.executed_notebook import ExecutedNotebook, checks_in
 from labkit.live.display import VIEW
 
 HERE = Path(__file__).parent
@@ -25,8 +25,8 @@ INDEX = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8">
 NOTES = """<!DOCTYPE html><html lang="en"><head><meta charset="utf-8"><title>Speaker notes</title>
 <style>body {{ font: 18px/1.5 system-ui, sans-serif; max-width: 44em; margin: 2em auto }}
 .anchor-link {{ display: none }}</style></head><body>{notes}</body></html>"""
-# What is claimed, for testers, and a frame with a page that the kernel has served.
-NOT_TO_READ = re.compile(rf"{CLAIMS.pattern}|<IPython\.lib\.display\.IFrame")
+# A frame with a page that the kernel has served.
+FRAME = "<IPython.lib.display.IFrame"
 LINK = re.compile(r'<a\b[^>]*?\bhref="([^"]*)"[^>]*>(.*?)</a>', re.DOTALL)
 
 
@@ -59,11 +59,15 @@ def for_readers(notebook: NotebookNode) -> NotebookNode:
     """Remove self-check results and anything that needs a kernel from the notebook, in place, and return it."""
     for cell in notebook.cells:
         if "outputs" in cell:
-            cell.outputs = [output for output in cell.outputs if not NOT_TO_READ.match(plain_text(output))]
+            cell.outputs = [output for output in cell.outputs if _is_for_readers(output)]
             for output in cell.outputs:  # a widget needs a kernel; its text is in the other outputs
                 output.get("data", {}).pop(VIEW, None)
     notebook.metadata.pop("widgets", None)
     return notebook
+
+
+def _is_for_readers(output: NotebookNode) -> bool:
+    return not checks_in(output) and not plain_text(output).startswith(FRAME)
 
 
 def plain_text(output: NotebookNode) -> str:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import html
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
 
 _ACCENTS = {
     "right": "#009E73",
@@ -11,6 +14,30 @@ _ACCENTS = {
     "question": "#0072B2",
     "hint": "#E69F00",
 }
+_CODE = re.compile(r"`([^`\n]+)`")
+
+
+@dataclass(frozen=True)
+class Passage:
+    """A part of a card, as plain text and as HTML."""
+
+    text: str
+    markup: str
+
+
+def paragraph(text: str, label: str = "") -> Passage:
+    """Return plain text as a paragraph that starts with a bold ``label``, and in which backticks mark code."""
+    markup = _CODE.sub(r"<code>\1</code>", html.escape(text))
+    if label:
+        text = f"{label}: {text}"
+        markup = f"<b>{html.escape(label)}:</b> {markup}"
+    return Passage(text, f'<div style="white-space:pre-line; margin:.4em 0">{markup}</div>')
+
+
+def bullets(items: Sequence[str]) -> Passage:
+    """Return these plain texts as a bulleted list."""
+    markup = "".join(f"<li>{html.escape(item)}</li>" for item in items)
+    return Passage("\n".join(f"  - {item}" for item in items), f'<ul style="margin:.3em 0">{markup}</ul>')
 
 
 def card(style: str, title: str, content: str = "") -> str:

@@ -7,22 +7,21 @@ from __future__ import annotations
 
 import ast
 import contextlib
-import html
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labkit.lesson.cards import card, html_lines
+from labkit.lesson.cards import paragraph
+from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
 from labkit.log import ignoring, logger
 from labkit.machine_load import LoadWatch
-from labkit.notebook import show
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
-from labkit.words import listed
 
 EDITED = "changed the experiment"
+NO_SUMMARY = "The lab can't summarize this version of the experiment. Its output above shows what happened."
 
 
 @dataclass
@@ -30,13 +29,9 @@ class Outcome:
     """What the running cell knows about the experiment behind it; ``reported`` once its result has been shown."""
 
     changes: list[str] = field(default_factory=list)
-    runs: list[Run] = field(default_factory=list)
+    runs: list[Run | Comparison] = field(default_factory=list)
     reported: bool = False
     loads: list[LoadWatch] = field(default_factory=list)
-
-    def note(self) -> str:
-        """Return a sentence that says why this isn't the lesson's original result."""
-        return f"You {listed(self.changes)}, so this result comes from your own version."
 
 
 current = Outcome()  # replaced before each cell of a lesson
@@ -68,17 +63,15 @@ def _program_differs(name: str, writer: Cell) -> bool:
     return False
 
 
-def runs_among(values: list[object]) -> list[Run]:
-    """Return the runs among these values, including those in lists, tuples, dictionaries and comparisons."""
-    runs: list[Run] = []
+def runs_among(values: list[object]) -> list[Run | Comparison]:
+    """Return the runs and comparisons among these values, including those in lists, tuples and dictionaries."""
+    runs: dict[int, Run | Comparison] = {}
     for value in values:
         if isinstance(value, dict):
             value = list(value.values())
-        elif isinstance(value, Comparison):
-            value = value.runs
         items = value if isinstance(value, list | tuple) else [value]
-        runs += [item for item in items if isinstance(item, Run)]
-    return runs
+        runs |= {id(item): item for item in items if isinstance(item, Run | Comparison)}
+    return list(runs.values())
 
 
 def guarded(tree: ast.Module) -> ast.Module:
@@ -107,23 +100,10 @@ def display_value(value: object) -> None:
 
 @contextlib.contextmanager
 def tolerating_errors() -> Iterator[None]:
-    """Show the totals of the runs instead of a traceback if an outcome cell can't evaluate a changed experiment."""
+    """Explain the runs instead of showing a traceback if an outcome cell can't evaluate a changed experiment."""
     try:
         yield
     except Exception:
         logger.debug("The outcome cell does not fit the changed experiment", exc_info=True)
         if not current.reported:
-            _show_totals()
-
-
-def _show_totals() -> None:
-    several = len(current.runs) > 1
-    lines = [f"{run.name}: {run.summary()}" if several else run.summary() for run in current.runs]
-    if lines:
-        lines.append(current.note())
-    else:
-        lines.append(f"You {listed(current.changes)}, so the lesson's summary no longer applies.")
-    lines.append("See the experiment's output above for details.")
-    title = "What happened"
-    text = "\n".join(lines)
-    show(f"{title}\n{text}", card("neutral", html.escape(title), html_lines(text)))
+            show_changed(current.changes, explanations(current.runs) or [paragraph(NO_SUMMARY)])

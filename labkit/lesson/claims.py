@@ -1,4 +1,4 @@
-"""Check what a lesson claims against what was measured, and print one line if all of it is true."""
+"""Check what a lesson claims against what was measured."""
 
 from __future__ import annotations
 
@@ -10,11 +10,16 @@ from typing import Any
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
+from labkit.lesson.cards import Passage, bullets, folded, paragraph
+from labkit.lesson.changed_card import explanations, show_changed
 from labkit.machine_load import TOO_BUSY, was_busy
-from labkit.notebook import show
+from labkit.notebook import in_notebook
 from labkit.words import brief, listed, plural
 
 TRIED = ("3.10", "4.0", "4.2", "4.3")  # versions of RabbitMQ on which all lessons were run
+AS_DESCRIBED = "Your results match what this section describes."
+# The key in an output's metadata that says how many checks passed, and on which version of RabbitMQ.
+CHECKS_KEY = "labkit_checks"
 Truth = bool | tuple[Any, Any]  # whether a statement holds, or (measured, expected)
 
 
@@ -59,7 +64,9 @@ class ClaimError(LabError, AssertionError):
 
 
 def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
-    """Check a lesson's statements against the measurements, and show the result as one expandable line.
+    """Check a lesson's statements against the measurements.
+
+    If they are all true, this shows one line, or nothing in a cell that has already shown an outcome.
 
     Args:
         lab: The lab that ran the experiment.
@@ -76,37 +83,62 @@ def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
             "There are no statements to check.", do='Pass at least one: {"nothing is lost": lost == []}.'
         )
     outcome = changes.current
-    items = ""
-    true_count = 0
-    undecided_count = 0
+    passed = []
+    failed = []
     for sentence, claim in statements.items():
         truth = claim.truth if isinstance(claim, Timed) else claim
         found, expected = truth if isinstance(truth, tuple) else (truth, True)
         if found == expected:
-            true_count += 1
-            items += f"<li>✔ {html.escape(sentence)}</li>"
-        elif outcome.changes:
-            items += f"<li>Not this time: {html.escape(sentence)}</li>"
-        elif isinstance(claim, Timed) and was_busy(outcome.loads):
-            undecided_count += 1
-            items += f"<li>Too busy to tell: {html.escape(sentence)}</li>"
+            passed.append(sentence)
+        elif outcome.changes or (isinstance(claim, Timed) and was_busy(outcome.loads)):
+            failed.append(sentence)
         else:
             raise ClaimError(sentence, found, expected, version)
-    if outcome.changes:
-        summary = f"Checks from the original experiment that still pass: {true_count} of {len(statements)}"
-        if not outcome.reported:
-            summary = f"You {listed(outcome.changes)}. {summary}"
-    else:
-        summary = f"✔ {plural(true_count, 'check')} passed on RabbitMQ {version}"
-    if undecided_count:
-        passed = f"{summary}. " if true_count else ""
-        summary = (
-            f"{passed}For {plural(undecided_count, 'timing check')}, {TOO_BUSY}."
-            " Close other programs and run this section again."
-        )
+    if not outcome.changes:
+        _show_original(passed, failed, version)
+    elif not outcome.reported:
+        _show_changed(passed, failed)
     outcome.reported = True
+
+
+def _show_original(passed: list[str], undecided: list[str], version: str) -> None:
+    if undecided:
+        advice = "Close other programs and run this section again."
+        line = _expandable(f"For {plural(len(undecided), 'timing check')}, {TOO_BUSY}. {advice}", undecided)
+    elif changes.current.reported and in_notebook():
+        # An empty output still carries the metadata, which tells a report that the checks ran.
+        line = Passage("", "")
+    else:
+        line = _expandable(AS_DESCRIBED, passed)
+    if not in_notebook():
+        print(line.text)
+        return
+    from IPython.display import display
+
+    metadata = {CHECKS_KEY: {"passed": len(passed), "rabbitmq": version}}
+    display({"text/html": line.markup, "text/plain": line.text}, raw=True, metadata=metadata)
+
+
+def _expandable(summary: str, sentences: list[str]) -> Passage:
     heading = f"<summary style='cursor:pointer'>{html.escape(summary)}</summary>"
-    show(
-        summary,
-        f"<details style='opacity:.85; margin:.2em 0'>{heading}<ul style='margin:.3em 0'>{items}</ul></details>",
-    )
+    markup = f"<details style='opacity:.85; margin:.2em 0'>{heading}{bullets(sentences).markup}</details>"
+    return Passage(summary, markup)
+
+
+def _show_changed(passed: list[str], failed: list[str]) -> None:
+    """Explain the learner's runs, and say how their results compare with the original experiment's."""
+    outcome = changes.current
+    comparison = []
+    if failed:
+        # A statement can fail just because it expects the original's numbers, so its opposite needn't be true.
+        comparison.append(paragraph("Your results (see above) differ from the original experiment, where:"))
+        comparison.append(bullets(failed))
+    if passed:
+        comparison.append(paragraph("As in the original experiment:"))
+        comparison.append(bullets(passed))
+    if outcome.runs:
+        markup = "".join(passage.markup for passage in comparison)
+        original = folded("neutral", "Compared with the original experiment", markup)
+        show_changed(outcome.changes, explanations(outcome.runs), original)
+    else:
+        show_changed(outcome.changes, comparison)

@@ -11,7 +11,8 @@ from labkit import checks
 from labkit.errors import UsageError
 from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
-from labkit.lesson.cards import card, folded, html_lines
+from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
+from labkit.lesson.changed_card import explanations, show_changed
 from labkit.notebook import show
 
 NEXT_STEP = " Press Shift+Enter to continue."
@@ -34,24 +35,38 @@ class Prediction:
         self.answer: Any = None  # code may set it, too
         self._entries: list[Any] = []  # the widgets for the answer
 
-    def reveal(self, outcome: Any, why: str = "") -> None:
+    def reveal(
+        self,
+        outcome: Any,
+        why: str = "",
+        *,
+        measured: str = "",
+        restated: str | None = "",
+        explanation: str = "",
+    ) -> None:
         """Show the outcome next to the prediction, and lock the prediction.
 
-        If the learner has changed the experiment, the outcome is shown without a verdict.
+        If the learner has changed the experiment, the card explains their run and gives no verdict.
 
         Args:
             outcome: What happened, in the same form as an answer: an option, a number or, for a grid, a dictionary
                 that maps ``(row, column)`` to an option.
-            why: The explanation to show below the outcome.
+            why: The explanation to show below the outcome. It describes the original experiment, so it's collapsed
+                if the learner has changed that.
+            measured: Sentences with this run's numbers, which must be true for any version of the experiment.
+            restated: The question that ``outcome`` answers in a changed experiment, without the original's numbers
+                and settings. By default, the original question is shown and labeled as such. None leaves the
+                outcome out, because the rest of the card already states it.
+            explanation: What happened in a changed experiment and why, if it has no run that can be explained.
         """
         _open.pop(self.question, None)
         for entry in self._entries:
             entry.disabled = True
             self._note.value = self._note.value.replace(NEXT_STEP, "")
         if changes.current.changes:
-            self._show_changed(outcome, why)
+            self._show_changed(outcome, why, restated, [explanation, measured])
         else:
-            self._show_original(outcome, why)
+            self._show_original(outcome, f"{measured} {why}".strip())
         changes.current.reported = True
 
     def _show_original(self, outcome: Any, why: str) -> None:
@@ -61,16 +76,25 @@ class Prediction:
         markup = card(style, html.escape(self.question), inside + html_lines(verdict) + html_lines(why))
         show("\n".join(filter(None, [self.question, *lines, verdict, why])), markup)
 
-    def _show_changed(self, outcome: Any, why: str) -> None:
-        """Show the outcome alone: the question, the prediction and the explanation are about the original."""
-        title = "Your experiment"
-        note = changes.current.note()
-        lines, inside = self._compared(outcome, None)
-        markup = card("neutral", title, inside + html_lines(note))
+    def _show_changed(self, outcome: Any, why: str, restated: str | None, findings: list[str]) -> None:
+        """Show what happened in the learner's version. The prediction and ``why`` are about the original."""
+        passages = explanations(changes.current.runs)
+        passages += [paragraph(finding) for finding in findings if finding]
+        if restated:
+            passages.append(self._answer_to(restated, outcome))
+        elif restated is not None or not passages:
+            passages.append(paragraph(self.question, label="The original question"))
+            passages.append(self._answer_to("In your version:", outcome))
+        original = ""
         if why:
-            explanation = html_lines(f"{self.question}\n{why}")
-            markup += folded("neutral", "The explanation for the original experiment", explanation)
-        show("\n".join([title, *lines, note]), markup)
+            story = html_lines(f"{self.question}\n{why}")
+            original = folded("neutral", "The explanation for the original experiment", story)
+        show_changed(changes.current.changes, passages, original)
+
+    def _answer_to(self, question: str, outcome: Any) -> Passage:
+        answer = self._as_text(outcome)
+        markup = f'<div style="margin:.4em 0">{html.escape(question)} <b>{html.escape(answer)}</b></div>'
+        return Passage(f"{question} {answer}", markup)
 
     def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:
         """Return the outcome and the predicted ``answer``, if there is one, as lines and as HTML."""
@@ -250,15 +274,18 @@ class _Grid(Prediction):
             outcome
         ) else "wrong"
 
+    def _answer_to(self, question: str, outcome: Any) -> Passage:
+        lines, table = self._compared(outcome, None)
+        return Passage("\n".join([question, *lines]), paragraph(question).markup + table)
+
     def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:
         cell = 'style="text-align:left; padding:.2em .8em"'
         lines = []
         rows = ""
-        # A changed experiment may have other rows than the question, such as another strategy.
-        measured_rows = list(dict.fromkeys(row for row, _ in outcome))
-        for row in self.rows if set(measured_rows) <= set(self.rows) else measured_rows:
-            rows += f"<tr><th {cell}>{html.escape(row)}</th>"
-            for column in self.columns:
+        columns = _headings(self.columns, [column for _, column in outcome])
+        for row in _headings(self.rows, [row for row, _ in outcome]):
+            rows += f"<tr><th {cell}>{html.escape(str(row))}</th>"
+            for column in columns:
                 measured = outcome.get((row, column), "–")
                 guess = (answer or {}).get((row, column))
                 line = f"  {row}, {column}: {measured}"
@@ -270,8 +297,15 @@ class _Grid(Prediction):
                 lines.append(line)
                 rows += f"<td {cell}>{content}</td>"
             rows += "</tr>"
-        head = "".join(f"<th {cell}>{html.escape(column)}</th>" for column in self.columns)
+        head = "".join(f"<th {cell}>{html.escape(str(column))}</th>" for column in columns)
         return lines, f'<table style="font-size:1em; margin:.4em 0"><tr><th></th>{head}</tr>{rows}</table>'
+
+
+def _headings(asked: Sequence[str], measured: Sequence[str]) -> Sequence[str]:
+    """Return the question's headings, unless the outcome has others, such as a strategy that the learner added."""
+    if set(measured) <= set(asked):
+        return asked
+    return list(dict.fromkeys(measured))
 
 
 def predict(

@@ -14,14 +14,15 @@ from collections.abc import Collection, Iterator
 from nbformat import NotebookNode
 from nbformat.v4 import new_markdown_cell
 
-from labkit.handout import CLAIMS, for_readers, plain_text, with_working_links
+from labkit.handout import for_readers, plain_text, with_working_links
+from labkit.handout.executed_notebook import checks_in
 from labkit.live.display import VIEW
 from labkit.log import ignoring
 from labkit.site.pictures import PICTURE, without_player
 
 ANCHOR = re.compile(r"(\]\([^)\s]*#)([^)\s]+)(?=\))")
-# The lesson's self-checks, and the feedback on an exercise that nobody has done.
-NOT_FOR_READERS = re.compile(rf"{CLAIMS.pattern}|○ Not attempted|✘ Not quite")
+# The feedback on an exercise that nobody has done.
+NOT_FOR_READERS = re.compile("○ Not attempted|✘ Not quite")
 # A line that begins with how to run a cell, or a sentence about it.
 KEYS = re.compile(r"^[^.\n]*Shift ?\+ ?Enter.*|[^.\n]*Shift ?\+ ?Enter[^.\n]*\.", re.MULTILINE)
 PROGRAM = re.compile(r"%%(?:keep \S+|writefile) +(?P<file>\S+) *\n(?P<code>.*)", re.DOTALL)
@@ -114,7 +115,7 @@ def _outputs_for_readers(cell: NotebookNode, *, has_picture: bool) -> Iterator[N
     for output in cell.outputs:
         is_blank = "data" in output and not any(output.data.values())  # a progress line that was erased
         is_redundant = has_picture and PICTURE in _markup(output) and not _is_open_picture(output)
-        if not (is_blank or is_redundant or NOT_FOR_READERS.match(plain_text(output))):
+        if not (is_blank or is_redundant or checks_in(output) or NOT_FOR_READERS.match(plain_text(output))):
             yield output
 
 

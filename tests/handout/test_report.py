@@ -12,6 +12,8 @@ from support.terminal import Program, labkit
 from support.waiting import until
 
 from labkit import live
+from labkit.handout import ExecutedNotebook, for_readers
+from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
 
 RUN = """from labkit import charts, lesson, live, tasks
 from labkit.lab import Lab
@@ -46,6 +48,7 @@ def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broke
     answer = labkit("report", good, bad, "--to", tmp_path, "--name", "Ada <3", timeout=240)
     assert "Running 2 lessons. This takes about 2 minutes." in answer.stdout
     assert answer.returncode == 1, answer.stdout + answer.stderr
+    assert "A short lesson · 1 check passed on RabbitMQ" in answer.stdout
     assert "✘ Another one · stopped early: ZeroDivisionError" in answer.stdout
     assert "ZeroDivisionError" in (tmp_path / "bad.html").read_text(encoding="utf-8")
     asked = []
@@ -80,6 +83,17 @@ def test_saved_outputs_are_used_without_a_run(notebook, tmp_path, monkeypatch):
     monkeypatch.setenv("LABKIT_BROKER", "nothing of the kind")
     assert labkit_here("report", str(path), "--to", str(tmp_path)) == 0
     assert "what I found" in (tmp_path / "mine.html").read_text()
+
+
+def test_self_checks_are_counted_but_not_shown_whichever_release_saved_them(tmp_path):
+    metadata = {CHECKS_KEY: {"passed": 3, "rabbitmq": "4.2.0"}}
+    outputs = [
+        nbformat.v4.new_output("display_data", {"text/plain": AS_DESCRIBED}, metadata=metadata),
+        nbformat.v4.new_output("display_data", {"text/plain": "✔ 2 checks passed on RabbitMQ 4.2.0"}),
+    ]
+    saved = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=outputs)])
+    assert ExecutedNotebook(saved, tmp_path).claims == {"4.2.0": 5}
+    assert for_readers(saved).cells[0].outputs == []
 
 
 def test_links_lead_to_other_pages_or_are_plain_text(notebook, tmp_path):

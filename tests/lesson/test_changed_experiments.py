@@ -65,29 +65,28 @@ def execute(client):
 
 def test_an_unchanged_experiment_is_judged_and_explained(execute):
     shown = execute("outcome")
-    assert "Just as you predicted.\nThey take turns.\n✔ 3 checks passed" in shown
+    assert shown.endswith("Just as you predicted.\nThey take turns.\n\n'the last value'")
 
 
 def test_a_changed_experiment_gets_its_real_outcome_without_a_verdict(execute):
     execute("experiment", "derived", edit=("equal(4)", "equal(10)"))
     shown = execute("outcome")
-    assert (
-        "What happened: 5\nYou changed the experiment, so this result comes from your own version." in shown
-    )
-    assert "1 of 3" in shown and "the last value" in shown
+    assert "How many does Ada get?\nIn your version: 5\nYou changed the experiment" in shown
+    assert shown.endswith("your own version.\n'the last value'")
     assert "predicted" not in shown and "They take turns" not in shown
     assert "Just as you predicted" in execute("experiment", "derived", "outcome"), "the change was undone"
 
 
-def test_an_outcome_cell_that_no_longer_fits_shows_the_totals(execute):
+def test_an_outcome_cell_that_no_longer_fits_explains_the_run(execute):
     execute("experiment", "derived", edit=('"Ada"', '"Cleo"'))
-    assert "What happened\n4 of 4 tasks done; 2 workers" in execute("outcome")
+    explanation = execute("outcome").splitlines()[1]
+    assert repr(explanation) == execute("own", source="run.explain()")
 
 
 def test_an_error_after_the_outcome_was_shown_adds_nothing(execute):
     execute("experiment", "derived", edit=('"Ben"', '"Cleo"'))
     shown = execute("outcome")
-    assert shown.count("What happened") == 1 and "What happened: 2" in shown
+    assert shown.count("What happened") == 1 and "In your version: 2" in shown
 
 
 def test_a_changed_program_is_named(execute):

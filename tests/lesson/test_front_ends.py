@@ -15,6 +15,7 @@ from support.lessons import LESSONS, named
 from labkit.lesson import notebook_paths
 from labkit.lesson.cell_finder import CellFinder, Request
 from labkit.lesson.cell_hooks import NOT_READY
+from labkit.lesson.claims import AS_DESCRIBED
 from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import USES_UP, find_lesson
 
@@ -125,10 +126,10 @@ def test_vs_code_notices_an_edit_that_is_not_saved(vs_code):
     vs_code.open(make_lesson())
     vs_code.run("start", "workers = lab.workers(3, lab.queue('rewritten'), loads=False)")
     vs_code.run("first-list")
-    assert vs_code.run("outcome").startswith("You changed the experiment.")
+    assert "You changed the experiment" in vs_code.run("outcome")
     vs_code.run("start")
     vs_code.run("first-list")
-    assert vs_code.run("outcome").startswith("✔ 1 check passed")
+    assert vs_code.run("outcome").startswith(AS_DESCRIBED)
 
 
 def test_vs_code_saves_programs_beside_the_notebook(vs_code):

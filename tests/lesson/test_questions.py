@@ -11,6 +11,7 @@ from labkit import exercises, lesson
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.lesson import ClaimError, Question, Questions
+from labkit.lesson.claims import AS_DESCRIBED
 from labkit.lesson.management_page import login_advice
 
 README = Path(__file__).parents[2] / "README.md"
@@ -64,10 +65,9 @@ def lab(broker):
         yield lab
 
 
-def test_true_claims_are_counted_in_one_line_with_the_version(lab, capsys):
+def test_true_claims_get_one_line(lab, capsys):
     lesson.claims(lab, {"ten each": ([10, 10], [10, 10]), "nothing is lost": True})
-    version = ".".join(map(str, lab.version))
-    assert capsys.readouterr().out == f"✔ 2 checks passed on RabbitMQ {version}\n"
+    assert capsys.readouterr().out == f"{AS_DESCRIBED}\n"
 
 
 def test_a_false_claim_is_named_with_what_was_found(lab):

@@ -1,9 +1,10 @@
 """A check that compares times says "too busy to tell" on a busy computer, and fails only on a calm one."""
 
+import io
 import os
 import subprocess
 import sys
-from contextlib import nullcontext
+from contextlib import nullcontext, redirect_stdout
 from types import SimpleNamespace
 
 import pytest
@@ -65,18 +66,16 @@ def test_only_false_timing_checks_on_a_busy_computer_are_undecided(checks, busy)
     statements = {f"check {n}": Timed(holds) if timed else holds for n, (holds, timed) in enumerate(checks)}
     false = [timed for holds, timed in checks if not holds]
     watch = watch_of([STRAINS["disk"] if busy else CALM] * 4)
-    shown = []
-    with pytest.MonkeyPatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch, redirect_stdout(io.StringIO()) as shown:
         patch.setattr(changes, "current", changes.Outcome(loads=[LoadWatch(), watch]))
-        patch.setattr(sys.modules[claims.__module__], "show", lambda text, markup: shown.append(text))
         if false and not (busy and all(false)):
             with pytest.raises(ClaimError):
                 claims(LAB, statements)
             return
         claims(LAB, statements)
-    numbers = [int(word) for word in shown[0].split() if word.isdigit()]
-    assert numbers == [count for count in (len(checks) - len(false), len(false)) if count]
-    assert (TOO_BUSY in shown[0]) == bool(false)
+    numbers = [int(word) for word in shown.getvalue().split() if word.isdigit()]
+    assert numbers == ([len(false)] if false else [])
+    assert (TOO_BUSY in shown.getvalue()) == bool(false)
 
 
 def test_an_outcome_knows_the_load_of_the_cells_that_it_depends_on():

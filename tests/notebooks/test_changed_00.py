@@ -15,19 +15,21 @@ def learner(broker, tmp_path_factory):
 @pytest.mark.parametrize(
     ("outcome", "experiment", "edit", "answer"),
     [
-        ("outcome-late", "run-two", ("email 6", "email 2"), "all of them"),
-        ("outcome-late", "run-two", ('(ada,) = lab.program("worker.py"', "# "), "none: she's too late"),
-        ("outcome-copies", "publish-order", ('"fanout"', '"direct"'), "in neither queue"),
-        ("outcome-copies", "publish-order", ('"statistics"]', '"statistics", "audit"]'), "in 3 of 3 queues"),
-        ("topic-outcome", "topic-run", ('"order.*"', '"#"'), "3"),
-        ("spike-outcome", "spike-run", ("size=15", "size=45"), "more than 15 tasks"),
+        ("outcome-copies", "publish-order", ('"fanout"', '"direct"'), "0 messages in 'email' and 0"),
+        (
+            "outcome-copies",
+            "publish-order",
+            ('"statistics"]', '"statistics", "audit"]'),
+            "1 message in 'audit'",
+        ),
+        ("topic-outcome", "topic-run", ('"order.*"', '"#"'), "3 messages in 'email'"),
         ("typo-outcome", "typo-run", ('"", "helo"', '"", "hello"'), "it reaches the queue hello"),
         ("typo-outcome", "typo-run", ('"", "helo"', '"helo", ""'), "the producer gets an error"),
     ],
 )
 def test_a_changed_experiment_gets_its_own_outcome(learner, outcome, experiment, edit, answer):
     shown = learner.outcome(outcome, {experiment: edit})
-    assert f"What happened: {answer}\n" in shown
+    assert answer in shown
     assert YOUR_VERSION in shown
 
 
@@ -38,3 +40,15 @@ def test_the_last_email_arrives_even_if_the_producer_is_slow_to_send_it(learner,
         assert f"{emails} tasks were done" in learner.outcome(experiment)
     finally:
         learner.run("producer")
+
+
+@pytest.mark.parametrize(
+    ("outcome", "edits", "done"),
+    [
+        ("outcome-late", {"run-two": ("email 6", "email 2")}, 2),
+        ("outcome-late", {"run-two": ('(ada,) = lab.program("worker.py"', "# ")}, 0),
+        ("spike-outcome", {"spike-run": ("size=15", "size=45")}, 45),
+    ],
+)
+def test_a_changed_run_is_explained(learner, outcome, edits, done):
+    assert learner.explained(outcome, edits, "run.counts.done") == done

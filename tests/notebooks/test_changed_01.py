@@ -1,5 +1,7 @@
 """Lesson 01 gives a true answer when the learner changes an experiment."""
 
+import re
+
 import pytest
 from support.changed_lessons import YOUR_VERSION, learner_in
 
@@ -15,7 +17,7 @@ def learner(broker, tmp_path_factory):
 def test_a_third_worker_gets_every_third_task(learner):
     edits = [('"Ben"]', '"Ben", "Cleo"]'), ("heavy=30, light=5", "heavy=2, light=1")]
     shown = learner.outcome("who-outcome", {"who-run": edits})
-    assert "What happened: Ada 1 4 7, Ben 2 5 8, Cleo 3 6" in shown
+    assert "? Ada 1 4 7, Ben 2 5 8, Cleo 3 6" in shown
     assert YOUR_VERSION in shown
 
 
@@ -23,19 +25,23 @@ def test_a_third_worker_gets_every_third_task(learner):
 def test_workers_that_start_first_share_the_tasks(learner):
     publish = '    lab.publish("tasks", tasks.equal(20, cost=3))\n'
     edits = [(publish, ""), ("    run = ", publish.replace("20, cost=3", "6") + "    run = ")]
-    assert "What happened: 3 each" in learner.outcome("surprise-outcome", {"surprise-run": edits})
+    assert (
+        learner.explained("surprise-outcome", {"surprise-run": edits}, "len(run.ledger.delivered_to('Ben'))")
+        == 3
+    )
 
 
 @pytest.mark.night
 def test_a_worker_that_joins_earlier_gets_more(learner):
     shown = learner.outcome("joins-outcome", {"joins-run": ("published_first = 8", "published_first = 2")})
-    assert "What happened: 6 tasks" in shown
+    assert "? 6 tasks" in shown
 
 
 @pytest.mark.night
 def test_more_workers_help_once_tasks_arrive_faster(learner):
     shown = learner.outcome("rare-outcome", {"rare-run": ("every=0.2", "every=0.001")})
-    assert "times as fast" in shown or "twice as fast" in shown
+    alone, together = map(float, re.findall(r"([\d.]+) seconds", shown))
+    assert alone > together
 
 
 @pytest.mark.parametrize(

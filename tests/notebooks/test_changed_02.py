@@ -1,7 +1,7 @@
 """Lesson 02 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
+from support.changed_lessons import learner_in
 
 pytestmark = pytest.mark.night
 
@@ -16,9 +16,7 @@ def learner(broker, tmp_path_factory):
 
 def test_a_longer_backlog_loses_more_tasks(learner):
     edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1")]
-    shown = learner.outcome("kill-outcome", {"kill-run": edits})
-    assert "What happened: none" in shown
-    assert YOUR_VERSION in shown
+    assert learner.explained("kill-outcome", {"kill-run": edits}, "run.counts.lost") == 20
     assert "all 20 tasks were lost" in learner.run("kill-chart")
 
 
@@ -32,22 +30,22 @@ def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
 
 def test_a_deployment_during_the_last_task_loses_only_that_task(learner):
     edits = [("equal(10, cost=15)", "equal(1, cost=600)"), ("task 3", "task 1")]
-    assert "What happened: task 1\n" in learner.outcome("deploy-outcome", {"deploy-run": edits})
+    assert learner.explained("deploy-outcome", {"deploy-run": edits}, "run.counts.lost") == 1
 
 
 def test_an_ack_without_auto_ack_closes_nothing(learner):
     shown = learner.outcome("error-outcome", {"error-run": ("auto_ack=True", "auto_ack=False")})
-    assert "What happened: nothing" in shown
+    assert "? nothing" in shown
 
 
 def test_a_later_crash_loses_fewer_tasks(learner):
     edits = [("crash_in=3", "crash_in=9"), ("cost=5", "cost=1")]
-    assert "What happened: 2 tasks" in learner.outcome("two-outcome", {"two-run": edits})
+    assert learner.explained("two-outcome", {"two-run": edits}, "run.counts.lost") == 2
 
 
 def test_a_prefetch_limit_leaves_the_backlog_in_the_queue(learner):
     shown = learner.outcome("reads-outcome", {"reads-run": ('ack="automatic"', "prefetch=1")})
-    assert "What happened: 499" in shown
+    assert "499 tasks" in shown
 
 
 def test_with_manual_acks_the_tasks_return_to_the_queue(learner):
@@ -55,7 +53,7 @@ def test_with_manual_acks_the_tasks_return_to_the_queue(learner):
     learner.run(
         "worker-file", (", auto_ack=True", ""), (sent, f"{sent}; channel.basic_ack(method.delivery_tag)")
     )
-    shown = learner.outcome("kill-outcome", {"kill-run": ("equal(10, cost=15)", "growing(10, 0, 30)")})
+    edits = {"kill-run": ("equal(10, cost=15)", "growing(10, 0, 30)")}
+    waiting = learner.explained("kill-outcome", edits, "run.counts.waiting")
     learner.run("worker-file")
-    assert "What happened: 8: the interrupted task and the rest" in shown
-    assert YOUR_VERSION in shown
+    assert waiting == 8

@@ -1,7 +1,7 @@
 """Lesson 03 gives a true answer when the learner changes an experiment."""
 
 import pytest
-from support.changed_lessons import YOUR_VERSION, learner_in
+from support.changed_lessons import learner_in
 
 pytestmark = pytest.mark.night
 
@@ -18,37 +18,41 @@ def test_a_third_worker_leaves_ben_fewer_tasks_to_give_back(learner):
         ("equal(10, cost=24)", "equal(3, cost=30)"),
         ("time.sleep(6)", 'lab.programs["Ben"].wait_for("started")'),
     ]
-    shown = learner.outcome("kill-claims", {"kill": edits})
-    assert "What happened: 1 task" in shown
-    assert YOUR_VERSION in shown
+    assert learner.explained("kill-claims", {"kill": edits}, "len(lesson_03.redelivered(run))") == 1
 
 
 def test_a_crash_before_the_email_goes_out_causes_no_duplicate(learner):
     edits = [('wait_for("sent")', 'wait_for("started")'), ("equal(4,", "equal(2,")]
-    assert "What happened: 2 emails: one per task" in learner.outcome("gap-outcome", {"gap-run": edits})
+    assert "? 2 emails: one per task" in learner.outcome("gap-outcome", {"gap-run": edits})
 
 
 def test_a_late_ack_loses_nothing(learner):
     edits = [('ack_when="before", crash_in', "crash_in"), ("cost=6", "cost=1")]
-    assert "What happened: nothing" in learner.outcome("early-claims", {"early": edits})
+    assert learner.explained("early-claims", {"early": edits}, "run.counts.lost") == 0
 
 
 def test_fewer_payments_give_smaller_totals(learner):
     shown = learner.outcome("twice-claims", {"twice-run": ("equal(6)", "equal(2)")})
-    assert "What happened: list 30, dictionary 20" in shown
+    assert "? list 30, dictionary 20" in shown
 
 
 def test_a_worker_that_acknowledges_leaves_an_empty_queue(learner):
     edits = [('ack="forgotten"', 'ack="manual"'), ("count = 20", "count = 3")]
-    assert "What happened: 0 tasks" in learner.outcome("forgotten-claims", {"forgotten": edits})
+    assert learner.explained("forgotten-claims", {"forgotten": edits}, "run.counts.done") == 3
 
 
 def test_a_longer_heartbeat_timeout_lets_both_workers_finish(learner):
     edits = [("heartbeat = 1", "heartbeat = 60"), ("cost=40", "cost=1"), ("sleep(13)", "sleep(3)")]
     shown = learner.outcome("beats-claims", {"beats-run": edits})
-    assert "What happened: worker.py once, older.py once" in shown
+    assert "? worker.py once, older.py once" in shown
 
 
 def test_a_task_is_not_redelivered_while_the_network_works(learner):
-    shown = learner.outcome("silent-claims", {"silent-run": ("lab.taps[-1].silence(holder)", "0")})
-    assert "What happened: never" in shown
+    assert (
+        learner.explained(
+            "silent-claims",
+            {"silent-run": ("lab.taps[-1].silence(holder)", "0")},
+            "len(run.ledger.deliveries())",
+        )
+        == 1
+    )

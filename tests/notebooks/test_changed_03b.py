@@ -19,6 +19,39 @@ SHORTER = ("time.sleep(5)", "time.sleep(2)")
 @pytest.mark.parametrize(
     ("outcome_id", "edits", "expected"),
     [
+        ("uncaught-outcome", {"uncaught-work": ('"two"', '"2"')}, "no task is rejected"),
+        ("kinds-outcome", {"kinds": ("reprot", "report")}, "it's done"),
+        ("kinds-outcome", {"kinds-worker": (", lambda payload: None", "")}, "it's rejected"),
+        ("multiple-claims", {"multiple": ("tags[3]", "tags[1]")}, "4 messages"),
+        (
+            "wrong-claims",
+            {"wrong-run": ("channel.basic_ack(method.delivery_tag)  # just to be safe", "")},
+            "it reports no error",
+        ),
+        ("order-claims", {"order": ("requeue=True", "requeue=False")}, "never"),
+    ],
+)
+def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected, learner):
+    shown = learner.outcome(outcome_id, edits)
+    assert f"? {expected}" in shown
+    assert YOUR_VERSION in shown
+
+
+@pytest.mark.parametrize(
+    ("mistake", "expected"),
+    [
+        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
+        (("time.sleep(", "tiem.sleep("), "NameError"),
+    ],
+)
+def test_a_broken_worker_is_diagnosed(mistake, expected, learner):
+    learner.run("worker", mistake)
+    assert expected in learner.run("bad-email-run", ("cost=10", "cost=1"))
+
+
+@pytest.mark.parametrize(
+    ("outcome_id", "edits", "fate"),
+    [
         (
             "whom-claims",
             {"unable": (REJECT, "basic_nack(method.delivery_tag, requeue=False)"), "whom-run": SHORTER},
@@ -35,31 +68,7 @@ SHORTER = ("time.sleep(5)", "time.sleep(2)")
             {"worker": ("requeue=temporary", "requeue=True"), "bad-email-run": ("cost=10", "cost=1")},
             "the same worker gets it again",
         ),
-        ("uncaught-outcome", {"uncaught-work": ('"two"', '"2"')}, "no task is rejected"),
-        ("kinds-outcome", {"kinds": ("reprot", "report")}, "it's done"),
-        ("kinds-outcome", {"kinds-worker": (", lambda payload: None", "")}, "it's rejected"),
-        ("multiple-claims", {"multiple": ("tags[3]", "tags[1]")}, "4 messages"),
-        (
-            "wrong-claims",
-            {"wrong-run": ("channel.basic_ack(method.delivery_tag)  # just to be safe", "")},
-            "it reports no error",
-        ),
-        ("order-claims", {"order": ("requeue=True", "requeue=False")}, "never"),
     ],
 )
-def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected, learner):
-    shown = learner.outcome(outcome_id, edits)
-    assert f"What happened: {expected}" in shown
-    assert YOUR_VERSION in shown
-
-
-@pytest.mark.parametrize(
-    ("mistake", "expected"),
-    [
-        (("    channel.basic_ack(method.delivery_tag)\n", ""), "forgot to acknowledge"),
-        (("time.sleep(", "tiem.sleep("), "NameError"),
-    ],
-)
-def test_a_broken_worker_is_diagnosed(mistake, expected, learner):
-    learner.run("worker", mistake)
-    assert expected in learner.run("bad-email-run", ("cost=10", "cost=1"))
+def test_a_changed_run_is_explained(outcome_id, edits, fate, learner):
+    assert learner.explained(outcome_id, edits, "lesson_03b.fate_of_failed_task(run.ledger)") == fate

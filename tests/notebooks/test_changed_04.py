@@ -1,5 +1,7 @@
 """Lesson 04 gives a true answer when the learner changes an experiment, or when the broker is different."""
 
+import re
+
 import pytest
 from support.changed_lessons import SLOW_IO_THREAD, YOUR_VERSION, learner_in
 
@@ -23,12 +25,22 @@ def test_the_picture_and_the_chart_agree_on_what_survived(learner):
 def test_the_result_describes_the_queues_and_messages_as_they_really_were(learner):
     edits = [("delivery_mode=delivery_mode", "delivery_mode=1"), ("range(1, 6)", "range(1, 3)")]
     shown = learner.outcome("restart-outcome", {"restart-run": edits})
-    assert "durable queue, transient messages: messages lost" in shown
-    assert "persistent messages: kept" not in shown
+    assert "Durable queue, transient messages: 0 of 4" in shown
+    assert "persistent messages:" not in shown
     assert YOUR_VERSION in shown
     chart = learner.run("restart-chart")
     assert "After the restart, no message survived" in chart
     assert "0 of 4 transient messages survived" in chart
+
+
+def test_quorum_queues_keep_both_kinds_of_message(learner):
+    shown = learner.outcome("restart-outcome", {"restart-run": ("durable=durable", 'type="quorum"')})
+    assert len(re.findall(r"Quorum queue, \w+ messages: (\d+) of \1 ", shown)) == 2
+
+
+def test_a_kill_loses_the_transient_messages_too(learner):
+    shown = learner.outcome("restart-outcome", {"restart-run": ("restart_broker", "kill_broker")})
+    assert "Durable queue, transient messages: 0 of 5" in shown
 
 
 def test_nothing_is_lost_without_a_restart(learner):
@@ -37,9 +49,12 @@ def test_nothing_is_lost_without_a_restart(learner):
 
 
 def test_the_learners_own_producer_loses_transient_emails(learner):
-    shown = learner.outcome("own-outcome", {"producer": ("delivery_mode=2", "delivery_mode=1")})
-    assert "What happened: none of them" in shown
-    assert YOUR_VERSION in shown
+    assert (
+        learner.explained(
+            "own-outcome", {"producer": ("delivery_mode=2", "delivery_mode=1")}, "run.counts.done"
+        )
+        == 0
+    )
 
 
 def test_the_last_email_survives_the_restart_even_if_the_producer_is_slow_to_send_it(learner):
@@ -50,12 +65,12 @@ def test_a_prefetch_of_one_leaves_at_most_one_duplicate(learner):
     subscribe = 'channel.basic_consume("tasks", work)'
     edit = (subscribe, f"channel.basic_qos(prefetch_count=1); {subscribe}")
     shown = learner.outcome("again-claims", {"robust-worker": edit})
-    assert "What happened: one\n" in shown or "What happened: none\n" in shown
+    assert ", 1 of 12 emails" in shown or ", 0 of 12 emails" in shown
 
 
 def test_both_types_of_queue_keep_persistent_messages(learner):
     shown = learner.outcome("quorum-outcome", {"quorum-run": ("persistent=False", "persistent=True")})
-    assert "What happened: both" in shown
+    assert shown.count("10 of 10") == 2
 
 
 @pytest.mark.parametrize(

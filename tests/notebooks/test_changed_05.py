@@ -16,22 +16,26 @@ def learner(broker, tmp_path_factory):
 
 def test_prefetch_0_in_the_learners_worker_saves_nothing(learner):
     shown = learner.outcome("prefetch-outcome", {"worker": ("prefetch_count=1", "prefetch_count=0")})
-    assert float(re.search(r"What happened: (?:about )?([\d.]+) seconds", shown)[1]) >= 8
+    assert float(re.search(r"second run took ([\d.]+) seconds", shown)[1]) >= 8
+    assert shown.index(learner.value("unlimited.explain()")) < shown.rindex(
+        learner.value("limited.explain()")
+    )
     assert "You changed worker.py, so" in shown
 
     learner.run("try-panel")  # another section
     learner.run("worker")
     learner.run("prefetch-run")
-    assert "Your workers took" in learner.run("prefetch-outcome"), "the run without a limit still counts"
+    assert "What happened: " in learner.run("prefetch-outcome"), "the run without a limit still counts"
 
 
 def test_basic_qos_works_once_it_comes_first(learner):
     consume = 'channel.basic_consume("tasks", work)\n'
     shown = learner.outcome("where-outcome", {"where-code": [(consume, ""), ("input(", consume + "input(")]})
-    assert re.search(r"What happened: (3 each|Ada \d, Ben \d)", shown)
+    assert learner.value("run.explain()") in shown and learner.value("run.ledger.delivered_to('Ben')")
     assert "You changed qos_last.py, so" in shown
 
 
 def test_a_crash_returns_as_many_tasks_as_the_prefetch_allows(learner):
-    shown = learner.outcome("crash-outcome", {"crash-run": ("prefetch=10", "prefetch=4")})
-    assert re.search(r"What happened: [34] tasks", shown)
+    edits = {"crash-run": ("prefetch=10", "prefetch=4")}
+    redelivered = "sum(delivery.redelivered for delivery in run.ledger.deliveries())"
+    assert learner.explained("crash-outcome", edits, redelivered) in (3, 4)

@@ -6,23 +6,8 @@ from support.changed_lessons import YOUR_VERSION, learner_in
 pytestmark = pytest.mark.night
 
 CHANGES = {
-    "two reserved workers": (
-        "short",
-        ("reserved=1", "reserved=2"),
-        "reserved workers, 2 for short tasks, the wait is: much shorter",
-    ),
-    "priorities with a high prefetch": (
-        "short",
-        ('"priority-queue"', '"priority-queue,prefetch=100"'),
-        "priority queue, prefetch 100, the wait is: about as long",
-    ),
-    "workers that prefetch the whole flood": (
-        "flood",
-        ("prefetch=1", "prefetch=100"),
-        "Bakery's typical wait, with a queue per customer: about as long",
-    ),
     "one worker keeps the order": ("order", ("workers=4", "workers=1"), "prefetch 1, the order is: kept"),
-    "two tasks per consumer": ("several", ("count=1", "count=2"), "What happened: 4"),
+    "two tasks per consumer": ("several", ("count=1", "count=2"), "? 4"),
     "a slow second change": ("address", ("[20, 2]", "[1, 20]"), "ordinary queue, saved last: change 2"),
     "no crash": (
         "crash",
@@ -48,9 +33,18 @@ def test_a_changed_race_gets_its_real_outcome(section, edit, expected, learner):
 
 def test_a_password_reset_without_a_priority_waits_its_turn(learner):
     shown = learner.outcome("urgent-outcome", {"urgent-emails": ('reset": 5', 'reset": 0')})
-    assert "What happened: receipt 1, receipt 2, newsletter 1\n" in shown
+    assert "? receipt 1, receipt 2, newsletter 1\n" in shown
 
 
-def test_a_race_that_no_longer_fits_the_question_shows_its_totals(learner):
-    shown = learner.outcome("flood-outcome", {"flood-run": ('"flood"', '"uneven"')})
-    assert "queue per customer: " in shown and YOUR_VERSION in shown
+@pytest.mark.parametrize(
+    ("section", "edit"),
+    [
+        ("short", ("reserved=1", "reserved=2")),
+        ("short", ('"priority-queue"', '"priority-queue,prefetch=100"')),
+        ("flood", ("prefetch=1", "prefetch=100")),
+        pytest.param("flood", ('"flood"', '"uneven"'), id="the question no longer fits"),
+    ],
+)
+def test_a_changed_race_gets_its_own_verdict(section, edit, learner):
+    shown = learner.outcome(f"{section}-outcome", {f"{section}-run": edit})
+    assert learner.value("comparison.text") in shown and YOUR_VERSION in shown

@@ -18,23 +18,21 @@ NO_DEAD_LETTERING = [('"x-dead-letter-exchange": "",', ""), ('"x-dead-letter-rou
 @pytest.mark.parametrize(
     ("outcome_id", "edits", "expected"),
     [
-        ("poison-outcome", {"poison-run": ('"bob", ', "")}, ["What happened: 1\n"]),
-        ("poison-outcome", {"poison-program": ("requeue=True", "requeue=False")}, ["What happened: 9\n"]),
-        ("limit-outcome", {"worker": ('limit": 3', 'limit": 1')}, ["What happened: 2\n", "delivery_limit"]),
-        ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["What happened: 11\n"]),
-        ("limit-outcome", {"worker": NO_DEAD_LETTERING}, ["What happened: 4\n", "'failed' is empty"]),
-        ("limit-outcome", {"limit-run": ("cat 9 GB", "cat")}, ["What happened: 0\n", "(rejected)"]),
-        ("limit-outcome", {"limit-run": ("cost=8", "cost=0")}, ["What happened: 4\n"]),
-        ("limit-outcome", {"limit-run": ('["Ada"]', '["Ada", "Ben"]')}, ["What happened: 4\n"]),
+        ("limit-outcome", {"worker": ('limit": 3', 'limit": 1')}, ["? 2\n", "delivery_limit"]),
+        ("limit-outcome", {"worker": ('limit": 3', 'limit": 50')}, ["? 11\n"]),
+        ("limit-outcome", {"worker": NO_DEAD_LETTERING}, ["? 4\n", "'failed' is empty"]),
+        ("limit-outcome", {"limit-run": ("cat 9 GB", "cat")}, ["? 0\n", "(rejected)"]),
+        ("limit-outcome", {"limit-run": ("cost=8", "cost=0")}, ["? 4\n"]),
+        ("limit-outcome", {"limit-run": ('["Ada"]', '["Ada", "Ben"]')}, ["? 4\n"]),
         (
             "the-outcome-and-what-3",
             {"def-fails-once-channel": ('"2": "wait",', '"2": "other",')},
-            ["What happened: 2, 1, 3\n"],
+            ["? 2, 1, 3\n"],
         ),
         (
             "the-outcome-and-what-5",
             {"dead-lab-queue-shared": ("prefetch=10", "prefetch=1")},
-            ["What happened: 1\n"],
+            ["? 1\n"],
         ),
     ],
 )
@@ -42,6 +40,14 @@ def test_a_changed_experiment_shows_its_own_outcome(outcome_id, edits, expected,
     shown = learner.outcome(outcome_id, edits)
     for text in [*expected, YOUR_VERSION]:
         assert text in shown
+
+
+@pytest.mark.parametrize(
+    ("edits", "done"),
+    [({"poison-run": ('"bob", ', "")}, 1), ({"poison-program": ("requeue=True", "requeue=False")}, 9)],
+)
+def test_a_changed_run_with_a_poison_message_is_explained(edits, done, learner):
+    assert learner.explained("poison-outcome", edits, "run.counts.done") == done
 
 
 @pytest.mark.parametrize(

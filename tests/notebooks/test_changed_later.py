@@ -9,7 +9,7 @@ REFUSE_ALL = 'lab.queue("ordres", arguments={"x-max-length": 0, "x-overflow": "r
 ACK = "    channel.basic_ack(method.delivery_tag)\n    done.append(body)"
 NO_FAULTS = [("count = 24", "count = 16"), ("=True", "=False")]
 
-# By lesson: the outcome cell, the learner's edits by cell, and the true outcome.
+# By lesson: the outcome cell, the learner's edits by cell, and the end of the line that states the outcome.
 CHANGES = {
     "07": [
         (
@@ -21,13 +21,21 @@ CHANGES = {
         (
             "drop-outcome",
             {"drop-run": (": 3}", ': 3, "x-overflow": "reject-publish"}')},
-            "3, the first three",
+            "3 of 10 orders, and the queue holds order 1, order 2 and order 3.",
         ),
-        ("drop-outcome", {"drop-run": (": 3}", ": 2}")}, "10, and the queue holds order 9, order 10"),
-        ("crash-outcome", {"crash-outbox": ("range(1, 11)", "range(1, 7)")}, "7"),
+        (
+            "drop-outcome",
+            {"drop-run": (": 3}", ": 2}")},
+            "10 of 10 orders, and the queue holds order 9 and order 10.",
+        ),
+        ("crash-outcome", {"crash-outbox": ("range(1, 11)", "range(1, 7)")}, "7 messages for 6 orders."),
     ],
     "08": [
-        ("claim-forgetful", {"run-forgetful": [("    done.append(body)", ACK), ("= 5", "= 7")]}, "0, 1, 7"),
+        (
+            "claim-forgetful",
+            {"run-forgetful": [("    done.append(body)", ACK), ("= 5", "= 7")]},
+            "0 ready messages, 1 consumer and 7 new acks.",
+        ),
         ("claim-six", {"run-six": ("failures(lab)", "failures(lab)[:1]")}, "no consumer"),
         ("claim-late", {"run-late": ('30, "reports": 8', '90, "reports": 2')}, "emails, with 90 tasks"),
     ],
@@ -49,12 +57,28 @@ CHANGES = {
         ("claim-twice", {"run-twice": ('"safe_orders"', '"orders"')}, "9"),
     ],
     "12": [
-        ("prefetch-outcome", {"prefetch-run": ("low = 1", "low = 100")}, "less than 2"),
+        (
+            "prefetch-outcome",
+            {"prefetch-run": ("low = 1", "low = 100")},
+            "1.0 times as high with prefetch 100 as with prefetch 100.",
+        ),
     ],
     "13": [
-        ("reveal-wait", {"run-busy": ("(0.5, 0.7, 0.9)", "(0.5,)")}, "1.0 times as long"),
-        ("reveal-fifth", {"run-fifth": ("[4, 5, 6, 8]", "[20, 21]")}, "0 ms instead of 0 ms"),
-        ("bursts-reveal", {"bursts-run": ("0.5]", "0.1]")}, "at least 3 times as long"),
+        (
+            "reveal-wait",
+            {"run-busy": ("(0.5, 0.7, 0.9)", "(0.5,)")},
+            "1.0 times as long when the workers were 50% busy as when they were 50% busy.",
+        ),
+        (
+            "reveal-fifth",
+            {"run-fifth": ("[4, 5, 6, 8]", "[20, 21]")},
+            "0 ms with 20 workers and 0 ms with 21.",
+        ),
+        (
+            "bursts-reveal",
+            {"bursts-run": ("0.5]", "0.1]")},
+            "times as long without a prefetch limit as with prefetch 1.",
+        ),
     ],
     "14": [
         ("reveal-night", {"run-night": ("time.sleep(6)", 'lab.delete("reports")')}, "503, try again later"),
@@ -70,5 +94,5 @@ def test_a_changed_experiment_gets_its_real_outcome(lesson, broker, tmp_path):
     with learner_in(lesson, tmp_path) as learner:
         for outcome_id, edits, expected in CHANGES[lesson]:
             shown = learner.outcome(outcome_id, edits)
-            assert f"What happened: {expected}\n" in shown, outcome_id
+            assert f" {expected}\n" in shown, outcome_id
             assert YOUR_VERSION in shown, outcome_id

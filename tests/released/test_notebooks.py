@@ -13,7 +13,8 @@ import pytest
 from pika.exceptions import ChannelClosedByBroker
 from support import kernels
 from support.cell_log import run_from_top_to_bottom
-from support.lesson_checks import skip_unless_possible
+from support.changed_lessons import learner_in
+from support.lesson_checks import check_options, skip_unless_possible
 from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 
 from labkit import survival
@@ -99,6 +100,14 @@ def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_pat
     notebook = nbformat.reads(released(LATEST, f"notebooks/{lesson}.ipynb"), as_version=4)
     skip_unless_possible(kernels.without_deeper(notebook), broker)
     run_from_top_to_bottom(f"release {LATEST}, core of {lesson}.ipynb", notebook, tmp_path, request)
+    check_options(lesson.partition("_")[0], notebook)
+
+
+def test_a_changed_experiment_in_a_learners_copy_is_explained(broker, tmp_path):
+    edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1"), ("sleep(3)", "sleep(0)")]
+    with learner_in("02", tmp_path, release="f97ec51c") as learner:
+        explanation = learner.explained("kill-outcome", {"kill-run": edits}, "run.explain()")
+    assert "20" in explanation and "auto_ack=True" in explanation
 
 
 def test_the_error_of_a_closed_channel_is_raised_once(lab):

@@ -150,7 +150,7 @@ def test_every_prediction_can_be_skipped(site, page):
             form.get_by_role("button", name="Just show me").click()
         assert page.locator(".lk-unseen, .lk-curtain:visible").count() == 0
         text = page.locator("article").inner_text()
-        assert not re.search(r"checks? passed on|Not attempted|lesson\.predict\(|\.reveal\(|^%%", text, re.M)
+        assert not re.search(r"Your results match|Not attempted|lesson\.predict\(|\.reveal\(|^%%", text, re.M)
 
 
 def test_a_program_has_its_name_colors_and_a_copy_button(lesson):

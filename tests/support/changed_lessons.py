@@ -1,12 +1,15 @@
 """Edit and run the cells of a real lesson in a kernel, as a learner does."""
 
+import ast
 import contextlib
 
 import nbformat
 
+from labkit.lesson.changed_card import TITLE
 from labkit.lesson.lesson_file import HEADING
 from support.kernels import client_of, kernel_of, problems, run
 from support.lessons import LESSONS, number_of
+from support.releases import released
 
 YOUR_VERSION = "so this result comes from your own version"
 # An edit to producer.py: pika's I/O thread falls behind, as on a busy machine, so "published" is printed too early.
@@ -51,6 +54,18 @@ class Learner:
         assert not edits, f"not in this section: {list(edits)}"
         return shown
 
+    def value(self, expression):
+        """Return the value of an expression in the kernel. It must be made of literals, such as numbers or strings."""
+        cell = nbformat.v4.new_code_cell(f"print(repr(({expression})))")
+        run(self.client, cell)
+        return ast.literal_eval(text_of(cell))
+
+    def explained(self, outcome_id, edits, expression):
+        """Run a changed section, check that its card starts by explaining ``run``, and return an expression's value."""
+        shown = self.outcome(outcome_id, edits)
+        assert f"{TITLE}\n{self.value('run.explain()')}\n" in shown, shown
+        return self.value(expression)
+
     def _section_up_to(self, cell_id):
         section = []
         for cell in self.client.nb.cells:
@@ -72,10 +87,14 @@ def text_of(cell):
 
 
 @contextlib.contextmanager
-def learner_in(number, folder):
-    """Open the lesson with this number in a kernel that works in ``folder``, and run its setup cell."""
+def learner_in(number, folder, release=None):
+    """Open the lesson with this number in a kernel that works in ``folder``, and run its setup cell.
+
+    With a ``release``, this is the copy that a learner has kept from that commit.
+    """
     (path,) = (path for path in LESSONS if number_of(path) == number)
-    notebook = nbformat.read(path, as_version=4)
+    text = released(release, f"notebooks/{path.name}") if release else path.read_text(encoding="utf-8")
+    notebook = nbformat.reads(text, as_version=4)
     with kernel_of(client_of(notebook, folder)) as client:
         code_cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
         run(client, code_cells[0])

@@ -5,16 +5,16 @@ import re
 import pytest
 
 from labkit import management
+from labkit.handout.executed_notebook import checks_in
 from labkit.lesson.cell_hooks import NOT_READY
-from support.changed_lessons import text_of
+from support.changed_lessons import YOUR_VERSION, text_of
 from support.kernels import core
-from support.lessons import number_of
+from support.lessons import LESSONS, number_of
+from support.prediction_options import mismatches
 
 PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from the management API
 RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
 MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
-# Such a note would also mean that the lesson's self-checks could not fail.
-MISTAKEN_FOR_CHANGED = re.compile(r"^You changed", re.M)
 
 
 def administrator(broker):
@@ -33,12 +33,24 @@ def skip_unless_possible(notebook, broker):
         pytest.skip("It creates users, and the lab is no administrator of this broker.")
 
 
+def check_options(number, notebook):
+    """Fail if an outcome doesn't match any of its prediction's options."""
+    problems = mismatches(number, notebook)
+    assert not problems, "\n".join(problems)
+
+
 def check_outputs(path, notebook):
-    """Fail if a lesson that has run lacks a result or its load chart."""
+    """Fail if a lesson that has run lacks a result, its self-checks or its load chart, or has an unlisted outcome."""
     cells = notebook.cells
     for cell in cells:
         shown = text_of(cell) if cell.cell_type == "code" else ""
-        assert NOT_READY not in shown and not MISTAKEN_FOR_CHANGED.search(shown), f"{cell.id}: {shown}"
+        # In a lesson that is mistaken for a changed one, the self-checks can't fail.
+        assert NOT_READY not in shown and YOUR_VERSION not in shown, f"{cell.id}: {shown}"
+    if path in LESSONS:
+        assert any(checks_in(output) for cell in cells for output in cell.get("outputs", ())), (
+            "no self-check ran"
+        )
+        check_options(number_of(path), notebook)
     if number_of(path) in PLOT_LOADS:
         core_ids = {cell.id for cell in core(path).cells}
         (chart,) = (cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)

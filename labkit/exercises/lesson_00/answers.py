@@ -8,6 +8,7 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
+from labkit.words import listed, plural
 
 
 def reveal_late(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -21,12 +22,13 @@ def reveal_late(lab: Lab, prediction: Prediction, run: Run) -> None:
     elif delivered == published[-1:]:
         outcome = "only the last one"
     else:
-        outcome = f"{len(set(delivered))} of {len(published)}"
+        outcome = "some of them"
     prediction.reveal(
         outcome,
         "The queue holds on to each message until a worker has acknowledged it, so the producer"
         " and the worker don't have to run at the same time. If your worker is down for a few"
         " minutes, customers can keep ordering.",
+        restated=None,
     )
     claims: Claims = {
         "Ada received every email, in order": (delivered, published),
@@ -51,14 +53,12 @@ def reveal_copies(lab: Lab, prediction: Prediction, queues: list[str]) -> None:
     """Show the outcome for “Exchanges and bindings”."""
     waiting = lesson_00.queue_lengths(lab, queues)
     reached = sum(length > 0 for length in waiting.values())
-    outcome = f"in {reached} of {len(queues)} queues"
-    if len(queues) == 2:
-        outcome = ["in neither queue", "in one of the queues", "in both queues"][reached]
-    print("messages in each queue:", waiting)
     prediction.reveal(
-        outcome,
+        {0: "in neither queue", 1: "in one of the queues"}.get(reached, "in both queues"),
         "A fanout exchange ignores the routing key and gives every bound queue its own copy."
         " Each copy is acknowledged separately.",
+        measured=_queue_contents(waiting),
+        restated=None,
     )
     lesson.claims(lab, {"each queue holds one copy": (waiting, {"email": 1, "statistics": 1})})
 
@@ -66,15 +66,21 @@ def reveal_copies(lab: Lab, prediction: Prediction, queues: list[str]) -> None:
 def reveal_topic(lab: Lab, prediction: Prediction, patterns: dict[str, str]) -> None:
     """Show the outcome for “Topic exchanges: routing by pattern”."""
     waiting = lesson_00.queue_lengths(lab, patterns)
-    print("messages in each queue:", waiting)
     prediction.reveal(
-        waiting["email"],
+        waiting.get("email", 0),
         "The pattern 'order.*' matches 'order.paid' and 'order.sent', but not 'login'. To add a service, you just"
         " bind a new queue, without changing any producers.\nA third type of exchange, the direct exchange,"
         " doesn't use patterns: the routing key has to match the binding key exactly.",
+        measured=_queue_contents(waiting),
+        restated=None,
     )
     expected = {"shipping": 1, "email": 2, "audit": 3}
     lesson.claims(lab, {"each queue received the messages that match its pattern": (waiting, expected)})
+
+
+def _queue_contents(waiting: dict[str, int]) -> str:
+    contents = [f"{plural(length, 'message')} in {queue!r}" for queue, length in waiting.items()]
+    return f"RabbitMQ is holding {listed(contents) or 'no messages'}."
 
 
 def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -86,12 +92,13 @@ def reveal_spike(lab: Lab, prediction: Prediction, run: Run) -> None:
         outcome = "up to 15 tasks"
     else:
         outcome = "more than 15 tasks"
-    print("peak queue length:", peak)
     prediction.reveal(
         outcome,
         "Ada needs 1.5 seconds per burst, so she can clear each burst before the next one arrives. No task is"
         " ever turned away.\nWithout a queue, you need enough workers for your busiest moment. With a queue, you"
         " only need enough workers for the average load, as long as tasks can wait a little.",
+        measured=f"The longest backlog that the lab measured was {plural(peak, 'task')}.",
+        restated=None,
     )
     claims: Claims = {
         "the queue never held two full bursts": Timed(peak < 30),
@@ -106,6 +113,7 @@ def reveal_by_hand(lab: Lab, prediction: Prediction, body: bytes | None, text: s
         type(body).__name__,
         "RabbitMQ only carries bytes, so pika encodes a string as UTF-8 when you publish it. Call body.decode()"
         " to turn the bytes back into a string.",
+        restated="What type was the body when it came back?",
     )
     lesson.claims(lab, {"the body is the string, encoded as UTF-8": (body, text.encode())})
 
@@ -124,6 +132,7 @@ def reveal_typo(lab: Lab, prediction: Prediction, still_open: bool, waiting: dic
         outcome,
         "When no queue matches, RabbitMQ discards the message without telling anyone. Lesson 07 shows how a"
         " producer can detect this.",
+        restated="What happens to the message?",
     )
     claims: Claims = {
         "the channel stayed open": still_open,

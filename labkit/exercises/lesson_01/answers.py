@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import os
-
 from labkit import lesson
 from labkit.exercises.shared import shares
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.results.run import Run
-from labkit.words import plural
+from labkit.words import listed, plural
 
 
 def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:
@@ -19,6 +17,7 @@ def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:
         shares.who_got_which(run),
         "RabbitMQ delivers each message to one worker, and the workers take turns whether they're busy or not."
         " Ben finishes early but can't help Ada, because her tasks have already been delivered to her.",
+        restated="Who got which tasks?",
     )
     ada_seconds = sum(span.ended - span.started for span in run.ledger.spans() if span.worker == "Ada")
     lesson.claims(
@@ -38,6 +37,7 @@ def reveal_surprise(lab: Lab, prediction: Prediction, run: Run) -> None:
         shares.how_many_each(run),
         "RabbitMQ delivers the whole backlog as soon as the first worker subscribes, and Ada subscribed first."
         " She keeps all the tasks even though Ben is idle. Lesson 05 fixes this with a per-worker limit.",
+        restated=None,
     )
     lesson.claims(lab, {"Ada received all 20 tasks": (shares.delivery_counts(run), {"Ada": 20, "Ben": 0})})
 
@@ -78,6 +78,7 @@ def reveal_restart(lab: Lab, prediction: Prediction, run: Run) -> None:
         "When Ben stopped, his unacknowledged tasks went back to the queue. Ada was the only consumer at that"
         " moment, so RabbitMQ redelivered all of them to her.\nYou run into the same problem when you add a"
         " worker to deal with a backlog: the other workers already hold every task.",
+        restated="What did Ben receive after the restart?",
     )
     lesson.claims(
         lab,
@@ -98,6 +99,7 @@ def reveal_joins(lab: Lab, prediction: Prediction, run: Run) -> None:
         counts["Cleo"],
         "Only the 12 tasks published after Cleo subscribes are split three ways, which comes to 4 per worker."
         " Cleo ends up idle while Ada and Ben still hold tasks they haven't started.",
+        restated="How many tasks did Cleo receive?",
     )
     lesson.claims(
         lab,
@@ -107,7 +109,7 @@ def reveal_joins(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> None:
     """Show the outcome for “When more workers don't help”."""
-    alone, together = seconds.values()
+    alone, *_, together = seconds.values()
     speedup = alone / together
     options = {1: "about as fast", 2: "about twice as fast", 3: "about three times as fast"}
     happened = f"{speedup:.1f} times as fast"
@@ -118,8 +120,14 @@ def reveal_rare(lab: Lab, prediction: Prediction, seconds: dict[str, float]) -> 
         "One worker was already keeping up, so there was no backlog to share. More workers help only while tasks"
         " are waiting, so check the management UI for a backlog before you add any. Lesson 13 shows how to"
         " calculate how many workers you need.",
+        measured=f"The tasks took {_times(seconds)}.",
+        restated=None,
     )
     lesson.claims(lab, {"three workers weren't clearly faster": Timed(speedup < 1.25)})
+
+
+def _times(seconds: dict[str, float]) -> str:
+    return listed([f"{total:.1f} seconds with {setup}" for setup, total in seconds.items()])
 
 
 def reveal_compute(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]]) -> None:
@@ -130,18 +138,16 @@ def reveal_compute(lab: Lab, prediction: Prediction, seconds: dict[str, list[flo
     happened = " and ".join(winners) or "neither"
     if len(winners) == len(others) == 2:
         happened = "both"
-    why = (
-        "In standard Python, the global interpreter lock (GIL) lets only one thread run Python code at a time."
-        " Two processes really do run in parallel, as long as two cores are free (this machine has"
-        f" {os.cpu_count()}).\nFor CPU-bound work, start one worker process per free core. For work that mostly"
-        " waits, such as email, HTTP and database calls, threads are enough, and you can run many more workers"
-        " than you have cores."
+    best_times = {name: min(measurements) for name, measurements in seconds.items()}
+    prediction.reveal(
+        happened,
+        "In standard Python, the global interpreter lock (GIL) lets only one thread run Python code at a"
+        " time, so two threads can win only by chance, on a busy machine. Two processes really do run in"
+        " parallel, as long as two cores are free.\nFor CPU-bound work, start one worker process per free"
+        " core. For work that mostly waits, such as email, HTTP and database calls, threads are enough,"
+        " and you can run many more workers than you have cores.",
+        measured=f"At best, the tasks took {_times(best_times)}.",
+        restated=f"Which setup was clearly faster than {baseline}?",
     )
-    if "two threads" in winners:
-        why += (
-            "\nTwo threads were faster this time, but only by chance: the machine was busy during the first"
-            " measurement."
-        )
-    prediction.reveal(happened, why)
     unfinished = [name for name, measurements in seconds.items() if 0 in measurements]
     lesson.claims(lab, {"all three setups finished their tasks": (unfinished, [])})

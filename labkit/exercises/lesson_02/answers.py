@@ -15,19 +15,19 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
+from labkit.words import plural
 
 
 def reveal_kill(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> None:
     """Show the outcome for “Kill a worker in the middle of a task”."""
     counts = run.counts
     outcome = str(counts.waiting or "none")
-    if (counts.done, counts.total) == (2, 10):
-        outcome = {"8": prediction.options[0], "7": prediction.options[1]}.get(outcome, outcome)
     prediction.reveal(
         outcome,
-        "With auto_ack=True, RabbitMQ deletes a message as soon as it's delivered, and all ten were delivered the"
-        " moment Ben subscribed. From then on, the only copies were in Ben's memory. When he was killed,"
-        f" {counts.lost} tasks were lost: the one he was working on and all the ones he hadn't started.",
+        "With auto_ack=True, RabbitMQ deletes a message as soon as it's delivered, and all ten were"
+        " delivered the moment Ben subscribed. From then on, the only copies were in Ben's memory. When he"
+        " was killed, the task he was working on was lost, along with all the ones he hadn't started.",
+        restated=None,
     )
     claims: Claims = {
         "Ben was killed": (ben.state, "killed"),
@@ -73,6 +73,7 @@ def reveal_deploy(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> N
         lesson_02.lost_tasks(run),
         "Unless a program handles SIGTERM, it exits immediately, and the tasks in its memory are lost. Nothing"
         " crashed, yet this worker loses its backlog on every deployment and every Ctrl-C.",
+        restated=None,
     )
     claims: Claims = {
         "Ben exited when he was asked to": (ben.state, "ended"),
@@ -95,6 +96,7 @@ def reveal_error(lab: Lab, prediction: Prediction, still_open: dict[str, bool], 
         " with error 406. The basic_ack call itself doesn't raise an exception, because RabbitMQ never replies to"
         " an acknowledgement. The worker just stops receiving messages, and the reason appears only in pika's"
         " log. Calling logging.basicConfig() turns that log on.",
+        restated="What did RabbitMQ close?",
     )
     reasons = [
         (closure.code, "unknown delivery tag 1" in closure.reason) for closure in lab.ledger.closures()
@@ -111,11 +113,11 @@ def reveal_error(lab: Lab, prediction: Prediction, still_open: dict[str, bool], 
 def reveal_two(lab: Lab, prediction: Prediction, run: Run, queue: str) -> None:
     """Show the outcome for “Can a second worker take over?”"""
     lost = run.ledger.lost()
-    delivered_to_ben = len(run.ledger.delivered_to("Ben"))
     prediction.reveal(
         len(lost),
-        f"RabbitMQ had delivered {delivered_to_ben} tasks to Ben, and he had finished 2 of them. Ada was idle by"
+        "RabbitMQ had delivered every other task to Ben, and he had finished two of them. Ada was idle by"
         " the end and could have processed the rest, but RabbitMQ had already deleted those messages.",
+        restated=None,
     )
     claims: Claims = {
         "Ben finished two tasks": (len(run.ledger.finished_by("Ben")), 2),
@@ -132,8 +134,9 @@ def reveal_two(lab: Lab, prediction: Prediction, run: Run, queue: str) -> None:
 def reveal_reads(lab: Lab, prediction: Prediction, ada: Worker, count: int, queue: str) -> None:
     """Show the outcome for “How much does RabbitMQ deliver to a slow worker?”"""
     if ada.ack == "automatic":  # a slow machine may still be transferring them
-        lab.wait(lambda: len(lab.ledger.delivered_to("Ada")) >= count, "the deliveries to finish")
+        lab.wait(lambda: len(lab.ledger.delivered_to(ada.name)) >= count, "the deliveries to finish")
     ready = lab.depth(queue)[0]
+    delivered = len(lab.ledger.delivered_to(ada.name))
     prediction.reveal(
         str(ready or "none"),
         "All the tasks are in the memory of Ada's process. Ten times as many tasks would use 1 GB, and a large"
@@ -142,6 +145,9 @@ def reveal_reads(lab: Lab, prediction: Prediction, ada: Worker, count: int, queu
         " pika's older BlockingConnection doesn't read during a task, so it receives only what fits in the"
         " network buffers.\nThe usual protection is a prefetch limit (lesson 05). But prefetch counts"
         " unacknowledged messages, and with auto_ack=True there aren't any, so the limit has no effect.",
+        restated=None,
+        explanation=f"RabbitMQ has delivered {plural(delivered, 'task')} to {ada.name}, and the queue has"
+        f" {plural(ready, 'task')} left to deliver.",
     )
     claims: Claims = {
         "Ada holds all 100 MB in memory": ada.buffered >= 499,

@@ -23,6 +23,7 @@ def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:
         " hadn't acknowledged: the task he was working on and the ones he hadn't started. Ada processed them"
         " after finishing her own tasks. So “redelivered” means that a message has been delivered before, not"
         " necessarily that anyone has worked on it.",
+        restated=None,
     )
     delivered_to_ben = run.ledger.delivered_to("Ben")
     unacknowledged = set(delivered_to_ben) - set(run.ledger.acknowledged_by("Ben"))
@@ -45,6 +46,7 @@ def reveal_gap(lab: Lab, prediction: Prediction, run: Run, workers: list[Program
         " work looks exactly like one that dies just before doing it. So RabbitMQ redelivered the message, and"
         " Ada sent email 2 again. Task 4 was redelivered too, but Ben hadn't finished it, so that email went out"
         " only once.",
+        restated="How many emails went out, according to the workers' output?",
     )
     claims: Claims = {
         "RabbitMQ received no acknowledgement from Ben": (run.ledger.acknowledged_by("Ben"), []),
@@ -85,6 +87,7 @@ def reveal_early(lab: Lab, prediction: Prediction, run: Run) -> None:
         " started were requeued as usual. RabbitMQ takes an acknowledgement at face value, so don't send one"
         " until the work is really done: the email has gone out, the file has been written, or the transaction"
         " has been committed.",
+        restated=None,
     )
     claims: Claims = {
         "one task was interrupted": (len(interrupted), 1),
@@ -105,6 +108,7 @@ def reveal_twice(
         " it. The second call added a duplicate entry to the list, but in the dictionary it just overwrote the"
         " existing entry with the same value. To make work idempotent, store each result under a key that"
         " identifies the task, instead of appending to a list or adding to a total.",
+        restated="What were the totals?",
     )
     claims: Claims = {
         "there were seven deliveries for six payments": (len(run.ledger.deliveries()), 7),
@@ -119,7 +123,7 @@ def reveal_twice(
 def check_ids(lab: Lab, properties: pika.BasicProperties) -> None:
     """Check the results for “Detect duplicates with a message ID”."""
     lesson.claims(
-        lab, {"the worker receives the ID that the producer set": (properties.message_id, "receipt-4711")}
+        lab, {"the worker received the message ID 'receipt-4711'": (properties.message_id, "receipt-4711")}
     )
 
 
@@ -128,6 +132,7 @@ def reveal_forgotten(lab: Lab, prediction: Prediction, run: Run) -> None:
     prediction.reveal(
         run.counts.waiting,
         "As far as RabbitMQ knows, none of the work was done, so the next worker will repeat all of it.",
+        restated=None,
     )
     claims: Claims = {
         "Ben processed all twenty tasks": (len(run.ledger.finished_by("Ben")), 20),
@@ -147,6 +152,7 @@ def reveal_beats(lab: Lab, prediction: Prediction, workers: list[Program], run: 
         " after about 3 seconds and requeues the message. older.py finishes the task, fails to acknowledge it,"
         " reconnects, and receives the same task again. This cycle repeats forever. In contrast, worker.py uses"
         " pika.Connection, which sends heartbeats from a background thread.",
+        restated="How many times did each worker send an email?",
     )
     claims: Claims = {
         "worker.py sent its email once": Timed((sent["worker.py"], 1)),
@@ -163,16 +169,20 @@ def reveal_silent(lab: Lab, prediction: Prediction, run: Run, heartbeat: int, si
     redeliveries = [delivery for delivery in later if delivery.redelivered]
     waited = 0.0
     outcome = "never"
+    measured = "Nothing was redelivered."
     if redeliveries:
         waited = redeliveries[0].delivered - first.delivered
+        measured = f"Redelivery came {waited:.1f} seconds after the first delivery."
         outcome = "after the heartbeat timeout" if waited >= heartbeat else f"after {waited:.1f} seconds"
     prediction.reveal(
         outcome,
-        f"With a heartbeat timeout of 1 second, redelivery took {waited:.1f} seconds. With the default of 60"
-        " seconds, expect two to three minutes. During that time, RabbitMQ shows a healthy worker with one"
-        " unacknowledged message, and the worker thinks it's still connected. Eventually, RabbitMQ logs “missed"
-        " heartbeats from client”, closes the connection, and requeues the message. A shorter timeout detects the"
-        " failure sooner, but values below 5 seconds cause false alarms.",
+        "The heartbeat timeout here is 1 second. With the default of 60 seconds, expect redelivery to"
+        " take two to three minutes. During that time, RabbitMQ shows a healthy worker with one"
+        " unacknowledged message, and the worker thinks it's still connected. Eventually, RabbitMQ logs"
+        " “missed heartbeats from client”, closes the connection, and requeues the message. A shorter"
+        " timeout detects the failure sooner, but values below 5 seconds cause false alarms.",
+        measured=measured,
+        restated=None,
     )
     claims: Claims = {
         "one connection was silenced": (silenced, 1),
@@ -184,4 +194,4 @@ def reveal_silent(lab: Lab, prediction: Prediction, run: Run, heartbeat: int, si
 
 def check_manual(lab: Lab, refusal: str) -> None:
     """Check the results for “There is no manual_ack argument”."""
-    lesson.claims(lab, {"pika has no manual_ack argument": "manual_ack" in refusal})
+    lesson.claims(lab, {"pika refused the manual_ack argument": "manual_ack" in refusal})

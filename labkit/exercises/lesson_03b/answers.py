@@ -20,6 +20,7 @@ def reveal_whom(lab: Lab, prediction: Prediction, run: Run) -> None:
         " immediately. RabbitMQ doesn't remember who rejected it, so it kept delivering the message to"
         " Ben until Ada joined. If no worker can complete a task, this loop never ends, and a task that"
         " fails instantly is redelivered thousands of times per second.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -38,6 +39,7 @@ def reveal_bad_email(lab: Lab, prediction: Prediction, run: Run) -> None:
         "A ValueError isn't a timeout, so Ada rejected email 3 with requeue=False and moved on. The other"
         " five emails were sent. RabbitMQ keeps no copy of a discarded message, which is why the chart"
         " counts it as lost. Lesson 06 shows how to keep rejected messages.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -71,6 +73,7 @@ def reveal_answers(lab: Lab, prediction: Prediction, requeued: dict[str, bool]) 
         },
         "Only the requeue argument makes a difference. The original AMQP protocol had just basic_reject."
         " RabbitMQ added basic_nack so that one call can cover several messages.",
+        restated="Where is the message after each call?",
     )
     lesson.claims(
         lab, {"only the requeue argument matters": (list(requeued.values()), [True, False, True, False])}
@@ -85,6 +88,7 @@ def reveal_uncaught(lab: Lab, prediction: Prediction, fate: str, run: Run) -> No
         " message. It doesn't reject anything for you. The message is requeued only when the worker"
         " disconnects, and then the next worker hits the same exception. To avoid this, wrap the work in"
         " a try block, and make sure that every code path acks or rejects the message.",
+        restated="What happens to the first message that fails, while the worker is still connected?",
     )
     lesson.claims(
         lab,
@@ -108,6 +112,7 @@ def reveal_kinds(lab: Lab, prediction: Prediction, status: str, result: object) 
         "The default handler hides the typo, and RabbitMQ sees a finished job. An unknown operation"
         ' should be an error: try HANDLERS[job["operation"]] instead. The worker then rejects the job, so'
         " you can log it and keep it with a dead-letter exchange (lesson 06).",
+        restated="What happens to the last job?",
     )
     lesson.claims(
         lab,
@@ -127,6 +132,7 @@ def reveal_multiple(lab: Lab, prediction: Prediction) -> None:
         " tiny, but it has two risks. If task 3 failed and you acknowledge task 4 this way,"
         " task 3 is lost. And if the worker crashes before the ack, the whole batch is"
         " redelivered.",
+        restated="How many messages were in the queue afterward?",
     )
     lesson.claims(lab, {"only the last two messages were requeued": (requeued, 2)})
 
@@ -143,6 +149,7 @@ def reveal_wrong(lab: Lab, prediction: Prediction, run: Run) -> None:
         " doesn't raise an exception, because RabbitMQ doesn't reply to acks. The reason appears only in"
         " pika's log. When you see a 406 “unknown delivery tag” error, look for a double ack, a consumer"
         " with auto_ack=True, or an ack on the wrong channel.",
+        restated="How does RabbitMQ respond?",
     )
     lesson.claims(
         lab,
@@ -156,11 +163,11 @@ def reveal_wrong(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 def check_channel(lab: Lab, still_open: dict[str, bool]) -> None:
     """Check the results for “Acknowledging on the wrong channel”."""
-    reason = lab.ledger.closures()[-1].reason
+    reasons = " ".join(closure.reason for closure in lab.ledger.closures())
     lesson.claims(
         lab,
         {
-            "the error is an unknown delivery tag": "unknown delivery tag 1" in reason,
+            "RabbitMQ reports an unknown delivery tag": "unknown delivery tag" in reasons,
             "the first channel stays open": still_open["first"],
             "the second channel is closed": not still_open["second"],
         },
@@ -176,6 +183,7 @@ def reveal_order(lab: Lab, prediction: Prediction, orders: dict[str, str]) -> No
         " the queue has a delivery limit (the default since 4.0), and goes to the back otherwise. In 4.3,"
         " it's always delivered next. When a requeued message is delivered next, one task that keeps"
         " failing can hold up all the others.",
+        restated="On the classic queue, when was the message redelivered?",
     )
     lesson.claims(
         lab,
@@ -204,6 +212,7 @@ def reveal_often(
         how_often,
         "Since RabbitMQ 4.0, a quorum queue has a default delivery limit of 20, which allows the first"
         " delivery plus 20 redeliveries. Earlier versions have no limit unless you set one.",
+        restated="With basic_reject, how many times does the quorum queue deliver the message?",
     )
     with_nack = 21 if (4, 0) <= lab.version < (4, 3) else 30
     with_reject = 21 if lab.version >= (4, 0) else 30
@@ -252,6 +261,7 @@ def reveal_patience(
         reaction,
         "After a timeout, the message goes back into the queue. The worker has to notice"
         " that it's no longer subscribed, and subscribe again.",
+        restated="What does RabbitMQ do about the worker?",
     )
     expected = "it cancels the consumer" if lab.version >= (4, 3) else "it closes the channel"
     lab.wait(lambda: lab.depth(queue)[0] == 1, "the message to be requeued")

@@ -7,11 +7,13 @@ import pika
 from labkit import lesson, survival
 from labkit.clients.program import Program
 from labkit.exercises import lesson_04
+from labkit.exercises.lesson_04.survivors import explain_survivors
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
 from labkit.results.run import Run
 from labkit.results.survival_result import SurvivalMatrix
+from labkit.words import plural
 
 
 def reveal_restart(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) -> None:
@@ -23,6 +25,8 @@ def reveal_restart(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) -
         "You need both settings. Setting durable=True saves only the queue itself, so transient messages"
         " are lost and the queue comes back empty. Setting delivery_mode=2 can't save a message if its"
         " queue no longer exists.",
+        restated=None,
+        explanation=explain_survivors(survived),
     )
     if not survived.recorded:
         outcomes = survived.outcomes
@@ -60,6 +64,7 @@ def reveal_own(lab: Lab, prediction: Prediction, run: Run) -> None:
         outcome,
         "The queue is durable and the emails are persistent, so RabbitMQ reloads both from disk"
         " when it starts. The worker can't even tell that there was a restart.",
+        restated=None,
     )
     lesson.claims(lab, {"every published email was delivered": (len(delivered), published)})
 
@@ -81,13 +86,15 @@ def reveal_again(lab: Lab, prediction: Prediction, ada: Program, run: Run) -> No
     times_sent = lesson_04.times_sent(ada.output)
     twice = sum(times > 1 for times in times_sent.values())
     print(lesson_04.condensed(ada.output))
-    print(f"Emails sent twice, according to Ada's own output: {twice} of {run.counts.published}")
     prediction.reveal(
         {0: "none", 1: "one"}.get(twice, "more than one"),
         "RabbitMQ had already delivered all twelve emails to Ada's buffer, so she kept sending them"
         " during the outage. Her acks had nowhere to go. When she reconnected, RabbitMQ redelivered all"
         " the unacknowledged emails, and she sent them again.\nA smaller buffer means fewer duplicates."
         " That's what lesson 05's prefetch limit is for.",
+        measured=f"According to {ada.name}'s output, {twice} of {plural(run.counts.published, 'email')} went out"
+        " more than once.",
+        restated=None,
     )
     claims: Claims = {
         "every email was sent at least once": (len(times_sent), 12),
@@ -105,13 +112,15 @@ def reveal_quorum(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) ->
     elif len(intact) == len(survived):
         outcome = "both"
     else:
-        outcome = f"the {' and the '.join(intact)}".replace("the durable classic", "the classic")
+        outcome = "the quorum queue" if "quorum queue" in intact else "the classic queue"
     if survived.recorded:
         print(survival.RECORDED_NOTE)
     prediction.reveal(
         outcome,
         "A quorum queue writes every message to disk, whatever its delivery mode. Publish persistent"
         " messages anyway, so that they're safe in either type of queue.",
+        restated=None,
+        explanation=explain_survivors(survived),
     )
     if not survived.recorded:
         claims: Claims = {"only the quorum queue keeps transient messages": (intact, ["quorum queue"])}
@@ -123,9 +132,7 @@ def reveal_kill(lab: Lab, prediction: Prediction, killed: SurvivalMatrix) -> Non
     confirmed = [result for (_, kind), result in killed.items() if kind.startswith("confirmed")]
     promised = sum(result.sent for result in confirmed)
     kept = sum(result.kept or 0 for result in confirmed)
-    if not promised:
-        outcome = "no message was confirmed"
-    elif not kept:
+    if not kept:
         outcome = "none of them"
     elif kept < promised:
         outcome = "some of them"
@@ -139,6 +146,8 @@ def reveal_kill(lab: Lab, prediction: Prediction, killed: SurvivalMatrix) -> Non
         " only by luck. A busy classic queue can keep several seconds' worth of messages in memory before"
         " writing them out, and the producer can't tell which messages have reached the disk. If you run"
         " the experiment again, the numbers for unconfirmed messages may change.",
+        restated=None,
+        explanation=explain_survivors(killed),
     )
     if not killed.recorded:
         classic = killed["classic queue", "confirmed messages"]
@@ -158,7 +167,6 @@ def reveal_promises(
     if classic is None or quorum is None:
         print("The lab can't count fsync calls on this broker, because it didn't start the broker.")
     else:
-        print(f"fsync calls: {classic} for the classic queue, {quorum} for the quorum queue")
         if classic == 0:
             outcome = "never"
         elif classic < order_count:
@@ -167,9 +175,12 @@ def reveal_promises(
             outcome = "for every order"
         prediction.reveal(
             outcome,
-            "It depends on the version. In 3.12 and earlier, a classic queue calls fsync before it confirms a"
+            "This depends on the version. In 3.12 and earlier, a classic queue calls fsync before it confirms a"
             " message. In 3.13 and later, despite what the documentation says, it sends the confirm as soon"
             " as the operating system has the message. A quorum queue always waits for the disk.",
+            measured=f"For {plural(order_count, 'order')}, the classic queue made {plural(classic, 'fsync call')}, and"
+            f" the quorum queue made {quorum:,}.",
+            restated=None,
         )
         claims: Claims = {
             "a classic queue calls fsync for every order only in 3.12 and earlier": (
@@ -197,7 +208,9 @@ def reveal_mind(
     else:
         outcome = "nothing"
     prediction.reveal(
-        outcome, "The queue is left unchanged. To continue, the program has to open a new channel."
+        outcome,
+        "The queue is left unchanged. To continue, the program has to open a new channel.",
+        restated="How does RabbitMQ respond to the second declaration?",
     )
     claims: Claims = {
         "the error is a 406 about 'durable'": mismatch is not None
@@ -211,7 +224,7 @@ def reveal_mind(
 def check_refused(lab: Lab, refusal: pika.exceptions.ConnectionClosedByBroker | None) -> None:
     """Check the results for “Error 541: transient queues”."""
     if refusal is None:
-        print("With its default settings, RabbitMQ 4.3 would have responded with:")
+        print("With its default settings, RabbitMQ 4.3 refuses a transient queue with this error:")
         print(lesson_04.REFUSAL)
     else:
         claims: Claims = {

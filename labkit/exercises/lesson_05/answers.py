@@ -11,7 +11,7 @@ from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
-from labkit.words import plural
+from labkit.words import plural, prefetch_limit
 
 
 def reveal_prefetch(
@@ -22,9 +22,10 @@ def reveal_prefetch(
     matching = [option for option in (8, 5, 3) if abs(seconds - option) <= 0.15 * option]
     prediction.reveal(
         f"about {matching[0]} seconds" if matching else f"{seconds:.1f} seconds",
-        f"Your workers took {seconds:.1f} seconds, compared with {unlimited.makespan:.1f} without a limit."
-        " RabbitMQ doesn't deliver to a worker that already has an unacknowledged task. The next task waits"
-        " in the queue and goes to whichever worker becomes free first.",
+        "RabbitMQ doesn't deliver to a worker that already has an unacknowledged task. The next task"
+        " waits in the queue and goes to whichever worker becomes free first.",
+        measured=_time_compared(limited, unlimited),
+        restated=None,
     )
     long_tasks = {task.id for task in workload[0::2]}
     long_without_limit = [
@@ -45,6 +46,13 @@ def reveal_prefetch(
     )
 
 
+def _time_compared(second: Run, first: Run) -> str:
+    """Return a sentence with both total times, or "" if unfinished tasks would make it misleading."""
+    if any(run.counts.done < run.counts.total for run in (first, second)):
+        return ""
+    return f"The second run took {second.makespan:.1f} seconds, compared with {first.makespan:.1f} for the first."
+
+
 def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “Does the order of the lines matter?”"""
     prediction.reveal(
@@ -53,6 +61,7 @@ def reveal_where(lab: Lab, prediction: Prediction, run: Run) -> None:
         " call has no effect, and there's no error or warning. Swap the two lines in qos_last.py and try"
         " again.\nThe limit also has no effect with auto_ack=True: it counts unacknowledged messages, and"
         " with automatic acknowledgement there aren't any.",
+        restated=None,
     )
     lesson.claims(lab, {"Ada got all six tasks": (shares.delivery_counts(run), {"Ada": 6, "Ben": 0})})
 
@@ -82,10 +91,12 @@ def reveal_sweep(
         happened = f"{for_long} for both"
     prediction.reveal(
         happened,
-        f"Tiny tasks ran at {rates[0]:,.0f} per second with a prefetch of 1, and at {rates[-1]:,.0f} per second"
-        " without a limit. With a prefetch of 1, a worker waits for a round trip after every task: its"
-        " acknowledgement travels to RabbitMQ, and the next task travels back. Those 2 ms don't matter for a"
-        " long task, but they account for nearly all the time spent on a tiny one.",
+        "With a prefetch of 1, a worker waits for a round trip after every task: its acknowledgement"
+        " travels to RabbitMQ, and the next task travels back. Those 2 ms don't matter for a long task,"
+        " but they account for nearly all the time spent on a tiny one.",
+        measured=f"Tiny tasks ran at {rates[0]:,.0f} per second with {prefetch_limit(limits[0])}, and at"
+        f" {rates[-1]:,.0f} per second with {prefetch_limit(limits[-1])}.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -111,6 +122,7 @@ def reveal_speeds(lab: Lab, prediction: Prediction, comparison: Comparison) -> N
         done_by_ben,
         "Without a limit, each worker gets 8 tasks and everyone waits for the slow machine. With a prefetch of"
         " 1, each worker takes the next task when it's free, so Ben gets about three times as many as Ada.",
+        restated=f"How many tasks did Ben process in the run “{limited.name}”?",
     )
     delivered = [unlimited.loads.final[name].delivered for name in unlimited.workers]
     lesson.claims(
@@ -135,8 +147,9 @@ def reveal_third(lab: Lab, prediction: Prediction, run: Run) -> None:
             happened = "about a third of what's left"
     prediction.reveal(
         happened,
-        f"Cleo processed {plural(done_by_cleo, 'task')}. The backlog was still in the queue when she subscribed,"
-        " so she could start on it immediately.",
+        "The backlog was still in the queue when she subscribed, so she could start on it immediately.",
+        measured=f"Cleo processed {plural(done_by_cleo, 'task')}.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -157,6 +170,7 @@ def reveal_crash(lab: Lab, prediction: Prediction, run: Run) -> None:
         "All of Ada's unacknowledged tasks are requeued: the one she was working on and those in her"
         " buffer. The higher the prefetch count, the more tasks a crash delays. With a prefetch of 1, a"
         " crash delays only one task.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -180,9 +194,11 @@ def reveal_compute(lab: Lab, prediction: Prediction, runs: list[Run], workload: 
         happened = "up to half"
     prediction.reveal(
         happened,
-        f"The runs took {unlimited.makespan:.1f} and {limited.makespan:.1f} seconds. Without a limit, one process"
-        " gets all the long tasks while the other core sits idle. If only one core is free, there's nothing to"
-        " gain. For CPU-bound work, run one process per core with a prefetch of 1.",
+        "Without a limit, one process gets all the long tasks while the other core sits idle. If only one"
+        " core is free, there's nothing to gain. For CPU-bound work, run one process per core with a"
+        " prefetch of 1.",
+        measured=_time_compared(limited, unlimited),
+        restated=None,
     )
     long_tasks = {task.id for task in workload[0::2]}
     long_without_limit, long_with_limit = (
@@ -205,7 +221,7 @@ def check_global(lab: Lab, by_default: int, channel_wide: int | str) -> None:
         lesson.claims(
             lab,
             {
-                "the lab's own broker has no default limit": (by_default, 10),
+                "without basic_qos, all ten tasks were delivered": (by_default, 10),
                 "consumers share one limit in 4.2 and earlier, and each has its own in 4.3 and later": (
                     channel_wide,
                     2 if lab.version >= (4, 3) else 1,
@@ -220,6 +236,6 @@ def check_puzzle(lab: Lab, run: Run) -> None:
         lab,
         {
             "Ada got at least ten tasks": run.loads.final["Ada"].delivered >= 10,
-            "one worker got no tasks": run.ledger.finished_by("Cleo") == [],
+            "Cleo got no tasks": run.ledger.finished_by("Cleo") == [],
         },
     )

@@ -13,19 +13,22 @@ from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
+from labkit.words import listed, seconds
 
 
 def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
     """Show the outcome for “Why do short tasks wait behind long ones?”"""
     waits = {result.name: result.waits_by_class["short"].median for result in comparison}
     baseline = waits[comparison[0].name]
+    typical_waits = [f"{seconds(wait)} with “{name}”" for name, wait in waits.items()]
     prediction.reveal(
         {(name, "the wait is"): lesson_05b.compared(waits[name], baseline) for name in list(waits)[1:]},
-        f"A typical email waited {baseline:.1f} s with round-robin and {list(waits.values())[1]:.1f} s"
-        " with a prefetch of 1. Either way, the queue is first in, first out, so all the reports go ahead"
-        " of the emails. A priority lets an email jump the queue, but it still has to wait for a worker"
-        " to finish a report. A reserved worker never starts a report, so it's free when an email"
+        "With or without a prefetch limit, a plain queue is first in, first out, so all the reports go"
+        " ahead of the emails. A priority lets an email jump the queue, but it still has to wait for a"
+        " worker to finish a report. A reserved worker never starts a report, so it's free when an email"
         " arrives.",
+        measured=f"A typical email waited {listed(typical_waits)}.",
+        restated=None,
     )
     overtaking = [lesson_05b.overtaking(run, "task_class", "long") for run in comparison.runs]
     lesson.claims(
@@ -54,10 +57,12 @@ def reveal_flood(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
                 separate.makespan, shared.makespan
             ),
         },
-        f"Bakery's typical wait went from {wait_before:.2f} s to {wait_after:.2f} s. Prefetch"
-        " applies per consumer, and each worker has one consumer per queue, so Bakery's task"
-        " is delivered no matter how long Megastore's queue is. No worker is reserved, so when the small"
+        "Prefetch applies per consumer, and each worker has one consumer per queue, so Bakery's task is"
+        " delivered no matter how long Megastore's queue is. No worker is reserved, so when the small"
         " customers have no tasks, all the workers serve Megastore.",
+        measured=f"Bakery's typical wait was {wait_before:.2f} s with “{shared.name}” and {wait_after:.2f} s with"
+        f" “{separate.name}”.",
+        restated=None,
     )
     overtaking = [lesson_05b.overtaking(run, "key", "Megastore") for run in comparison.runs]
     lesson.claims(
@@ -82,6 +87,7 @@ def reveal_order(lab: Lab, prediction: Prediction, comparison: Comparison) -> No
         " single active consumer, the same worker handles every account, so you're limited to the speed"
         " of one worker. Hashing assigns each account to a worker, so several workers can run in"
         " parallel. A hash ignores the load, though, so some workers get more tasks than others.",
+        restated="Did each account's tasks finish in the order they were published?",
     )
     shared, single, hashed = comparison
     lesson.claims(
@@ -125,11 +131,12 @@ def reveal_tiny(lab: Lab, prediction: Prediction, comparison: Comparison) -> Non
     round_trips = len(facts.tasks) // len(facts.workers)
     prediction.reveal(
         max(comparison, key=lambda result: result.makespan).name,
-        f"The first run took {comparison[0].makespan:.1f} s and the last one {comparison[-1].makespan:.1f}"
-        f" s. With a prefetch of 1, a worker works for {work * 1000:.0f} ms and then waits"
-        f" {round_trip * 1000:.0f} ms for its ack to reach RabbitMQ and the next task to come back. Set the"
-        " prefetch count to the number of tasks a worker can process in one round trip, plus one. Here,"
-        f" that's {math.ceil(round(round_trip / work, 3)) + 1}.",
+        "With a prefetch of 1, a worker sits idle after every task while its ack travels to RabbitMQ and"
+        " the next task comes back. Set the prefetch count to the number of tasks a worker can process in"
+        " one round trip, plus one.",
+        measured=f"A task takes {work * 1000:.0f} ms on average, and a round trip takes {round_trip * 1000:.0f} ms,"
+        f" so a worker needs a prefetch of about {math.ceil(round(round_trip / work, 3)) + 1} to stay busy.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -149,6 +156,7 @@ def reveal_urgent(lab: Lab, prediction: Prediction, delivered: list[str], emails
         "Messages with a higher priority are delivered first, and messages with the same priority are"
         " delivered in the order they were published. If urgent emails never stop coming, the newsletters"
         " wait forever. When that's a risk, two queues with their own workers are safer.",
+        restated="Which emails were delivered first?",
     )
     by_priority = sorted(emails, key=lambda email: emails[email], reverse=True)
     lesson.claims(lab, {"the emails were delivered by priority, then by age": (delivered, by_priority)})
@@ -159,13 +167,18 @@ def reveal_unlimited(lab: Lab, prediction: Prediction, comparison: Comparison) -
     orders = [lesson_05b.start_order(run, "task_class") for run in comparison.runs]
     positions = [order.index("reset") + 1 for order in orders]
     count = len(orders[-1])
+    places = [
+        f"number {position} with “{run.name}”"
+        for position, run in zip(positions, comparison.runs, strict=True)
+    ]
     words = {1: "first", 2: "second", count: "last"}
     prediction.reveal(
         words.get(positions[-1], f"number {positions[-1]} of {count}"),
         "A priority reorders only the messages that are still in the queue. Without a limit, RabbitMQ had"
-        " already delivered every newsletter, and the worker goes through its buffer in order. With a"
-        f" prefetch of 1, the password reset was task {positions[0]} of {count}. Keep the prefetch low on"
-        " a priority queue.",
+        " already delivered every newsletter, and the worker goes through its buffer in order. Keep the"
+        " prefetch low on a priority queue.",
+        measured=f"Out of {count} tasks, the password reset was {listed(places)}.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -186,6 +199,7 @@ def reveal_several(lab: Lab, prediction: Prediction, ready: dict[str, int]) -> N
         "The prefetch count applies to each consumer, and this worker has two consumers. With a queue per"
         " customer, a worker can therefore hold one task from every customer. global_qos=True used to"
         " apply one limit to the whole channel, but RabbitMQ 4.3 ignores that option.",
+        restated="How many tasks did the worker receive?",
     )
     lesson.claims(lab, {"the worker received one task from each queue": (list(ready.values()), [2, 2])})
 
@@ -198,6 +212,7 @@ def reveal_address(lab: Lab, prediction: Prediction, runs: list[Run]) -> None:
         "On the ordinary queue, both workers were saving at the same time. The slower, older change"
         " finished last and overwrote the new address. With a single active consumer, one worker saved"
         " both changes in order. The worker's code is the same; only the queue differs.",
+        restated="Which address ended up in the database?",
     )
     lesson.claims(
         lab,
@@ -219,6 +234,7 @@ def reveal_crash(lab: Lab, prediction: Prediction, comparison: Comparison, updat
         " worker, nobody else is subscribed to the crashed worker's queue, so the tasks wait there until"
         " that worker comes back. You can combine the two strategies: give every queue a single active"
         " consumer, and subscribe a standby worker to each queue.",
+        restated="What happens to the tasks?",
     )
     single, hashed = comparison
     lesson.claims(
@@ -243,6 +259,7 @@ def reveal_consumers(lab: Lab, prediction: Prediction, comparison: Comparison, s
         " faster worker is idle. With priorities, she gets a task only if Ben and Cleo are both busy."
         " When there's a backlog, both of them are always busy, so priorities make no difference. Set"
         " delay=0 to see for yourself.",
+        restated="Does Ada get any tasks?",
     )
     first_to_ada = [stream[0].id in run.ledger.delivered_to("Ada") for run in comparison.runs]
     lesson.claims(
@@ -259,11 +276,12 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
     waits = [result.waits_by_class["email"].median for result in comparison]
     prediction.reveal(
         lesson_05b.compared(waits[-1], waits[0]),
-        f"A typical task waited {waits[0] * 1000:.0f} ms with a subscribed worker and"
-        f" {waits[-1] * 1000:.0f} ms with a polling worker. A task that arrives while the worker sleeps"
-        " has to wait for the next poll. A shorter interval means more empty requests, and every task"
-        " still costs a round trip. Polling is fine for tests and for scripts that drain a queue and"
-        " exit, but workers should subscribe.",
+        "A task that arrives while the worker sleeps has to wait for the next poll. A shorter interval"
+        " means more empty requests, and every task still costs a round trip. Polling is fine for tests"
+        " and for scripts that drain a queue and exit, but workers should subscribe.",
+        measured=f"A typical task waited {seconds(waits[0])} with “{comparison[0].name}” and {seconds(waits[-1])}"
+        f" with “{comparison[-1].name}”.",
+        restated=None,
     )
     lesson.claims(
         lab,

@@ -23,6 +23,7 @@ def reveal_poison(lab: Lab, prediction: Prediction, run: Run) -> None:
         "Email 3 goes back to the front of the queue every time. With a prefetch of 1, it's"
         " the only message Ada ever sees again, and seven good emails are stuck behind it."
         " A message whose task fails on every attempt is called a poison message.",
+        restated=None,
     )
     lesson.claims(
         lab,
@@ -44,6 +45,7 @@ def reveal_limit(lab: Lab, prediction: Prediction, run: Run) -> None:
         " and was restarted every time. Then RabbitMQ moved email 3 to the queue 'failed',"
         " and Ada could finally send email 4. Email 2 was dead-lettered right away, because Ada"
         " rejected it with requeue=False.",
+        restated="How many times did a worker crash?",
     )
     print(describe_dead_letters(reasons, "failed"))
     lesson.claims(
@@ -88,8 +90,11 @@ def check_later(lab: Lab, properties: pika.BasicProperties, body: bytes) -> None
     lesson.claims(
         lab,
         {
-            "the same message came back": (body, b"a task that failed"),
-            "it expired in the delay queue": ((death["reason"], death["queue"]), ("expired", "tasks.wait")),
+            "the message that came back said “a task that failed”": (body, b"a task that failed"),
+            "the message expired in the queue 'tasks.wait'": (
+                (death["reason"], death["queue"]),
+                ("expired", "tasks.wait"),
+            ),
         },
     )
 
@@ -100,6 +105,7 @@ def reveal_retries(lab: Lab, prediction: Prediction, run: Run, attempts: list[st
         tasks_behind_a_retry(run),
         "Email 3 waits in a delay queue, so it doesn't hold up the other emails. It's delayed twice, and the"
         " second delay is longer. Click email 3 in the chart to see its history.",
+        restated="While an email waits for a retry, what happens to the emails behind it?",
     )
     starts = start_times(run)["3"]
     lesson.claims(
@@ -122,6 +128,7 @@ def reveal_delay_order(lab: Lab, prediction: Prediction, runs: list[Run]) -> Non
         "RabbitMQ expires a message only when it reaches the front of its queue, so tasks 2"
         " and 3 are stuck behind task 1. This is called head-of-line blocking. When all the"
         " messages in a queue have the same TTL, the oldest is always the first to expire.",
+        restated=f"In which order did the tasks come back in the run “{runs[0].name}”?",
     )
     shared, separate = (start_times(run)["2"] for run in runs)
     lesson.claims(
@@ -155,6 +162,7 @@ def reveal_crashes(lab: Lab, prediction: Prediction, run: Run) -> None:
         dead_lettered,
         "A crash counts against every message the worker was holding, even those it hadn't"
         " started. To protect good tasks, keep the prefetch small and the limit generous.",
+        restated="How many tasks ended up in the queue 'failed'?",
     )
     lesson.claims(
         lab,
@@ -174,6 +182,7 @@ def reveal_crash_between(lab: Lab, prediction: Prediction, copies: dict[str, int
         "Always publish first, because a duplicate is harmless if the task is idempotent (lesson 03). Rejecting"
         " into a dead-letter exchange is a single step inside RabbitMQ, so a worker crash can't leave it half"
         " done. The trade-off is that every rejected message goes to the same place, and you can't add a header.",
+        restated="Where is the task if Ben crashes after this step?",
     )
     lesson.claims(
         lab,

@@ -13,7 +13,7 @@ from labkit.lab import Lab
 from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
-from labkit.words import plural
+from labkit.words import plural, some
 
 
 def reveal_typo(lab: Lab, prediction: Prediction, replies: dict[bool, list[str]]) -> None:
@@ -23,6 +23,7 @@ def reveal_typo(lab: Lab, prediction: Prediction, replies: dict[bool, list[str]]
         "The order was confirmed, and yet it's lost. A confirm only says that RabbitMQ has finished handling"
         " the message, and a message that matches no queue is simply discarded. With mandatory=True, RabbitMQ"
         " returns the message before confirming it. That's why you need both confirms and the mandatory flag.",
+        restated="What did the shop get back with mandatory=False?",
     )
     lesson.claims(
         lab,
@@ -46,6 +47,7 @@ def reveal_doubt(lab: Lab, prediction: Prediction, results: dict[int, str], tap:
         "Order 2 is in the queue and order 1 is lost, but the shop got no answer in either case. An"
         " unanswered message is in doubt, so publish it again with the same message_id. It may then be stored"
         " twice, but it's never lost.",
+        restated="Did the shop get different answers for its orders?",
     )
     struck = [(fault.fault, fault.connections) for fault in tap.struck]
     claims: Claims = {
@@ -77,8 +79,8 @@ def check_outbox(lab: Lab, affected: int) -> None:
     print(f"The queue holds {plural(len(ids), 'message')} for {plural(len(set(ids)), 'order')}.")
     claims: Claims = {
         "the relay lost a confirm": (affected, 1),
-        "every order has a message": (len(set(ids)), 21),
-        "the unconfirmed email was published again": (len(ids), 22),
+        "the queue held messages for 21 orders": (len(set(ids)), 21),
+        "one email was published twice": (len(ids) - len(set(ids)), 1),
     }
     lesson.claims(lab, claims)
 
@@ -92,6 +94,7 @@ def reveal_eight(
         described,
         "Only the four orders with the correct queue name were stored. The others were unroutable, and only the"
         " mandatory flag reveals that.",
+        restated="What was RabbitMQ's first answer?",
     )
     claims: Claims = {
         "four orders are in the queue": (lab.depth("orders")[0], 4),
@@ -110,7 +113,7 @@ def check_full(lab: Lab, replies: list[str]) -> None:
     print("Orders in the queue:", b", ".join(left).decode() or "none")
     claims: Claims = {
         "RabbitMQ refused some of the orders": "Basic.Nack" in replies,
-        "the first three orders are in the queue": (left, [b"0", b"1", b"2"]),
+        "only the first three orders are in the queue": (left, [b"0", b"1", b"2"]),
     }
     lesson.claims(lab, claims)
 
@@ -135,7 +138,10 @@ def reveal_frames(
     else:
         outcome = f"{times:,.2f} times as fast"
     prediction.reveal(
-        outcome, f"In this run, the largest window was {times:.1f} times as fast as the smallest."
+        outcome,
+        measured=f"Publishing with {plural(max(windows), 'order')} in flight was {times:.1f} times as fast as with"
+        f" {min(windows)}.",
+        restated=None,
     )
     print(f"The first few confirms for the {burst} orders, as (tag, multiple): {frames[:6]}")
     claims: Claims = {
@@ -166,9 +172,15 @@ def reveal_drop(
     elif len(kept) == 3 and kept == orders[-3:]:
         which = "the last three"
     else:
-        which = f"and the queue holds {', '.join(kept) or 'nothing'}"
+        which = plural(len(kept), "order")
     outcome = f"{confirms}, {which}"
-    prediction.reveal(outcome, "Every order was confirmed, but the first seven are gone.")
+    prediction.reveal(
+        outcome,
+        "Every order was confirmed, but the first seven are gone.",
+        restated=None,
+        explanation=f"RabbitMQ confirmed {confirms} of {plural(len(orders), 'order')}, and the queue holds"
+        f" {some(kept) or 'nothing'}.",
+    )
     claims: Claims = {
         "all ten orders were confirmed": (confirms, 10),
         "only the last three are left": (kept, ["order 8", "order 9", "order 10"]),
@@ -188,6 +200,9 @@ def reveal_crash(lab: Lab, prediction: Prediction, message_ids: list[str], stock
         str(len(message_ids)),
         "Order 4 is in the queue twice, with the same ID. Marking the order as sent before publishing it would"
         " avoid the duplicate, but then a crash could lose the order.",
+        restated=None,
+        explanation=f"The queue held {plural(len(message_ids), 'message')} for"
+        f" {plural(len(set(message_ids)), 'order')}.",
     )
     claims: Claims = {
         "the queue held eleven messages": (len(message_ids), 11),

@@ -30,6 +30,10 @@ def reveal_forgetful(
     prediction.reveal(
         outcome,
         "No messages are waiting and a worker is connected, so all seems well. Only the third metric reveals the bug.",
+        restated=None,
+        explanation=f"The worker processed {plural(len(done), 'task')}. Afterward, the metrics showed"
+        f" {plural(ready, 'ready message')}, {plural(consumers, 'consumer')} and"
+        f" {plural(acknowledged - first[2], 'new ack')}.",
     )
     lesson.claims(
         lab,
@@ -49,6 +53,7 @@ def reveal_slowest_alert(lab: Lab, prediction: Prediction, seen: list[Watched]) 
         "An event, such as a killed worker, shows up within a second. To be sure that nothing is being"
         " acknowledged, a rule has to wait longer than the longest task takes. To be sure that a backlog keeps"
         " growing, a rule has to wait longer than a burst of traffic lasts.",
+        restated="Which failure took longest to detect?",
     )
     claims: Claims = {
         **{
@@ -148,8 +153,9 @@ def reveal_late(
     law = {queue: counts[queue] / rate[queue] for queue in counts}
     prediction.reveal(
         outcome,
-        f"A new email would wait {counts['emails']} / {rate['emails']:.0f} = {law['emails']:.1f} s, and a new"
+        measured=f"A new email would wait {counts['emails']} / {rate['emails']:.0f} = {law['emails']:.1f} s, and a new"
         f" report would wait {counts['reports']} / {rate['reports']:.1f} = {law['reports']:.1f} s.",
+        restated="In which queue did the last task wait longer?",
     )
     claims: Claims = {
         "every task was processed": (run.counts.done, 38),
@@ -172,8 +178,8 @@ def check_age(lab: Lab, age: float, properties: pika.BasicProperties, now: int) 
     lesson.claims(
         lab,
         {
-            "the metric reports the age of the first message": 3500 < age < 3900,
-            "the consumer can read the timestamp too": (properties.timestamp, now - 3600),
+            "the metric says that the oldest message is about an hour old": 3500 < age < 3900,
+            "the consumer reads a timestamp from an hour ago": (properties.timestamp, now - 3600),
         },
     )
 
@@ -192,6 +198,7 @@ def reveal_frozen(
     prediction.reveal(
         "the alert" if alert_delay < broker_delay else "RabbitMQ's heartbeat check",
         "Until the heartbeat check fails, RabbitMQ keeps showing two healthy consumers.",
+        restated="Which noticed the problem first?",
     )
     counts = lab.ledger.counts()
     lab.begin()
@@ -225,7 +232,7 @@ def check_logs(lab: Lab, search_terms: dict[str, str]) -> None:
         lab.wait(lambda: all(matching_lines().values()), "the log")
         for number, log in matching_lines().items():
             print(f"{number}. {log[-1][:300]}")
-        lesson.claims(lab, {"all three errors are in the log": all(matching_lines().values())})
+        lesson.claims(lab, {"all the errors are in the log": all(matching_lines().values())})
     else:
         print(
             "The lab didn't start this broker, so you'll have to read its log on the machine where it runs."

@@ -29,13 +29,17 @@ def reveal_kill(
         outcome = f"{run.counts.done} of {len(orders)} orders were processed"
     failover = Failover.of(run)
     new_leader = lab.management.queue(paid).leader
+    leadership = f"node {new_leader} took over from {old_leader} as leader"
+    if new_leader == old_leader:
+        leadership = f"node {old_leader} is still the leader"
     prediction.reveal(
         outcome,
-        f"Nothing was confirmed for {failover.gap:.1f} s, until node {new_leader} took over from {old_leader} as"
-        " leader. A confirm means that a majority of the replicas (two out of three here) have the message. So at"
-        " least one surviving node has every confirmed order, and the survivors elect a new leader. This is the best"
-        " case, because kill -9 closes the node's connections immediately. If a machine freezes or loses power,"
-        " the other nodes need five to ten seconds to notice.",
+        "A confirm means that a majority of the replicas (two out of three here) have the message. So at"
+        " least one surviving node has every confirmed order, and the survivors elect a new leader. This"
+        " is the best case, because kill -9 closes the node's connections immediately. If a machine"
+        " freezes or loses power, the other nodes need five to ten seconds to notice.",
+        measured=f"The longest pause in confirms was {failover.gap:.1f} s, and {leadership}.",
+        restated=None,
     )
     claims: Claims = {
         "all 300 orders were processed, and none were lost": ((run.counts.done, run.counts.lost), (300, 0)),
@@ -55,7 +59,7 @@ def reveal_alone(
     elif later > confirmed:
         outcome = "confirms, as before"
     elif confirmed == shop.published:
-        outcome = "every order was confirmed before the nodes were killed"
+        outcome = "every order was confirmed before the wait began"
     else:
         outcome = "no answer"
     prediction.reveal(
@@ -65,6 +69,7 @@ def reveal_alone(
         " leaders could make conflicting promises. That's why a message is confirmed only once a majority of the"
         " nodes have stored it. A producer shouldn't wait forever, though. After a few seconds, it should reconnect"
         " and publish again.",
+        restated="What did the producer get back during the wait?",
     )
     claims: Claims = {
         "a lone node doesn't confirm anything": (later, confirmed),
@@ -96,7 +101,7 @@ def check_reconnect(lab: Lab, shop: Program) -> None:
     lesson.claims(
         lab,
         {
-            "the producer reconnected after its node was killed": "retrying" in shop.output,
+            "the producer had to reconnect": "retrying" in shop.output,
             "every confirmed email is in the queue": len(ids) >= confirmed,
         },
     )
@@ -110,6 +115,7 @@ def reveal_classic(
         "a confirm" if refusal is None else "a refusal",
         "Depending on the RabbitMQ version, the message is either returned or nacked. So a nack doesn't always"
         " mean that a queue is full.",
+        restated="What did the producer get back for its last message?",
     )
     lab.broker.start()
     lab.wait(lambda: lab.depth(box)[0] >= count, "the stored messages")

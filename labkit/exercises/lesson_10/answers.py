@@ -28,6 +28,7 @@ def reveal_wire(lab: Lab, prediction: Prediction, text: str, password: str) -> N
     prediction.reveal(
         " and ".join(readable) or "neither the order nor the password",
         "With that password, the eavesdropper can log in as the web server.",
+        restated="What could the eavesdropper read?",
     )
     claims: Claims = {
         "the password is readable": "open-sesame" in text,
@@ -67,6 +68,7 @@ def reveal_who(
         "The traffic is encrypted, but the attacker holds the key. They forward everything to RabbitMQ so"
         " that nobody notices. CERTIFICATE_VERIFY_FAILED is there to protect you. Instead of turning the"
         " check off, tell the client which certificate authority to trust.",
+        restated="What happens when your colleague's client connects to the attacker's server?",
     )
     print("Here is what the attacker sees:" if intercepted else "The attacker sees nothing.")
     text = lesson_10.show_bytes(impostor.read, *secrets)
@@ -88,6 +90,7 @@ def reveal_rights(lab: Lab, prediction: Prediction, answers: dict[tuple[str, str
         "Read permission on a queue also lets a user purge it. When RabbitMQ refuses an operation, it closes the"
         " channel with 403 ACCESS_REFUSED and says what it refused. A pattern can match anywhere in a name, so"
         " anchor it, as in ^orders$. Without the anchors, the pattern 'orders' would also match bank-reorders.",
+        restated="What is each user allowed to do?",
     )
     refused = [answer for answer in answers.values() if isinstance(answer, Closure)]
     claims: Claims = {
@@ -138,6 +141,7 @@ def reveal_limits(lab: Lab, prediction: Prediction, results: dict[str, object]) 
     prediction.reveal(
         " and ".join(can_connect) or "nobody",
         "Each virtual host has its own limits, queues, and permissions.",
+        restated="Who could still connect at the end?",
     )
     claims: Claims = {
         "the bank's connection is refused with code 530": "(530)" in str(bank_result),
@@ -159,6 +163,8 @@ def reveal_living(
     prediction.reveal(
         "it's published" if attempts["immediately"] == "published" else "it's refused",
         "As long as a channel is busy, RabbitMQ uses its cached permissions.",
+        restated="What happens to the message that the program publishes immediately after its permissions are"
+        " set?",
     )
     claims: Claims = {
         "the next message is still published": Timed((attempts["immediately"], "published")),
@@ -184,6 +190,7 @@ def reveal_bodies(lab: Lab, prediction: Prediction, order: object, output: io.St
     prediction.reveal(
         outcome,
         "The message could have called any function, with any arguments and with your worker's privileges.",
+        restated="What happens when the worker decodes the message?",
     )
     deep = b"[" * 100_000
     try:

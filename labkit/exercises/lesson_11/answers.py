@@ -77,6 +77,7 @@ def reveal_week(lab: Lab, prediction: Prediction, shop: Shop, count: int, run: R
     prediction.reveal(
         lesson_11.describe_damage(shop.counts, count),
         "No errors were reported, and every order was eventually acknowledged.",
+        restated="What went wrong in the shop?",
     )
     everyone = {str(n) for n in range(1, 25)}
     again = {event.task_id for event in run.ledger.events({Kind.REDELIVERED})}
@@ -157,6 +158,7 @@ def reveal_celery(lab: Lab, prediction: Prediction, default: Effects) -> None:
     prediction.reveal(
         lesson_11.describe_missing(default, 6),
         "By default, Celery acknowledges a task before running it, so the interrupted order wasn't redelivered.",
+        restated="What was missing at the end, for orders 1 to 6?",
     )
     lesson.claims(
         lab,
@@ -179,6 +181,7 @@ def reveal_twice(lab: Lab, prediction: Prediction, shop: Shop) -> None:
         str(len(shop.emails)),
         "The worker processed all nine messages. For the last three, its database showed that the email had"
         " already been sent. Two workers that process both copies at the same moment could still each send the email.",
+        restated="How many emails did the service send?",
     )
     lesson.claims(lab, {"every order has one picture, one sale and one email": _all_once(shop.counts, 6)})
 

@@ -13,6 +13,7 @@ from labkit.exercises import lesson_12
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
+from labkit.words import plural
 
 
 class Rates(Protocol):
@@ -30,8 +31,10 @@ def reveal_prefetch(lab: Lab, prediction: Prediction, working: Rates, high: int,
     gain = working.times(f"prefetch {high}", f"prefetch {low}")
     prediction.reveal(
         lesson_12.describe_factor(gain, 2, 10),
-        f"Throughput was {gain:.1f} times as high. With prefetch 1, every message costs a round trip: the worker"
-        " sits idle while its acknowledgement travels to the broker and the next message comes back.",
+        "With prefetch 1, every message costs a round trip: the worker sits idle while its"
+        " acknowledgement travels to the broker and the next message comes back.",
+        measured=f"Throughput was {gain:.1f} times as high with prefetch {high} as with prefetch {low}.",
+        restated=None,
     )
     quicker = working.times("auto-ack", f"prefetch {low}") > 1
     lesson.claims(lab, {"automatic acknowledgement is faster than prefetch 1": Timed(quicker)})
@@ -50,8 +53,9 @@ def reveal_compute(prediction: Prediction, computing: Rates, workers: int) -> Ma
     processes = round(computing.times(f"{workers} processes", "1 thread"), 1)
     prediction.reveal(
         lesson_12.describe_factor(threads, 1.5, 2),
-        f"Compared with one thread, throughput was {threads:.1f} times as high with {workers} threads, and"
+        measured=f"Compared with one thread, throughput was {threads:.1f} times as high with {workers} threads, and"
         f" {processes:.1f} times as high with {workers} processes.",
+        restated=None,
     )
     return Markdown(
         "Python's global interpreter lock (*GIL*) lets only one thread run at a time, so threads share a single"
@@ -87,9 +91,10 @@ def reveal_reuse(lab: Lab, prediction: Prediction, rates: dict[str, list[float]]
         outcome = f"{lesson_12.describe_factor(gain, 2, 5)} times as fast"
     prediction.reveal(
         outcome,
-        f"Reusing the connection and channel was {gain:.1f} times as fast as opening a connection per message,"
-        f" and {channel_gain:.1f} times as fast as opening a channel per message. Opening a channel takes one"
-        " round trip, and opening a connection takes several.",
+        "Opening a channel takes one round trip, and opening a connection takes several.",
+        measured=f"Reusing the connection and channel was {gain:.1f} times as fast as opening a connection per"
+        f" message, and {channel_gain:.1f} times as fast as opening a channel per message.",
+        restated=None,
     )
     lesson.claims(lab, {"reusing the connection is faster": Timed(gain > 1.5)})
     return Markdown(
@@ -110,8 +115,10 @@ def reveal_confirm(lab: Lab, prediction: Prediction, publishing: Rates) -> None:
         outcome = "they cost about the same"
     prediction.reveal(
         outcome,
-        f"The producer was {slower:,.1f} times as fast when it didn't wait for confirms. RabbitMQ has to write"
-        " persistent messages to disk, but without confirms, the producer doesn't wait for that.",
+        "RabbitMQ has to write persistent messages to disk, but without confirms, the producer doesn't"
+        " wait for that.",
+        measured=f"The producer was {slower:,.1f} times as fast when it didn't wait for confirms.",
+        restated="Which slowed the producer down more, persistence or confirms?",
     )
     lesson.claims(lab, {"waiting for confirms is slower than not waiting": Timed(slower > 1.2)})
 
@@ -127,7 +134,9 @@ def reveal_type(prediction: Prediction, types: Rates) -> Markdown:
         outcome = "faster"
     prediction.reveal(
         outcome,
-        f"The quorum queue's throughput was {ratio:.1f} times the classic queue's. The result depends on your disk.",
+        measured=f"The quorum queue's throughput was {ratio:.1f} times the classic queue's."
+        " The result depends on your disk.",
+        restated="Was the quorum queue slower or faster?",
     )
     return Markdown(
         "A quorum queue waits until its log has been flushed to disk. That's expensive on a slow disk, while"
@@ -150,7 +159,8 @@ def reveal_large(lab: Lab, prediction: Prediction, rates: Rates, sizes: list[int
         outcome = "neither changes"
     prediction.reveal(
         outcome,
-        f"The largest message takes {1 / more_messages:.1f} times as long to publish as the smallest.",
+        measured=f"The largest message takes {1 / more_messages:.1f} times as long to publish as the smallest.",
+        restated="As messages get larger, what happens to messages and megabytes per second?",
     )
     lesson.claims(lab, {"large messages move more megabytes per second": Timed(more_bytes > 1)})
     return Markdown(
@@ -165,8 +175,10 @@ def reveal_more(lab: Lab, prediction: Prediction, seconds: dict[str, list[float]
     faster = round(min(seconds["1 worker"]) / min(seconds[f"{workers} workers"]), 1)
     prediction.reveal(
         lesson_12.describe_factor(faster, 2, 4),
-        f"Throughput was {faster:.1f} times as high. If that's far from 3, your machine was busy, so run the"
-        " experiment again.",
+        "Three workers should be about three times as fast. If they weren't, your machine was busy, so"
+        " run the experiment again.",
+        measured=f"Throughput was {faster:.1f} times as high with {plural(workers, 'worker')} as with one.",
+        restated=None,
     )
     lesson.claims(lab, {"three workers are faster than one": Timed(faster > 1.3)})
     return Markdown(

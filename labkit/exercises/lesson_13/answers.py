@@ -10,10 +10,12 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.plan.plan import Plan
+from labkit.words import plural
 
 
 def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Markdown:
     """Show the outcome for “Utilization: how busy are the workers?”"""
+    utilizations = list(waits)
     averages = list(waits.values())
     times = averages[-1] / averages[0]
     if times > 8:
@@ -26,9 +28,12 @@ def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Ma
         outcome = f"{times:.1f} times as long"
     prediction.reveal(
         outcome,
-        f"Orders waited {times:.0f} times as long. Every so often, several orders arrive together. Workers that are"
-        " idle half the time clear that backlog quickly. Workers with only 10% of their time to spare are still"
-        " working on it when the next orders arrive.",
+        "Every so often, several orders arrive together. Workers that are idle half the time clear that"
+        " backlog quickly. Workers with only 10% of their time to spare are still working on it when the"
+        " next orders arrive.",
+        measured=f"Orders waited {times:.1f} times as long when the workers were {utilizations[-1]} as when they"
+        f" were {utilizations[0]}.",
+        restated=None,
     )
     lesson.claims(lab, {"orders wait longer when workers are busier": Timed(times > 2)})
     return Markdown(
@@ -52,8 +57,10 @@ def reveal_fifth(prediction: Prediction, made: Plan, workers: list[int]) -> Mark
         outcome = f"{after * 1000:.0f} ms instead of {before * 1000:.0f} ms"
     prediction.reveal(
         outcome,
-        f"The 95th-percentile wait drops from {before * 1000:.0f} ms with four workers to {after * 1000:.0f} ms"
-        " with five, because utilization falls from 90% to 72%.",
+        "The fifth worker brings utilization down from 90% to 72%.",
+        measured=f"The 95th-percentile wait is {before * 1000:.0f} ms with {plural(workers[0], 'worker')} and"
+        f" {after * 1000:.0f} ms with {workers[1]}.",
+        restated=None,
     )
     return Markdown(
         "These orders never went through RabbitMQ: `plan` **simulates** what the broker and the workers would"
@@ -89,6 +96,8 @@ def reveal_bursts(prediction: Prediction, made: Plan, speeds: list[float]) -> No
         outcome = f"{ratio:.1f} times as long"
     prediction.reveal(
         outcome,
-        f"A burst takes {ratio:.1f} times as long. Without a prefetch limit, RabbitMQ delivers every fourth"
-        " picture to the slow worker, and the others end up idle while it catches up.",
+        "Without a limit, RabbitMQ delivers every fourth picture to the slow worker, and the others end"
+        " up idle while it catches up.",
+        measured=f"A burst takes {ratio:.1f} times as long without a prefetch limit as with prefetch 1.",
+        restated=None,
     )

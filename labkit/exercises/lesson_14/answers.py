@@ -10,14 +10,16 @@ from labkit.exercises import lesson_14
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
+from labkit.words import plural
 
 
 def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, took: float) -> None:
     """Show the outcome for “Order a report”."""
     prediction.reveal(
         lesson_14.describe_response(response),
-        f"The response took {took * 1000:.0f} ms. RabbitMQ holds the task until a worker starts, and meanwhile the"
-        " browser polls for the status.",
+        "RabbitMQ holds the task until a worker starts, and meanwhile the browser polls for the status.",
+        measured=f"The response took {took * 1000:.0f} ms.",
+        restated="What did the browser get?",
     )
     lesson.claims(
         lab,
@@ -34,6 +36,7 @@ def reveal_night(lab: Lab, prediction: Prediction, first_click: requests.Respons
         lesson_14.describe_response(first_click),
         "pika.Connection sends heartbeats in the background. The older BlockingConnection doesn't send any while the"
         " program is idle, so the first customer in the morning would get an error.",
+        restated="What response did the first customer in the morning get?",
     )
     lesson.claims(lab, {"both orders are in the queue": (lab.depth("reports")[0], 2)})
 
@@ -52,7 +55,9 @@ def ask_ui_question(lab: Lab, year: int) -> None:
 
 def check_rpc(lab: Lab, answers: list[str]) -> None:
     """Check the results for “RPC: wait for a reply”."""
-    lesson.claims(lab, {"each request got its reply": (answers, ["teapot: 12 €", "cup: 12 €"])})
+    lesson.claims(
+        lab, {"the replies were “teapot: 12 €” and “cup: 12 €”": (answers, ["teapot: 12 €", "cup: 12 €"])}
+    )
 
 
 def reveal_later(lab: Lab, prediction: Prediction, waiting: list[str], published: list[str]) -> None:
@@ -63,7 +68,11 @@ def reveal_later(lab: Lab, prediction: Prediction, waiting: list[str], published
             outcome += ", the newest"
         elif waiting == published[: len(waiting)]:
             outcome += ", the oldest"
-    prediction.reveal(outcome, "By default, a full queue drops its oldest message.")
+    prediction.reveal(
+        outcome,
+        "By default, a full queue drops its oldest message.",
+        restated=f"How many of the {plural(len(published), 'reminder')} were waiting at the end?",
+    )
     lesson.claims(lab, {"only the newest reminder is waiting": (waiting, ["reminder for hour 24"])})
 
 
@@ -77,7 +86,11 @@ def reveal_testing(lab: Lab, prediction: Prediction, passed: dict[str, bool]) ->
         outcome = "the one with the mock"
     else:
         outcome = "neither: both tests pass"
-    prediction.reveal(outcome, "The email never arrived, but the mock accepts any queue name.")
+    prediction.reveal(
+        outcome,
+        "The email never arrived, but the mock accepts any queue name.",
+        restated="Which test fails?",
+    )
     lesson.claims(
         lab,
         {
@@ -96,7 +109,11 @@ def reveal_testing(lab: Lab, prediction: Prediction, passed: dict[str, bool]) ->
 
 def reveal_threads(lab: Lab, prediction: Prediction, arrived: int) -> Markdown:
     """Show the outcome for “Publish from several threads”."""
-    prediction.reveal(arrived, "You can use a pika.Connection and its channels from any thread.")
+    prediction.reveal(
+        arrived,
+        "You can use a pika.Connection and its channels from any thread.",
+        restated="How many tasks arrived in the queue?",
+    )
     lesson.claims(lab, {"all 400 tasks are in the queue": (arrived, 400)})
     return Markdown(
         "The older `BlockingConnection` isn't thread-safe. In this experiment, it would raise errors and lose most"
@@ -117,6 +134,7 @@ def reveal_formats(lab: Lab, prediction: Prediction, outcomes: list[str]) -> Mar
     prediction.reveal(
         descriptions.get(failed, f"{sum(failed)} of {len(failed)} failed"),
         "The old message doesn't have the new field.",
+        restated="What happens when the worker processes the messages?",
     )
     lesson.claims(
         lab,

@@ -1,0 +1,43 @@
+"""Show the card that tells the learner what happened in their own version of an experiment."""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Sequence
+
+from labkit.lesson.cards import Passage, card, paragraph
+from labkit.notebook import show
+from labkit.results.comparison import Comparison
+from labkit.results.run import Run
+from labkit.words import listed
+
+TITLE = "What happened in your experiment"
+
+
+def explanations(runs: Sequence[Run | Comparison]) -> list[Passage]:
+    """Return each run's explanation or each comparison's verdict, oldest first, and named if there are several."""
+    passages = []
+    for run in sorted(runs, key=_start_time):
+        if isinstance(run, Comparison):
+            name = run.title
+            text = run.text
+        else:
+            name = run.name
+            text = run.explain()
+        passages.append(paragraph(text, label=name if len(runs) > 1 else ""))
+    return passages
+
+
+def _start_time(run: Run | Comparison) -> float:
+    if isinstance(run, Comparison):
+        return min(map(_start_time, run.runs), default=0.0)
+    return run.ledger.started_at
+
+
+def show_changed(changes: Sequence[str], passages: Sequence[Passage], below: str = "") -> None:
+    """Show these passages with a note on what the learner changed, and then the HTML ``below``."""
+    note = f"You {listed(changes)}, so this result comes from your own version."
+    content = "".join(passage.markup for passage in passages)
+    content += f'<div style="opacity:.75; font-size:.85em">{html.escape(note)}</div>'
+    lines = [TITLE, *(passage.text for passage in passages), note]
+    show("\n".join(lines), card("neutral", TITLE, content) + below)
