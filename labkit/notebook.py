@@ -82,6 +82,23 @@ def when_interrupted(callback: Callable[[], None]) -> Callable[[], None]:
     return callback
 
 
+def explain_errors(advice_for: Callable[[BaseException], str]) -> None:
+    """Show the advice for a cell's error, if there is any, below its traceback. This only affects notebooks."""
+    if not in_notebook():
+        return
+    from IPython import get_ipython
+
+    shell = get_ipython()
+    show_traceback = shell._showtraceback
+
+    def show_error(kind: type, error: BaseException, lines: list[str]) -> None:
+        if advice := advice_for(error):
+            lines = [*lines, f"→ {advice}"]
+        show_traceback(kind, error, lines)
+
+    shell._showtraceback = show_error
+
+
 def interrupted(error: BaseException | None) -> bool:
     """Return True for a KeyboardInterrupt, and for an error that followed from one, as when it cut a connection."""
     seen = set[int]()

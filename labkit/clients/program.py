@@ -51,8 +51,8 @@ class Program:
         self.on_signal: Callable[[Program, str], object] = lambda program, signal_name: None
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
-        # Called while ``wait_for`` waits. It raises an error if the text is never going to come.
-        self.on_wait: Callable[[], object] = lambda: None
+        # Called with the program and the text that ``wait_for`` waits for. It raises an error if that will never come.
+        self.on_wait: Callable[[Program, str], object] = lambda program, text: None
         self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
         self._output, self._lock = b"", threading.Lock()
@@ -178,15 +178,16 @@ class Program:
         Raises:
             ProgramError: The program exited without printing it.
             WaitTimeoutError: The program didn't print it in time.
+            BrokenProgramError: The lab has found out that the program is never going to print it.
         """
 
         def printed() -> bool:
             ended = self.exit_code is not None
             if text in self.output:
                 return True
-            self.on_wait()
+            self.on_wait(self, text)
             if ended:
-                raise self._ended()
+                raise self._ended(f"It never printed {text!r}. {self._printed_last()}")
             return False
 
         def line_is_complete() -> bool:
@@ -201,9 +202,9 @@ class Program:
     def _printed_last(self) -> str:
         return f"Its last output was:\n{self.last_lines()}"
 
-    def _ended(self) -> ProgramError:
-        what, code, output = f"{self.name} has exited.", self.exit_code, self.output
-        return ProgramError(what, do="Start it again.", name=self.name, exit_code=code, output=output)
+    def _ended(self, advice: str = "Start it again.") -> ProgramError:
+        what = f"{self.name} has exited."
+        return ProgramError(what, do=advice, name=self.name, exit_code=self.exit_code, output=self.output)
 
     # --- signals ------------------------------------------------------------------
 

@@ -7,15 +7,17 @@ The probe is ``labkit.clients.probe.sitecustomize``.
 from __future__ import annotations
 
 import ast
-import json
+import functools
 import os
 import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from labkit.clients.connection_classes import blocking_advice
 from labkit.clients.probe import sitecustomize
+from labkit.lab.probe_reports import ProbeReports, Report
 from labkit.lab.tracebacks import Traceback, last_traceback
 from labkit.log import ignoring
 
@@ -25,6 +27,10 @@ KEEP_RUNNING = (
     "pika delivers messages on a background thread, and that thread stops when the program reaches its last line."
     ' Keep the program running, for example by adding input("Press Enter to stop.") at the end.'
 )
+# Calls with which a callback may leave its task to other code
+_HANDS_OFF = re.compile(
+    r"\b(put|put_nowait|append|appendleft|submit|start|apply_async|call_\w+|\w+_threadsafe|Popen)\("
+)
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
 _CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")
 _CONNECTION_WORDS = re.compile(
@@ -33,22 +39,21 @@ _CONNECTION_WORDS = re.compile(
     re.IGNORECASE,
 )
 
-Report = Mapping[str, Any]
-
 
 class Diagnosis(NamedTuple):
-    """What is wrong with a program, and the evidence or the fix."""
+    """What is wrong with a program, and the evidence or the fix. Only a ``fatal`` mistake ends the experiment."""
 
     what: str
     do: str
+    fatal: bool = True
 
 
 class ProbedScript:
     """One running copy of a Python script with the probe inside. ``queue`` is where it should subscribe, if known."""
 
     def __init__(self, script: Path, report_file: Path, queue: str | None) -> None:
-        self._name = script.name
-        self._report_file = report_file
+        self.name = script.name
+        self.reports = ProbeReports(report_file)
         self._queue = queue
         self._report_count = 0
         self._diagnosis: Diagnosis | None = None
@@ -63,12 +68,32 @@ class ProbedScript:
         return {
             **variables,
             "PYTHONPATH": os.pathsep.join(filter(None, folders)),
-            sitecustomize.REPORT_VARIABLE: str(self._report_file),
+            sitecustomize.REPORT_VARIABLE: str(self.reports.file),
         }
+
+    @functools.cached_property
+    def _is_self_contained(self) -> bool:
+        return _imported_packages(self._tree) <= {"pika", *sys.stdlib_module_names}
+
+    @functools.cached_property
+    def strings(self) -> str | None:
+        """The script's string literals, one per line; None if it has helper modules, which may print anything."""
+        if not self._is_self_contained:
+            return None
+        return "\n".join(str(node.value) for node in ast.walk(self._tree) if isinstance(node, ast.Constant))
+
+    @property
+    def works_in_callback(self) -> bool:
+        """True if the probe can see the script's callbacks, and a task is over when its callback returns."""
+        is_plain = self._is_self_contained and not _HANDS_OFF.search(self._source)
+        calls = (node for node in ast.walk(self._tree) if isinstance(node, ast.Call))
+        subscriptions = [call for call in calls if ast.unparse(call.func).endswith("basic_consume")]
+        return is_plain and all(self._function(_callback_name(call)) for call in subscriptions)
 
     def diagnose(self) -> Diagnosis | None:
         """Return the script's mistake, or None if there is no evidence of one so far."""
-        reports = self._reports()
+        self.reports.read()
+        reports = self.reports.first.copy()
         if len(reports) != self._report_count:  # this is polled, and reading the code takes a while
             self._report_count = len(reports)
             self._diagnosis = self._explain(reports)
@@ -76,25 +101,25 @@ class ProbedScript:
 
     def _explain(self, reports: Mapping[str, Report]) -> Diagnosis | None:
         if (report := reports.get("missing queue")) and self._queue not in (None, report["queue"]):
-            return _missing_queue(self._name, report["queue"], self._queue, self._quote(report))
+            return _missing_queue(self.name, report["queue"], self._queue, self._quote(report))
         if report := reports.get("exception"):
             return self._exception(report)
         if (report := reports.get("crash")) and (traceback := last_traceback(report["traceback"])):
-            return _crash(self._name, traceback)
+            return _crash(self.name, traceback)
         if (report := reports.get("caught typo")) and (traceback := last_traceback(report["traceback"])):
-            what = f"{self._name} raised {traceback.short_name}, which its except clause treated as a failed task."
+            what = f"{self.name} raised {traceback.short_name}, which its except clause treated as a failed task."
             return Diagnosis(what, traceback.text)
         if report := reports.get("bad tag"):
             return Diagnosis(
-                f"{self._name} calls {report['call']} without a valid delivery tag.",
+                f"{self.name} calls {report['call']} without a valid delivery tag.",
                 f"Pass the message's delivery tag: channel.{report['call']}(method.delivery_tag)."
                 f"{self._quote(report)}",
             )
         if "early exit" in reports:
-            return Diagnosis(f"{self._name} exited right after subscribing to the queue.", KEEP_RUNNING)
+            return Diagnosis(f"{self.name} exited right after subscribing to the queue.", KEEP_RUNNING)
         if (report := reports.get("unanswered")) and not self._may_answer_later(report["function"]):
             return Diagnosis(
-                f"{self._name} forgot to acknowledge a message: {report['function']}() returned without"
+                f"{self.name} forgot to acknowledge a message: {report['function']}() returned without"
                 " calling basic_ack.",
                 "RabbitMQ is still waiting for the ack, so the task never counts as done. Make sure that"
                 f" {report['function']}() ends with channel.basic_ack(method.delivery_tag).",
@@ -103,24 +128,17 @@ class ProbedScript:
             return self._wrong_subscription(report)
         return None
 
-    def _reports(self) -> dict[str, Report]:
-        """Return what the probe has reported, by kind."""
-        if not self._report_file.exists():
-            return {}
-        complete_lines = self._report_file.read_text(encoding="utf-8").split("\n")[:-1]
-        return {report["kind"]: report for report in map(json.loads, complete_lines)}
-
     def _exception(self, report: Report) -> Diagnosis:
         traceback = last_traceback(report["traceback"]) or Traceback("an exception", report["traceback"])
         consequence = ", so the message was never acknowledged" if report["held"] else ""
-        what = f"{self._name} raised {traceback.short_name} in {report['function']}(){consequence}."
-        return Diagnosis(what, traceback.text)
+        what = f"{self.name} raised {traceback.short_name} in {report['function']}(){consequence}."
+        return Diagnosis(what, with_advice(traceback))
 
     def _wrong_subscription(self, report: Report) -> Diagnosis | None:
         subscribes_once = self._source.count("basic_consume(") == 1 and not self._subscribes_in_for_loop()
         if subscribes_once and self._queue not in (None, report["queue"]):
             return Diagnosis(
-                f"{self._name} consumes from the queue {report['queue']!r}, but this experiment uses"
+                f"{self.name} consumes from the queue {report['queue']!r}, but this experiment uses"
                 f" {self._queue!r}.",
                 f"Use {self._queue!r} in both queue_declare and basic_consume.{self._quote(report)}",
             )
@@ -130,7 +148,7 @@ class ProbedScript:
         # An ack under an ``if`` may be meant for the other ack mode.
         if any(isinstance(line, ast.Expr) and _is_answer_call(line.value) for line in callback.body):
             return Diagnosis(
-                f"{self._name} subscribes with auto_ack=True, but {callback.name}() also acknowledges each message.",
+                f"{self.name} subscribes with auto_ack=True, but {callback.name}() also acknowledges each message.",
                 "RabbitMQ closes the channel when a message is acknowledged twice (406, unknown delivery tag)."
                 f" Remove either auto_ack=True or the call to basic_ack.{self._quote(report)}",
             )
@@ -147,7 +165,7 @@ class ProbedScript:
         acks are direct calls in the callback, each for the callback's own message.
         """
         callback = self._function(function)
-        if callback is None or not _imported_packages(self._tree) <= {"pika", *sys.stdlib_module_names}:
+        if callback is None or not self._is_self_contained:
             return True
         scopes = (ast.FunctionDef, ast.Lambda)
         inner_scopes = [node for node in ast.walk(callback) if isinstance(node, scopes) and node != callback]
@@ -167,9 +185,20 @@ class ProbedScript:
     def _quote(self, report: Report) -> str:
         """Return the line of the script that a report is about, on a new line; "" if it's in another file."""
         lines = self._source.splitlines()
-        if Path(report["file"]).name != self._name or report["line"] > len(lines):
+        if Path(report["file"]).name != self.name or report["line"] > len(lines):
             return ""
-        return f"\n  {self._name}, line {report['line']}: {lines[report['line'] - 1].strip()}"
+        return f"\n  {self.name}, line {report['line']}: {lines[report['line'] - 1].strip()}"
+
+
+def with_advice(traceback: Traceback) -> str:
+    """Return a traceback's text, followed by the fix if the lab knows it."""
+    return f"{traceback.text}\n\n{blocking_advice(traceback.text)}".rstrip()
+
+
+def _callback_name(subscription: ast.Call) -> str:
+    """Return the code of the callback argument in a call to ``basic_consume``."""
+    named = [keyword.value for keyword in subscription.keywords if keyword.arg == "on_message_callback"]
+    return "".join(map(ast.unparse, named or subscription.args[1:2]))
 
 
 def _is_answer(node: ast.AST) -> bool:
@@ -198,7 +227,7 @@ def _imported_packages(tree: ast.AST) -> set[str]:
 
 
 def _crash(name: str, traceback: Traceback) -> Diagnosis:
-    return Diagnosis(f"{name} crashed with {traceback.short_name}.", traceback.text)
+    return Diagnosis(f"{name} crashed with {traceback.short_name}.", with_advice(traceback))
 
 
 def _missing_queue(name: str, missing: str, expected: str | None, evidence: str) -> Diagnosis:

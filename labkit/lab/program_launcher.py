@@ -29,7 +29,7 @@ from labkit.lab.diagnosis import diagnose_output, failed_to_connect
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
 from labkit.lab.program_actions import ProgramActions
-from labkit.lab.program_probes import ProgramProbes, is_learners_program
+from labkit.lab.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
 from labkit.ledger import Ledger
 from labkit.log import ignoring
 from labkit.setup import bootstrap, paths
@@ -61,7 +61,8 @@ class Programs:
         self._session, self._taps, self._ledger = session, taps, ledger
         self._actions = ProgramActions(taps, ledger)
         self.by_name: dict[str, Program] = {}  # the dead ones, too
-        self.probes = ProgramProbes()
+        self.launched: list[Program] = []  # including those that are still starting
+        self.probes = ProgramProbes(ledger)
         self._relays: list[TcpProxy] = []
 
     # --- starting ----------------------------------------------------------------------------
@@ -214,6 +215,7 @@ class Programs:
                     started.append(self.probes.start(name, words, variables, queue))
                 else:
                     started.append(Program(name, words, variables))
+                self.launched.append(started[-1])
                 started[-1].on_wait = self._stop_if_broken
                 self._actions.follow(started[-1])
                 if queue is not None and in_order:
@@ -327,11 +329,24 @@ class Programs:
             do = _address_hint(environment) + do
         return ProgramError(what, do=do, name=exited.name, exit_code=status, output=exited.output)
 
-    def _stop_if_broken(self) -> None:
-        """Kill all programs and raise BrokenProgramError if one of them has a mistake."""
+    def _may_publish(self) -> bool:
+        """Return True unless every producer that the lab knows of has finished."""
+        if self._ledger.pending_ids() or any(
+            not client.consumers for tap in self._taps for client in tap.open
+        ):
+            return True
+        running = (program for program in self.launched if program.exit_code is None)
+        return not all(any(tap.consuming(program) for tap in self._taps) for program in running)
+
+    def _stop_if_broken(self, program: Program, text: str) -> None:
+        """Kill all programs and raise BrokenProgramError if one has a mistake, or ``program`` won't print ``text``."""
         try:
-            self.probes.raise_if_broken()
+            # A program that has exited can't print the text during a grace period.
+            self.probes.raise_if_broken(GRACE_TIME if program.exit_code is None else 0)
+            self.probes.check_awaited_line(program, text, publishing=self._may_publish())
         except BrokenProgramError:
+            # This is the lab's cleanup, which must not be recorded as a crash.
+            self._taps.record_in(Ledger(self._session.message_ids))
             end(list(self.by_name.values()))
             raise
 

@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from pathlib import Path
 
+from labkit.clients.connection_classes import blocking_advice
 from labkit.clients.program import Program
 from labkit.clients.program_lookup import lesson_versions
 from labkit.errors import BrokenProgramError
-from labkit.lab.diagnosis import ProbedScript
+from labkit.lab.awaited_lines import AwaitedLine
+from labkit.lab.diagnosis import Diagnosis, ProbedScript
+from labkit.lab.probe_reports import ProbeReports
+from labkit.lab.rejections import diagnose_rejections
+from labkit.lab.suspicions import Suspicions
+from labkit.lab.tracebacks import MAX_LINE_LENGTH, without_pika_log
+from labkit.ledger import Ledger
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 GRACE_TIME = (
     1.0  # seconds that a wait continues after a mistake: the caller may be waiting for that very mistake
 )
+OUTPUT_LINES = 5
+OUTPUT_DELAY = 2.0  # seconds for which a line must look hopeless before the lab says so
 
 
 def is_learners_program(command: object) -> bool:
@@ -27,10 +37,34 @@ def is_learners_program(command: object) -> bool:
     return isinstance(command, str) and Path(command).name in (*LEARNERS_PROGRAMS, *lesson_versions)
 
 
+def with_output(program: Program, diagnosis: Diagnosis) -> Diagnosis:
+    """Return the diagnosis with the program's last lines added."""
+    lines = without_pika_log(program.output.strip())[-OUTPUT_LINES:]
+    output = "\n".join(line[:MAX_LINE_LENGTH] for line in lines)
+    evidence = f"{_name(program)}'s last output was:\n{output}"
+    if not output:
+        evidence = f"{_name(program)} hasn't printed anything."
+    return diagnosis._replace(do=f"{diagnosis.do}\n\n{evidence}")
+
+
+def _name(program: Program) -> str:
+    """Return a program's name without the number that the lab gives the first unnamed copy of a script."""
+    return re.sub(r"\.py-1$", ".py", program.name)
+
+
+def broken(program: Program, diagnosis: Diagnosis) -> BrokenProgramError:
+    """Return the error that reports a program's mistake."""
+    return BrokenProgramError(
+        diagnosis.what, do=diagnosis.do, name=program.name, exit_code=program.exit_code, output=program.output
+    )
+
+
 class ProgramProbes:
     """The probed programs of one experiment."""
 
-    def __init__(self) -> None:
+    def __init__(self, ledger: Ledger) -> None:
+        self._ledger = ledger
+        self._suspicions = Suspicions()
         self._folder: Path | None = None  # where the probes write their reports
         self._count = 0
         self._scripts: dict[Program, ProbedScript] = {}
@@ -56,13 +90,14 @@ class ProgramProbes:
         script = self._scripts.get(program)
         if script is None or program.signaled or (diagnosis := script.diagnose()) is None:
             return None
-        return BrokenProgramError(
-            diagnosis.what,
-            do=diagnosis.do,
-            name=program.name,
-            exit_code=program.exit_code,
-            output=program.output,
-        )
+        return broken(program, diagnosis)
+
+    def reports_of_work(self, program: Program) -> ProbeReports | None:
+        """Return the reports of a program's probe if they show when it finishes a task; otherwise None."""
+        script = self._scripts.get(program)
+        if script is None or not script.works_in_callback:
+            return None
+        return script.reports
 
     def raise_if_broken(self, grace: float = GRACE_TIME) -> None:
         """Raise BrokenProgramError for the first program with a mistake that was noticed ``grace`` seconds ago."""
@@ -70,6 +105,66 @@ class ProgramProbes:
         for program in list(self._scripts):
             if (error := self.error(program)) and now - self._first_noticed.setdefault(program, now) >= grace:
                 raise error
+        self._check_rejections(grace)
+        self._check_caught_errors()
+
+    def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> None:
+        """Raise BrokenProgramError if the program is never going to print ``text``, and warn if that is likely.
+
+        ``publishing`` says whether more tasks may be on their way.
+        """
+        script = self._scripts.get(program)
+        if script is None or program.signaled:
+            return
+        line = AwaitedLine(_name(program), text, program.output, script.strings)
+        is_worker = "subscribed" in script.reports.first
+        diagnosis = None
+        if script.reports.starts or (not is_worker and (line.output or self._ledger.counts().published)):
+            diagnosis = line.diagnose_wording()
+        if diagnosis is None and is_worker and not publishing:
+            diagnosis = line.diagnose_task(self._ledger)
+        subject = (program, text)
+        if self._suspicions.has_lasted(subject, diagnosis is not None, OUTPUT_DELAY) and diagnosis:
+            self._announce(subject, program, diagnosis)
+
+    def _check_rejections(self, grace: float) -> None:
+        scripts = self._scripts.copy()
+        for script in scripts.values():
+            script.reports.read()
+        rejecting = [program for program in scripts if scripts[program].reports.rejections]
+        if not rejecting:
+            return
+        name = scripts[rejecting[0]].name
+        counts = self._ledger.counts()
+        were_stopped = all(program.signaled for program in rejecting)
+        tasks_remain = (
+            counts.waiting or counts.in_flight or self._ledger.pending_ids() or not counts.published
+        )
+        diagnosis = None
+        if not counts.done:
+            copies = [script.reports for script in scripts.values() if script.name == name]
+            diagnosis = diagnose_rejections(
+                name, copies, tasks_remain=bool(tasks_remain) and not were_stopped
+            )
+        # The experiment may be about to replace the workers that it has stopped.
+        if diagnosis and were_stopped:
+            diagnosis = diagnosis._replace(fatal=False)
+        if self._suspicions.has_lasted("rejections", diagnosis is not None, grace) and diagnosis:
+            self._announce("rejections", rejecting[0], diagnosis)
+
+    def _check_caught_errors(self) -> None:
+        """Warn about BlockingConnection's methods in a program that prints its errors and carries on."""
+        for program, script in self._scripts.copy().items():
+            advice = blocking_advice(program.output)
+            if advice and script.diagnose() is None and not script.reports.rejections:
+                what = f"{script.name} contains code for a different connection class."
+                self._announce(script.name, program, Diagnosis(what, advice, fatal=False))
+
+    def _announce(self, subject: Hashable, program: Program, diagnosis: Diagnosis) -> None:
+        diagnosis = with_output(program, diagnosis)
+        if diagnosis.fatal:
+            raise broken(program, diagnosis)
+        self._suspicions.warn(subject, diagnosis)
 
     def close(self) -> None:
         """Forget the programs and delete their reports."""

@@ -18,6 +18,7 @@ LIBRARIES = (
     "<frozen ",
 )
 _FRAME = re.compile(r'  File "(?P<file>.+)", line (?P<line>\d+)(?P<function>.*)')
+_PIKA_LOG = re.compile(r"[A-Z]+:pika\.")
 _ERROR = re.compile(r"(?P<name>[A-Za-z_][\w.]*)(:.*)?")
 
 
@@ -52,6 +53,26 @@ def last_traceback(output: str) -> Traceback | None:
                 traceback = Traceback(error["name"], "\n".join(text[:MAX_LINE_LENGTH] for text in lines))
             frames = []
     return traceback
+
+
+def without_pika_log(output: str) -> list[str]:
+    """Return the lines of a program's output, except for pika's log records and their tracebacks."""
+    lines = []
+    in_record = False
+    in_frames = False
+    for line in output.splitlines():
+        if _PIKA_LOG.match(line):
+            in_record = True
+            in_frames = False
+        elif in_record and (line == HEADER or line.startswith("  ")):
+            in_frames = True
+        elif in_frames:
+            # This line names the exception.
+            in_frames = False
+        elif line:
+            in_record = False
+            lines.append(line)
+    return lines
 
 
 def _own_lines(frames: list[list[str]]) -> list[str]:

@@ -90,6 +90,8 @@ class ConnectionRecorder:
                 self.session.nack(held.task_id, held.number, SIBLING_ENDED)
         self.consumers.clear()
         if self.is_worker and not self.siblings:
+            if before_close := self.recorder.before_close:
+                before_close(self.session, self.pid)
             self.session.closed(kind, reason)
         self.recorder.remove_connection(self)
 

@@ -15,6 +15,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.session import Session
 from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
 from labkit.setup.ports import LOOPBACK
@@ -156,17 +157,25 @@ class Tap(TcpProxy):
         self.call(follow)
 
     @contextlib.contextmanager
-    def work_reported(self) -> Iterator[None]:
+    def work_reported(
+        self, before_close: Callable[[Session, int | None], object] | None = None
+    ) -> Iterator[None]:
         """Return a context manager within which the caller records the work of new auto-ack consumers.
 
         The caller must record when those consumers start and finish their tasks. The tasks then count as in flight, and
         as lost after a crash, instead of simply as delivered.
+
+        Args:
+            before_close: Called with a worker's session and process ID just before the end of its connection is
+                recorded. This is the last chance to record its work.
         """
         self._recorder.auto_ack_mode = AUTO_ACK
+        self._recorder.before_close = before_close
         try:
             yield
         finally:
             self._recorder.auto_ack_mode = FOREIGN_AUTO_ACK
+            self._recorder.before_close = None
 
     # --- what it knows -----------------------------------------------------------------------
 

@@ -18,6 +18,7 @@ from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.evidence import FOREIGN_AUTO_ACK
 from labkit.ledger.ledger import MAX_GAPS
+from labkit.ledger.session import Session
 from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
@@ -66,6 +67,7 @@ class TrafficRecorder:
         """
         self.parallel = parallel
         self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
+        self.before_close: Callable[[Session, int | None], object] | None = None  # see ``Tap.work_reported``
         self._record_in(ledger)
         self.queues: TaskQueues = TaskQueues(queues)
         self.retries = RetryMatcher(self.queues)

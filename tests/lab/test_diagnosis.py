@@ -1,5 +1,6 @@
 """A learner's broken worker.py is diagnosed from evidence, and a worker that is merely unusual is left alone."""
 
+import contextlib
 from pathlib import Path
 
 import pytest
@@ -7,6 +8,7 @@ from support.waiting import FOREVER, until
 
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
+from labkit.exercises import lesson_02
 from labkit.lab.program_launcher import Programs
 
 WORKER = """\
@@ -65,7 +67,10 @@ def experiment(lab, names=("Ada", "Ben")):
     return lab.finish(timeout=FOREVER)
 
 
+REJECT_ALL = CATCH_ALL.replace("snd_email(body)", 'body.count(".")')
 MISTAKES = {
+    "rejects everything": ({ACK: REJECT_ALL}, "TypeError", "started b'task"),
+    "start_consuming": ({WAIT: "channel.start_consuming()"}, "AttributeError", "input("),
     "forgotten ack": ({ACK: ""}, "forgot to acknowledge", "basic_ack(method.delivery_tag)"),
     "exception": (TYPO, "raised NameError in work()", NAME_ERROR),
     "syntax error": ({"body):": "body)"}, "has a syntax error", 'File "worker.py", line 7'),
@@ -132,6 +137,38 @@ def test_waiting_for_a_programs_output_ends_too(lab, write_worker):
     with pytest.raises(BrokenProgramError, match="NameError"):
         ada.wait_for("started", timeout=FOREVER)
     assert ada.state != "running"
+
+
+def test_a_worker_that_rejects_everything_on_purpose_gets_one_warning(lab, write_worker, capsys):
+    write_worker({ACK: CATCH_ALL.replace("snd_email(body)", "raise TypeError(6 * 7)")})
+    assert experiment(lab, ["Ada"]).counts.lost == 4
+    assert capsys.readouterr().out.count("TypeError: 42") == 1
+
+
+def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch):
+    monkeypatch.setattr("labkit.lab.program_probes.OUTPUT_DELAY", 0)
+    write_worker({'"started", body': '"started", body.decode()'})
+    (ada,) = lab.program("worker.py", consumers="tasks")
+    lab.publish("tasks", tasks.equal(3, cost=3000))
+    with pytest.raises(BrokenProgramError, match="started task 1"):
+        ada.wait_for("started b'task 3", timeout=FOREVER)
+
+
+@pytest.mark.parametrize("is_probed", [True, False])
+def test_an_auto_ack_worker_with_other_words_never_has_false_losses(lab, write_worker, is_probed):
+    # All bodies are equal, and the crash comes right after the second task.
+    crash = "    if method.delivery_tag == 3:\n        os._exit(1)\n    print('done', body)\n"
+    write_worker({ACK: crash, ", work)": ", work, auto_ack=True)"})
+    ledger = lab.ledger
+    refusal = (
+        contextlib.nullcontext() if is_probed else pytest.raises(BrokenProgramError, match="done b'same'")
+    )
+    with refusal, lesson_02.read_logs(lab):
+        (ben,) = lab.program("worker.py", consumers="tasks", diagnose=is_probed)
+        lab.publish("tasks", [tasks.Task(str(number), b"same") for number in range(3)])
+        ben.wait(FOREVER)
+    counts = ledger.counts()
+    assert (counts.done, counts.lost, counts.handed_over) == ((2, 1, 0) if is_probed else (0, 0, 3))
 
 
 def test_only_a_failed_connection_gets_advice_about_the_address(lab, write_worker):

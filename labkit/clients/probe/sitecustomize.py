@@ -2,21 +2,24 @@
 
 The broker can't tell a forgotten ack from a long task, and pika hides exceptions in callbacks unless logging is
 configured. So the lab makes Python load this module before the program starts. It doesn't change what the program does
-or prints. It appends a line of JSON to a file the first time it sees each kind of event, and ``labkit.lab.diagnosis``
-decides what the events mean. It doesn't import labkit, which may not be on the program's path.
+or prints. It appends a line of JSON to a file for the first events of each kind, and ``labkit.lab.diagnosis`` decides
+what the events mean. It doesn't import labkit, which may not be on the program's path.
 """
 
 from __future__ import annotations
 
 import atexit
+import dis
 import functools
 import importlib.machinery
 import importlib.util
 import json
 import os
 import sys
+import threading
 import time
 import traceback
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType, TracebackType
@@ -28,6 +31,9 @@ from pika.adapters import blocking_connection, thread_safe_connection
 REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
 NOT_FOUND = 404
 EARLY_EXIT_TIME = 1.0  # seconds after subscribing, within which a worker can't have meant to exit
+MAX_TASK_REPORTS = 100_000
+MAX_REJECTION_REPORTS = 200
+BODY_KEY_LENGTH = 100  # bytes
 # No program raises these on purpose.
 BUGS = (NameError, AttributeError, TypeError, ImportError)
 # Lessons cause these on purpose, by restarting the broker or cutting a connection.
@@ -39,7 +45,8 @@ class Probe:
 
     def __init__(self, report_file: Path) -> None:
         self._report_file = report_file
-        self._reported: set[str] = set()
+        self._reported: Counter[str] = Counter()
+        self._lock = threading.RLock()
         self._unanswered: set[tuple[int, int]] = set()  # channel id and delivery tag of running callbacks
         self._subscribed_at: float | None = None
         self._has_answered = False
@@ -54,12 +61,12 @@ class Probe:
         sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
         atexit.register(self._on_exit)
 
-    def _report(self, kind: str, **details: object) -> None:
-        if kind in self._reported:
+    def _report(self, kind: str, limit: int = 1, /, **details: object) -> None:
+        if self._reported[kind] >= limit:
             return
-        self._reported.add(kind)
+        self._reported[kind] += 1
         try:
-            with self._report_file.open("a", encoding="utf-8") as file:
+            with self._lock, self._report_file.open("a", encoding="utf-8") as file:
                 file.write(json.dumps({"kind": kind, **details}) + "\n")
         except OSError:  # the lab has removed the folder: the experiment is over
             return
@@ -93,13 +100,18 @@ class Probe:
         return basic_consume
 
     def _wrap_callback(self, callback: Callable[..., Any], auto_ack: bool) -> Callable[..., Any]:
+        # Without auto_ack, the acks show how the work is going.
+        limit = MAX_TASK_REPORTS if auto_ack else 1
+
         def on_message(channel: Any, method: Any, properties: Any, body: bytes) -> None:
             delivery = id(channel), method.delivery_tag
             if not auto_ack:
                 self._unanswered.add(delivery)
+            self._report("started", limit, body=body_key(body))
             try:
                 callback(channel, method, properties, body)
             except Exception as error:
+                self._report("ended", limit, body=body_key(body), error=type(error).__name__)
                 unanswered = delivery in self._unanswered and channel.is_open
                 if isinstance(error, BUGS) or (unanswered and not isinstance(error, OUTAGES)):
                     text = traceback.format_exc()
@@ -108,6 +120,7 @@ class Probe:
                     error.__traceback__ = error.__traceback__.tb_next
                 raise
             else:
+                self._report("ended", limit, body=body_key(body), error="")
                 if delivery in self._unanswered and channel.is_open:
                     self._report("unanswered", function=callback.__name__)
             finally:
@@ -125,11 +138,24 @@ class Probe:
             if isinstance(tag, int) and (tag or multiple):
                 self._has_answered = True
                 self._unanswered.discard((id(channel), tag))
+                self._report_answer(answer.__name__)
             else:
                 self._report("bad tag", call=answer.__name__, **_calling_line())
             return answer(channel, *args, **kwargs)
 
         return basic_answer
+
+    def _report_answer(self, call: str) -> None:
+        if call == "basic_ack":
+            self._report("acknowledged")
+        if self._reported["acknowledged"]:
+            return
+        error = sys.exc_info()[1]
+        is_bug = isinstance(error, BUGS) and not _is_deliberate(error)
+        kind = "caught bug" if is_bug else "caught error"
+        if error is not None and not self._reported[kind]:
+            self._report(kind, traceback=traceback.format_exc())
+        self._report("rejected", MAX_REJECTION_REPORTS, time=time.time(), bug=is_bug)
 
     def _on_crash(
         self,
@@ -148,6 +174,19 @@ class Probe:
             return
         if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:
             self._report("early exit")
+
+
+def body_key(body: bytes) -> str:
+    """Return the string that stands for a message's body in the reports."""
+    return body[:BODY_KEY_LENGTH].decode("latin-1")
+
+
+def _is_deliberate(error: BaseException) -> bool:
+    """Return True if the exception comes from a ``raise`` statement."""
+    trace = error.__traceback__
+    while trace is not None and trace.tb_next is not None:
+        trace = trace.tb_next
+    return trace is not None and dis.opname[trace.tb_frame.f_code.co_code[trace.tb_lasti]] == "RAISE_VARARGS"
 
 
 def _is_typo(error: BaseException | None) -> bool:

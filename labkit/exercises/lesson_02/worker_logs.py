@@ -1,63 +1,185 @@
-"""Record the work of programs with automatic acknowledgement, from the lines that they print.
+"""Record the work of programs with automatic acknowledgement.
 
 Such a program never answers RabbitMQ, so the tap can't tell which tasks it has finished. The lessons' workers print
-"started" and "sent" with each message's body, and that is enough to show their progress and to name what a crash loses.
+"started" and "sent" with each message's body. Whatever they print, the probe also sees their callback start and return.
 """
 
 from __future__ import annotations
 
 import contextlib
 import threading
+from collections import Counter
 from collections.abc import Iterator
 
-from labkit.errors import UsageError
+from labkit.clients.probe.sitecustomize import body_key
+from labkit.clients.program import Program
+from labkit.errors import BrokenProgramError, UsageError
 from labkit.lab import Lab
+from labkit.lab.diagnosis import Diagnosis
+from labkit.lab.probe_reports import ProbeReports
+from labkit.lab.program_launcher import works_one_by_one
+from labkit.lab.program_probes import broken, with_output
+from labkit.lab.suspicions import Suspicions
 from labkit.ledger import Ledger
-from labkit.ledger.worker_record import WorkerRecord
+from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK
+from labkit.ledger.session import Session
 
-POLL_INTERVAL = 0.01  # seconds; a line that is printed less than this before a crash may be missed
+POLL_INTERVAL = 0.01  # seconds
 FINISH_TIMEOUT = 120.0  # seconds
+OUTPUT_DELAY = 2.0  # seconds that an expected line gets to arrive
+EXPECTED_LINES = 'It expects print("started", body) before each task and print("sent", body) after it.'
 
 
 @contextlib.contextmanager
 def read_logs(lab: Lab) -> Iterator[None]:
-    """Record what the auto_ack programs that are started in the block print about their tasks.
+    """Record which tasks are started and finished by the auto_ack programs that the block runs.
 
-    Leaving the block waits until the surviving workers have finished their tasks. Raises UsageError if the lab has no
-    tap, and WaitTimeoutError if the workers take longer than FINISH_TIMEOUT.
+    Leaving the block waits until the surviving workers have finished their tasks.
+
+    Raises:
+        UsageError: The lab has no tap.
+        WaitTimeoutError: The workers took longer than FINISH_TIMEOUT.
+        BrokenProgramError: A worker is gone, and the lab can't tell which tasks it had finished.
     """
     if not lab.taps:
         raise UsageError("The lab isn't recording your programs.", do="Run the setup cell at the top again.")
-    tap = lab.taps[-1]
-    stopped = threading.Event()
-
-    def follow() -> None:
-        while not stopped.wait(POLL_INTERVAL):
-            ledger = lab.ledger
-            for name, worker in ledger.worker_records().items():
-                if worker.auto_ack and name in lab.programs:
-                    _record_work(ledger, worker, lab.programs[name].output)
-
-    reader = threading.Thread(target=follow, name="reader of worker logs", daemon=True)
+    reader = _LogReader(lab)
     reader.start()
     try:
-        with tap.work_reported():
+        with lab.taps[-1].work_reported(before_close=reader.record_last_work):
             yield
-            lab.wait(lambda: not lab.ledger.counts().in_flight, "the workers to finish", FINISH_TIMEOUT)
+            lab.wait(reader.workers_finished, "the workers to finish", FINISH_TIMEOUT)
     finally:
-        stopped.set()
+        reader.stopped.set()
         reader.join()
+    reader.warn(delay=0)
 
 
-def _record_work(ledger: Ledger, worker: WorkerRecord, output: str) -> None:
-    """Record which of the tasks that the worker holds it has started or finished, according to its output."""
-    lines = set(output.splitlines())
-    session = ledger.session(worker.name)
-    for tag, delivery in worker.held.items():
-        task = ledger.task(ledger.task_id(delivery.task))
-        if task is None:
-            continue
-        if delivery.started is None and f"started {task.body!r}" in lines:
-            session.started(task.id, tag)
-        if f"sent {task.body!r}" in lines:
-            session.finished(task.id, tag)
+class FollowedWorker:
+    """A program whose work is recorded in a ledger. Pass its probe's reports if the callback does all the work."""
+
+    def __init__(self, program: Program, ledger: Ledger, reports: ProbeReports | None) -> None:
+        self.program = program
+        self._ledger = ledger
+        self._reports = reports
+        # By body, because several tasks can have the same one
+        self._starts: Counter[str] = Counter()
+        self._endings: Counter[str] = Counter()
+        self._has_received = False
+        self._has_finished = False
+        self._prints_sent = False
+
+    def record(self, session: Session) -> None:
+        """Record which of the tasks that the worker holds it has started or finished."""
+        worker = self._ledger.worker_records()[session.worker]
+        lines = Counter(line.strip() for line in self.program.output.split("\n")[:-1])
+        self._prints_sent |= any(line.startswith("sent ") for line in lines)
+        if self._reports is not None:
+            self._reports.read()
+        for tag, delivery in worker.held.items():
+            task = self._ledger.task(self._ledger.task_id(delivery.task))
+            if task is None:
+                continue
+            self._has_received = True
+            key, start_count, endings = self._progress(task.body, lines)
+            has_ended = len(endings) > self._endings[key]
+            if delivery.started is None and (has_ended or start_count > self._starts[key]):
+                self._starts[key] += 1
+                session.started(task.id, tag)
+            if not has_ended:
+                continue
+            if error := endings[self._endings[key]]:
+                session.failed(task.id, tag, error)
+            else:
+                self._has_finished = True
+                session.finished(task.id, tag)
+            self._endings[key] += 1
+
+    def _progress(self, body: bytes, lines: Counter[str]) -> tuple[str, int, list[str]]:
+        """Return a body's key, how many tasks with it have started, and an error or "" for each that has ended."""
+        spellings = {repr(body), body.decode(errors="replace").strip()}
+        start_count = sum(lines[f"started {spelling}"] for spelling in spellings)
+        endings = [""] * sum(lines[f"sent {spelling}"] for spelling in spellings)
+        if self._reports is None:
+            return repr(body), start_count, endings
+        key = body_key(body)
+        # A worker can be killed between its "sent" line and the end of its callback.
+        endings = max(endings, self._reports.endings.get(key, []), key=len)
+        return key, max(start_count, self._reports.starts[key]), endings
+
+    def diagnose(self) -> Diagnosis | None:
+        """Return a diagnosis if the program should have printed a line that the lab hasn't found."""
+        what = f"The lab can't recognize {self.program.name}'s output."
+        if self._reports is not None:
+            if self._prints_sent or not self._has_finished:
+                return None
+            advice = "Without the second line, it counts a task as done when the callback returns."
+            return Diagnosis(what, f"{EXPECTED_LINES} {advice}", fatal=False)
+        # Tasks that have only been started may just be long, unless the program works on one at a time.
+        is_plausible = self._starts.total() == 1 or not works_one_by_one(self.program.command)
+        later_lines = self.program.output.partition("started ")[2].split("\n")[1:-1]
+        is_working = self._starts and is_plausible and all(line.startswith("started") for line in later_lines)
+        if self._has_finished or is_working or not self._has_received:
+            return None
+        return Diagnosis(what, f"{EXPECTED_LINES} Without those lines, it can't tell which tasks are done.")
+
+
+class _LogReader(threading.Thread):
+    """Follows every auto_ack program behind the lab's latest tap."""
+
+    def __init__(self, lab: Lab) -> None:
+        super().__init__(name="reader of worker logs", daemon=True)
+        self.stopped = threading.Event()
+        self._lab = lab
+        self._tap = lab.taps[-1]
+        self._workers: dict[Program, FollowedWorker] = {}
+        self._suspicions = Suspicions()
+        self._error: BrokenProgramError | None = None
+
+    def run(self) -> None:
+        while not self.stopped.wait(POLL_INTERVAL):
+            for client in self._tap.open:
+                self._record(self._lab.ledger.session(client.name), client.pid)
+            self.warn(OUTPUT_DELAY)
+
+    def record_last_work(self, session: Session, pid: int | None) -> None:
+        """Record the last work of a worker whose connection is ending, before its other tasks count as lost."""
+        worker = self._record(session, pid)
+        if worker is not None and (diagnosis := worker.diagnose()) and diagnosis.fatal:
+            self._error = broken(worker.program, with_output(worker.program, diagnosis))
+            # The ledger must not call these tasks lost: all that is known is that they were delivered.
+            session.change_mode(FOREIGN)
+            ledger = self._lab.ledger
+            for tag, delivery in ledger.worker_records()[session.worker].held.items():
+                session.handed_over(ledger.task_id(delivery.task), tag)
+            session.change_mode(FOREIGN_AUTO_ACK)
+
+    def _record(self, session: Session, pid: int | None) -> FollowedWorker | None:
+        experiment = self._lab._experiment
+        record = experiment.ledger.worker_records().get(session.worker)
+        if experiment.stopped or record is None or not (record.auto_ack and record.held):
+            return None
+        for program in reversed(experiment.programs.launched):
+            if program.name == session.worker or program.has_process(pid):
+                # The tap's thread and this one must not record the same task.
+                with experiment.ledger.locked():
+                    if program not in self._workers:
+                        reports = experiment.programs.probes.reports_of_work(program)
+                        self._workers[program] = FollowedWorker(program, experiment.ledger, reports)
+                    self._workers[program].record(session)
+                return self._workers[program]
+        return None
+
+    def workers_finished(self) -> bool:
+        """Return True once no task is in flight. Raises BrokenProgramError if a worker couldn't be followed."""
+        in_flight = self._lab.ledger.counts().in_flight
+        if self._error is not None:
+            raise self._error
+        return not in_flight
+
+    def warn(self, delay: float) -> None:
+        """Warn about each worker whose output has been unrecognizable for ``delay`` seconds."""
+        for program, worker in list(self._workers.items()):
+            diagnosis = worker.diagnose()
+            if self._suspicions.has_lasted(program, diagnosis is not None, delay) and diagnosis:
+                self._suspicions.warn(program, with_output(program, diagnosis))

@@ -18,6 +18,7 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 
 from labkit import brokers
 from labkit.brokers.connection import quiet_pika
+from labkit.clients.connection_classes import DIFFERENCE
 from labkit.errors import ResourceAlarmError
 from labkit.exercises.shared.argument_mistakes import check_arguments
 from labkit.exercises.shared.call_answer import ANSWER_TIMEOUT, Call, call_function
@@ -375,4 +376,4 @@ class Receiver:
 
 
 def _refuse_start_consuming() -> None:
-    raise Wrong("Remove start_consuming(), which never returns. The checker runs your callback for you.")
+    raise Wrong(f"Remove start_consuming(): the checker keeps your worker running for you. {DIFFERENCE}")

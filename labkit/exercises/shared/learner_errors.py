@@ -6,6 +6,7 @@ import linecache
 import traceback
 from types import CodeType
 
+from labkit.clients.connection_classes import advice_for_error
 from labkit.exercises.shared.channels import code_objects
 
 
@@ -23,7 +24,11 @@ def describe_error(answer: object, error: BaseException) -> str:
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
         if frame.filename == filename:
             line = (frame.line or linecache.getline(frame.filename, frame.lineno or 0)).strip()
-            return f"{description}\nin this line: {line}" if line else description
+            if line:
+                description += f"\nin this line: {line}"
+            break
+    if advice := advice_for_error(error):
+        description += f"\n{advice}"
     return description
 
 
