@@ -319,7 +319,8 @@ class Programs:
             return error
         name = _script(exited.command).name or exited.name
         if diagnosis := diagnose_output(name, exited.output, queue):
-            what, do = diagnosis
+            what = diagnosis.what
+            do = diagnosis.do
         else:
             when = "immediately" if queue is None else f"before it subscribed to the queue {queue!r}"
             what = f"{name} exited {when}, with exit status {status}."
@@ -345,8 +346,7 @@ class Programs:
             self.probes.raise_if_broken(GRACE_TIME if program.exit_code is None else 0)
             self.probes.check_awaited_line(program, text, publishing=self._may_publish())
         except BrokenProgramError:
-            # This is the lab's cleanup, which must not be recorded as a crash.
-            self._taps.record_in(Ledger(self._session.message_ids))
+            self._ledger.record_cleanup()
             end(list(self.by_name.values()))
             raise
 
