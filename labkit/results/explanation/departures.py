@@ -101,6 +101,8 @@ def _departure(facts: RunFacts, worker: str, connected: float, disconnect: Disco
         # A process can die of the request to stop, but a thread can't.
         actions.discard(Action.STOP)
     action = next((action for action in _ACTIONS[kind] if action in actions), _TAP_NOTES.get(reason or ""))
+    if action is Action.STOP and Action.END_LOOP in _actions_between(facts, "", connected, time):
+        action = Action.END_LOOP
     # The lab's own workers don't leave unless they are asked to.
     unprompted = kind is Kind.STOPPED and action is None and worker in facts.conditions.workers
     return Departure(

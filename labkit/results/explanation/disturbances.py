@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from math import inf
 
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
@@ -82,9 +81,8 @@ def _outages(facts: RunFacts) -> Iterator[Clause]:
 
 def _departures(facts: RunFacts) -> Iterator[Clause]:
     by_template: defaultdict[str, list[Departure]] = defaultdict(list)
-    loop_ended = min((time for time, what, _ in facts.ledger.actions if what is Action.END_LOOP), default=inf)
     for departure in notable_departures(facts):
-        if departure.action is not Action.STOP or departure.time < loop_ended:
+        if departure.action is not Action.END_LOOP:
             by_template[_template(facts, departure)].append(departure)
     for template, departures in by_template.items():
         workers = {departure.worker for departure in departures}
@@ -168,10 +166,12 @@ def _common_task(facts: RunFacts, departures: Sequence[Departure]) -> str:
 
 def _other_faults(facts: RunFacts) -> Iterator[Clause]:
     told = {(departure.action, departure.worker) for departure in facts.once(departures_of)}
+    departed = {departure.worker for departure in notable_departures(facts)}
     hits: defaultdict[str, dict[str, float]] = defaultdict(dict)
     for time, what, client in facts.ledger.actions:
         if what is Action.RESTART and client in facts.workers:
-            hits["the lab restarted {who}"].setdefault(client, time)
+            who = pronouns(client).them if departed == {client} and not facts.outages else "{who}"
+            hits[f"the lab restarted {who}"].setdefault(client, time)
         elif what in _OTHER_ACTIONS and (what, client) not in told:
             hits[_OTHER_ACTIONS[what]].setdefault(client, time)
         elif what in (Action.CUT, Action.DISCONNECT, Action.DROP_CONFIRM) and client not in facts.records:

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from labkit.ledger import Kind, Outcome
+from labkit.ledger.lab_actions import Action
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.trails import Trail, receivers, trails_of
@@ -35,7 +36,7 @@ def missing_acks(facts: RunFacts) -> Iterator[str]:
 def backlog(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about the tasks that were still in the queue at the end."""
     waiting = _with_outcome(facts, Outcome.WAITING)
-    if not waiting:
+    if not waiting or any(action.what is Action.END_LOOP for action in facts.ledger.actions):
         return
     queues = {trail.queue for trail in waiting}
     subscriptions = facts.ledger.routing.subscriptions

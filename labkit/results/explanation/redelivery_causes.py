@@ -7,6 +7,7 @@ from itertools import pairwise
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
 from labkit.results.explanation.departures import deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
@@ -19,7 +20,7 @@ from labkit.results.explanation.trails import (
     trails_of,
     words_for,
 )
-from labkit.results.explanation.wording import names, times
+from labkit.results.explanation.wording import names, pronouns, times
 from labkit.results.facts import RunFacts
 
 
@@ -43,18 +44,23 @@ def returns(facts: RunFacts) -> Iterator[str]:
     returned = [
         delivery
         for departure in facts.once(departures_of)
+        if not departure.is_cleanup and departure.action is not Action.END_LOOP
         for delivery in departure.held
-        if not (departure.is_cleanup or delivery.acked_early or delivery in explained)
+        if not (delivery.acked_early or delivery in explained)
     ]
     if not returned:
         return
     trails = trails_behind(facts, returned)
     tasks = words_for(facts, trails)
-    reason = f"no ack for {tasks.it} had arrived from {names(receivers(facts, returned))}"
     successors = facts.once(_successors)
     redeliveries = [successors[delivery] for delivery in returned if delivery in successors]
     heirs = names(receivers(facts, redeliveries))
     redelivered = len(trails_behind(facts, redeliveries))
+    holders = receivers(facts, returned)
+    who = names(holders)
+    if redelivered == len(trails) and len(holders) == 1 and holders == receivers(facts, redeliveries):
+        who = pronouns(holders[0]).them
+    reason = f"no ack for {tasks.it} had arrived from {who}"
     if redelivered == len(trails):
         yield f"RabbitMQ redelivered {tasks} to {heirs}, because {reason}"
     elif redelivered:
@@ -103,7 +109,7 @@ def _dropped_acks(facts: RunFacts) -> Iterator[str]:
 
 
 def requeues(facts: RunFacts) -> Iterator[str]:
-    """Yield sentences about the tasks that workers rejected with ``requeue=True``."""
+    """Yield a sentence about the tasks that workers rejected with ``requeue=True``."""
     rejections = facts.once(rejections_of) - facts.once(_explained_elsewhere)
     if not rejections:
         return
@@ -115,6 +121,12 @@ def requeues(facts: RunFacts) -> Iterator[str]:
     else:
         sentence += f", so RabbitMQ put {tasks.it} back in the queue"
     yield sentence + _eventual_success(facts, trails)
+
+
+def starvation(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence if rejected tasks kept other tasks from being delivered."""
+    trails = trails_behind(facts, facts.once(rejections_of))
+    tasks = words_for(facts, trails)
     if starved := _overtaken(facts, trails):
         others = words_for(facts, starved)
         yield (

@@ -17,6 +17,7 @@ _TROUBLES = (
     redelivery_causes.requeues,
     redelivery_causes.returns,
     redelivery_causes.duplicates,
+    redelivery_causes.starvation,
     leftover_causes.missing_acks,
     leftover_causes.backlog,
 )
