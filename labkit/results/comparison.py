@@ -170,7 +170,7 @@ class Comparison:
         )
         return (
             f'<div style="overflow-x:auto; font-size:1.05em">{table}'
-            f'<div style="margin:.3em 0">{html.escape(self.text)}</div>'
+            f'<div style="margin:.3em 0; font-size:1.3em; line-height:1.35">{html.escape(self.text)}</div>'
             '<details><summary style="cursor:pointer; opacity:.8">What the rows mean</summary>'
             f"{meanings}</details></div>"
         )

@@ -1,9 +1,11 @@
 """The picture in a real browser: what moves where, its controls, its size, and that it never falls behind."""
 
+import itertools
 import json
 
 import pytest
 from support.made_up_runs import some_history
+from support.race_runs import strategy_run, team
 from support.waiting import until
 
 from labkit import live
@@ -42,6 +44,11 @@ MISPLACED = """() => {
     && a.top < b.bottom - 1 && b.top < a.bottom - 1;
   return boxes.filter(([, a]) => outside(a) || boxes.some(([, b]) => overlap(a, b))).map(([title]) => title);
 }"""
+# The left and right edges of the label "+11", and then of each visible task in the buffer
+BUFFER = """() => [...document.querySelectorAll(".lk-more span, .lk-task[title*='waiting at']")]
+  .filter((element) => getComputedStyle(element).opacity > 0.2)
+  .sort((a, b) => (a.dataset.task ?? -1) - (b.dataset.task ?? -1))
+  .map((element) => element.getBoundingClientRect()).map(({ left, right }) => [left, right])"""
 SCRUB = """(scrubber, seconds) => new Promise((resolve) => {
   scrubber.value = seconds;
   scrubber.dispatchEvent(new Event("input"));
@@ -131,6 +138,25 @@ def test_it_rests_on_the_result_and_can_be_scrubbed_to_tasks_and_acks_in_flight(
     scrub(player, 6.1)
     assert not is_inside(task(player, 2), queue), "it is on its way back"
     assert player.locator(".lk-worker.trouble").count() == 1
+
+
+def test_a_long_buffer_of_equal_tasks_stays_readable_while_it_moves_up(player):
+    assert len(player.inner_text(".lk-hint").splitlines()) == 2, "unequal tasks get a line about widths"
+    workload = [Task(str(number), b"", cost=3) for number in range(1, 21)]
+    events = [(2, Kind.DELIVERED, queued.id, "worker-1", None) for queued in workload]
+    for turn, queued in enumerate(workload):
+        steps = [(turn, Kind.STARTED), (turn + 1, Kind.FINISHED), (turn + 1, Kind.ACKNOWLEDGED)]
+        events += [(2 + 0.3 * step, kind, queued.id, "worker-1", None) for step, kind in steps]
+    player.goto("about:blank")
+    player.set_viewport_size({"width": 850, "height": 720})
+    player.set_content(player_html(scenes_of(strategy_run("backlog", workload, team(1), events))))
+    for step in range(12):
+        scrub(player, 4.5 + step / 20)
+        count, *waiting = player.evaluate(BUFFER)
+        edges = [edge for box in [count, *reversed(waiting)] for edge in box]
+        assert len(waiting) >= 3
+        assert all(left <= right + 1 for left, right in itertools.pairwise(edges)), step
+    assert len(player.inner_text(".lk-hint").splitlines()) == 1
 
 
 def test_with_reduced_motion_tasks_are_at_their_places_immediately(player):

@@ -73,6 +73,16 @@ def test_lanes_with_five_workers_and_four_queues_fit_a_projector_and_a_phone(pag
         assert page.evaluate("document.documentElement.scrollWidth") <= width
 
 
+def test_finished_tasks_stay_visible_in_four_lanes(page):
+    page.set_viewport_size({"width": 850, "height": 720})
+    page.set_content(live.race_html([steady_run("busy", 0.2, count=120, workers=4)] * 4))
+    page.locator(".lk-lane").first.wait_for()
+    for seconds in (0.6, 99):
+        scrub(page, seconds)
+        widths = page.locator(".lk-strip.tray").evaluate_all("(rows) => rows.map((row) => row.offsetWidth)")
+        assert min(widths) >= (4 if seconds < 1 else 60)
+
+
 def test_a_static_page_can_race_any_of_the_recorded_runs(page):
     films = live.race_films([steady_run(name, 0.1) for name in "abc"])
     page.set_content(

@@ -6,6 +6,7 @@ import { Layout, centerOf, inset, stateOf, toToken } from "./layout.js";
 import { lineUp, stack } from "./packing.js";
 
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
+const MIN_TILE = 4;          // px for a finished task and the gap after it, in both directions
 const COUNT_WIDTH = 32;      // px for "✓99"
 const LETTER_WIDTH = 6.6;    // px
 const MIN_LABELED_HEIGHT = 11;
@@ -43,10 +44,27 @@ function trayScale(lanes) {
   return scale;
 }
 
+// A buffer's room also holds the worker's note or status.
+function hasEmptyBuffers(lane) {
+  return lane.workers.every((worker) => !worker.waiting && !worker.note && !stateOf(worker) && worker.status !== "standby");
+}
+
+// Return the `rows` and the `width` of the largest tiles of which `count` fit; null if they would be too small to see.
+function tileGrid(count, room) {
+  let best = null;
+  for (let rows = 1; (room.h + 1) / rows >= MIN_TILE; rows++) {
+    const width = Math.min(2 * STRIPE_WIDTH, Math.floor((room.w + 1) / Math.ceil(count / rows)));
+    const side = Math.min(width, (room.h + 1) / rows);
+    if (side >= MIN_TILE && side > (best?.side ?? 0)) best = { rows, width, side };
+  }
+  return best;
+}
+
 export class LaneLayout extends Layout {
   constructor(race, index, width, height) {
     const lane = race.lanes[index];
-    super({ ...lane, legend: race.legend }, width, { ...lanePlan(lane, width, height), trayScale: trayScale(race.lanes) });
+    const plan = lanePlan(lane, width, height, race.final && race.lanes.every(hasEmptyBuffers));
+    super({ ...lane, legend: race.legend }, width, { ...plan, trayScale: trayScale(race.lanes) });
   }
 
   get maxTaskWidth() {
@@ -121,7 +139,7 @@ export class LaneLayout extends Layout {
     if (worker.current) this.parts.get(`slot ${name}`).look += " busy";
     if (tray) this.addBuffer(worker, buffer, state);
     const wires = this.addWires(worker, card, centerOf(card));
-    this.routes.set(name, { wires, slot, buffer, queue: worker.queue, button: null, roomy: false });
+    this.routes.set(name, { wires, card, slot, buffer, queue: worker.queue, button: null, roomy: false });
   }
 
   // The worker's note, such as "standby" or "priority 10", shares the room with the tasks that wait there.
@@ -160,10 +178,23 @@ export class LaneLayout extends Layout {
     });
   }
 
+  // A tile for each finished task. They fill one column after another, so a longer block still means more tasks.
+  addTiles({ name, finished, trayStrip }, room, { rows, width }) {
+    const pitch = Math.floor((room.h + 1) / rows);
+    for (let row = 0; row < Math.min(rows, finished); row++) {
+      let letters = "";
+      for (let index = row; index < finished; index += rows) letters += trayStrip[Math.floor((index * trayStrip.length) / finished)] ?? "a";
+      const line = { x: room.x, y: room.y + row * pitch, w: width * letters.length, h: pitch - 1, tile: width };
+      this.addStrip(`strip ${name} ${row}`, "tray tiles", line, letters, "right");
+    }
+  }
+
   // Returns the latest tasks, which travel to their stripes and merge with them.
   addFinishedStrip(worker, room) {
-    const stripe = Math.min(2 * STRIPE_WIDTH, room.w / this.plan.trayScale.tasks);
-    if (worker.trayStrip) this.addStrip(`strip ${worker.name}`, "tray", { ...room, w: stripe * worker.finished }, worker.trayStrip, "right");
+    const grid = tileGrid(this.plan.trayScale.tasks, room);
+    const stripe = grid ? grid.width / grid.rows : room.w / this.plan.trayScale.tasks;
+    if (grid) this.addTiles(worker, room, grid);
+    else if (worker.trayStrip) this.addStrip(`strip ${worker.name}`, "tray", { ...room, w: stripe * worker.finished }, worker.trayStrip, "right");
     const first = worker.finished - worker.tray.length;
     return worker.tray.map(toToken).map((token, index) => {
       const w = this.widthOf(token, 0.5);

@@ -7,6 +7,7 @@ const LANE_LABEL_HEIGHT = 15;
 const WIDE_LANE = 600;        // px
 const SIDE_LABEL_WIDTH = 124; // px for a queue's name where there is no room above the queue
 const LANE_BIN_HEIGHT = 20;
+const RESTING_CARD_WIDTH = 106;  // px for a worker's name and its slot
 const MIN_LANE_ROW = 15;
 const MAX_LANE_ROW = 40;
 
@@ -27,7 +28,7 @@ function laneTubes(count, area, wide) {
 }
 
 // A card and a tray for each worker; with too many for one column, only small cards.
-function laneDesks(count, area, wide) {
+function laneDesks(count, area, wide, atRest) {
   const columns = Math.ceil(count / Math.max(1, Math.floor(area.h / MIN_LANE_ROW)));
   const perColumn = Math.ceil(count / columns);
   const pitch = Math.min(MAX_LANE_ROW, area.h / perColumn);
@@ -40,12 +41,13 @@ function laneDesks(count, area, wide) {
       const w = area.w / columns;
       return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 3, h }, tray: null };
     }
-    const w = Math.round(area.w * (wide ? 0.58 : 0.72));
+    const w = atRest && !wide ? RESTING_CARD_WIDTH : Math.round(area.w * (wide ? 0.58 : 0.72));
     return { card: { x: area.x, y, w, h }, tray: { x: area.x + w + 4, y, w: area.w - w - 4, h } };
   });
 }
 
-export function lanePlan(lane, width, height) {
+// Once the race is `atRest`, a small lane gives the room of its empty buffers to the finished tasks.
+export function lanePlan(lane, width, height, atRest) {
   const wide = width >= WIDE_LANE;
   const size = wide ? 28 : 18;
   const x = size + (wide ? 26 : 12);
@@ -64,7 +66,7 @@ export function lanePlan(lane, width, height) {
     producer: { x: 0, y: middle(queues) - size / 2, w: size, h: size },
     queues,
     workerArea,
-    desks: laneDesks(lane.workers.length, workerArea, wide),
+    desks: laneDesks(lane.workers.length, workerArea, wide, atRest),
     bins: lane.bins.map((_, index) => ({ x: index * binWidth, y: height - LANE_BIN_HEIGHT - 1, w: binWidth - 4, h: LANE_BIN_HEIGHT })),
     wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
   };

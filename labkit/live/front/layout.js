@@ -43,7 +43,7 @@ export class Layout {
   tasks = new Map();  // by key: a token with its rectangle, its `zone`, and its `queue` or `worker`
   wires = [];         // { points, look }
   inlets = [];        // by queue: the way from the producer
-  routes = new Map(); // by worker's name: { wires (by queue), slot, buffer, queue, button, roomy }
+  routes = new Map(); // by worker's name: { wires (by queue), card, slot, buffer, queue, button, roomy }
 
   constructor(scene, width, plan) {
     this.scene = scene;
@@ -55,6 +55,7 @@ export class Layout {
     scene.workers.forEach((worker, index) => this.addWorker(worker, this.plan.desks[index]));
     // Last, so that a finished copy of a task never takes the key of the message that is still on its way.
     scene.workers.forEach((worker, index) => this.addTray(worker, this.plan.desks[index].tray));
+    if (this.plan.hint && scene.published) this.addHint();
     if (!scene.workers.length && this.plan.workerArea) {
       const { x, y, w, h } = this.plan.workerArea;
       const card = { x, y: y + h / 2 - 28, w: w * 0.57, h: 56 };
@@ -82,12 +83,12 @@ export class Layout {
   addLine(key, tokens, count, room, place) {
     const line = lineUp(tokens.map(toToken), count, room, { widthOf: this.widthOf.bind(this), final: this.scene.final });
     this.addTasks(line.boxes, place);
-    if (line.hidden) this.part(`more ${key}`, "lk-more", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
+    if (line.hidden) this.part(`more ${key}`, "lk-more overflow", { ...room, w: Math.max(line.left - room.x, 26) }, `+${line.hidden}`);
     return line;
   }
 
   addProducer() {
-    const { producer, narrow, hint } = this.plan;
+    const { producer, narrow } = this.plan;
     const { scene } = this;
     const x = centerOf(producer).x;
     this.part("producer", "lk-producer", producer, "P");
@@ -96,10 +97,14 @@ export class Layout {
       const below = { x: 0, y: producer.y + producer.h + 1, w: 2 * x + 4, h: 18 };
       this.part("published", "lk-count", below, `${scene.published} published`);
     }
-    if (hint && scene.published) {
-      const widths = scene.maxCost > 1 ? "Wider tasks take longer.\n" : "";
-      this.part("hint", "lk-hint", hint, `${widths}Click a task to see its history.`);
-    }
+  }
+
+  addHint() {
+    const sized = [...this.tasks.values()].filter((task) => !task.look.includes("sliver"));
+    // A longer label also makes a task wider, so only tasks with labels of equal length are compared.
+    const showsCost = (a, b) => a.cost > b.cost && a.w > b.w && a.label.length === b.label.length;
+    const widths = sized.some((a) => sized.some((b) => showsCost(a, b))) ? "\nWider tasks take longer." : "";
+    this.part("hint", "lk-hint", this.plan.hint, `Click a task to see its history.${widths}`);
   }
 
   // Add a queue's frame and the wire from the producer, and return the queue's state.
@@ -173,7 +178,7 @@ export class Layout {
 
     const wires = this.addWires(worker, card, centerOf(roomy ? lane : card));
     const button = roomy ? { x: card.x + card.w - 48, y: card.y + 2, w: 44, h: 20 } : null;
-    this.routes.set(name, { wires, slot, buffer, queue: worker.queue, button, roomy });
+    this.routes.set(name, { wires, card, slot, buffer, queue: worker.queue, button, roomy });
   }
 
   // The place where a worker processes a task, which is level with its buffer.

@@ -12,6 +12,8 @@ const ACK_LEAD = 0.15;    // seconds by which an ack sets off before the task th
 const MAX_STAGGER = 0.35; // seconds between the first and the last task that set off in the same scene
 const TRAVEL_SPEED = 800; // px per second
 const ANSWER_SECONDS = 0.45;
+const ANSWER_CLEARANCE = 16;  // px between a worker and the point where its ack joins the wire
+const AT_REST = { x: 0, y: 0, w: 0, h: 0, opacity: 1, travels: false };
 const MAX_CACHED = 80;    // scenes
 
 function lengthsOf(points) {
@@ -69,6 +71,9 @@ function origin(to, before, layout) {
   if (to.task >= (before?.scene.published ?? 0)) return { ...at(centerOf(layout.plan.producer)), zone: "producer" };
   const route = layout.routes.get(to.worker);
   const wasOverflowing = before.parts.has(`more ${to.worker}`) || !layout.plan.desks[0]?.tray;
+  // A task that was only counted so far grows into the gap that the one ahead leaves, beside the count.
+  const movesUp = to.zone === "queue" || (to.zone === "buffer" && wasOverflowing);
+  if (movesUp && !layout.plan.bare) return { ...to, w: 0, unseen: true };
   if (route && wasOverflowing) return { ...at({ x: route.buffer.x, y: centerOf(route.buffer).y }), worker: to.worker };
   if (to.zone === "bin") return at(centerOf(to));
   const tube = layout.plan.queues[route ? rowOf(to, route) : to.queue];
@@ -111,18 +116,28 @@ function waitForArrivals(moves, arrivals, answers) {
   }
 }
 
+// The points along which an ack returns to the queue. It passes below any tasks that are waiting at the worker.
+function wayBack({ card, slot, roomy }, worker, wire) {
+  const start = centerOf(slot);
+  if (!roomy || !worker.waiting) return [start, ...wire.toReversed()];
+  const y = card.y + card.h + 1;
+  const x = card.x - ANSWER_CLEARANCE;
+  const rest = wire.filter((point, index) => index === 0 || point.x <= x || point.y < card.y);
+  return [start, { x: slot.x, y }, { x, y }, ...rest.toReversed()];
+}
+
 // The acks and nacks that workers sent since the scene before; one of a kind stands for all.
 function answersBetween(before, layout) {
   if (layout.plan.hidesAnswers) return [];
   const earlier = new Map(before?.scene.workers.map((worker) => [worker.name, worker]));
   return layout.scene.workers.flatMap((worker) => {
     const route = layout.routes.get(worker.name);
-    const { slot, roomy } = route;
+    const { roomy } = route;
     const answered = earlier.get(worker.name)?.current;
     const wire = route.wires.get(answered ? rowOf(toToken(answered), route) : route.queue);
     return ["ack", "nack"]
       .filter((kind) => worker[`${kind}s`] > (earlier.get(worker.name)?.[`${kind}s`] ?? Infinity))
-      .map((kind) => ({ kind, roomy, worker: worker.name, path: pathThrough([centerOf(slot), ...wire.toReversed()]) }));
+      .map((kind) => ({ kind, roomy, worker: worker.name, path: pathThrough(wayBack(route, worker, wire)) }));
   });
 }
 
@@ -188,14 +203,29 @@ export class Motion {
         if (share > 0 && share < 1) answers.push({ key: `${kind} ${worker} ${scenes[at].t}`, kind, roomy, ...pointAlong(path, share) });
       }
     }
+    hideOvertakers(this.#layout(scenes[index]), offsets);
     return { layout: this.#layout(scenes[index]), offsets, answers };
+  }
+}
+
+// A task at the back of a buffer can be in place while those ahead of it are still traveling. It appears after them.
+function hideOvertakers(layout, offsets) {
+  const tails = new Map();  // by worker: the left edge of its line so far
+  for (const [key, task] of layout.tasks) {
+    if (task.zone !== "buffer") continue;
+    const offset = offsets.get(key) ?? AT_REST;
+    const center = centerOf(task).x + offset.x;
+    const half = (task.w + offset.w) / 2;
+    const tail = tails.get(task.worker) ?? Infinity;
+    if (!offset.travels && center + half > tail + 1) offsets.set(key, { ...offset, opacity: 0 });
+    tails.set(task.worker, Math.min(tail, center - half));
   }
 }
 
 function addOffset(offsets, { key, from, to, path, seconds, delay, travels }, age) {
   const share = clamp((age - delay) / seconds, 0, 1);
   if (share === 1) return;
-  const offset = offsets.get(key) ?? { x: 0, y: 0, w: 0, h: 0, opacity: 1, travels: false };
+  const offset = offsets.get(key) ?? { ...AT_REST };
   const point = pointAlong(path, ease(share));
   const end = path.points.at(-1);
   offset.x += point.x - end.x;
@@ -203,7 +233,7 @@ function addOffset(offsets, { key, from, to, path, seconds, delay, travels }, ag
   offset.w += (from.w - to.w) * (1 - ease(share));
   offset.h += (from.h - to.h) * (1 - ease(share));
   offset.travels ||= travels;
-  if (from.unseen) offset.opacity = Math.min(offset.opacity, share * 6);
+  if (from.unseen) offset.opacity = Math.min(offset.opacity, from.w ? share * 6 : share ** 2);
   // A task takes on the look of its new place when it gets there. Older moves come later, and win.
   if (share === 0 && from.look) offset.look = from.look;
   else if (travels && to.zone !== "bin" && share < 0.75) offset.look = to.look.includes("again") ? "ready again" : "ready";

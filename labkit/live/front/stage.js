@@ -105,7 +105,9 @@ export class Stage {
     }
     reconcile(this.partLayer, this.#parts, layout.parts, (parent) => add(parent, "div"), (element, part) => {
       setAttribute(element, "class", part.look);
-      setStyle(element, rectangleCss(part) + (part.image ? `;background-image:${part.image}` : ""));
+      const image = part.image ? `;background-image:${part.image}` : "";
+      const tile = part.tile ? `;--lk-tile:${part.tile}px` : "";
+      setStyle(element, rectangleCss(part) + image + tile);
       part.texts.forEach((text, index) => setText(element.children[index] ?? add(element, "span"), text));
       while (element.children.length > part.texts.length) element.lastChild.remove();
     });
