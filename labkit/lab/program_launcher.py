@@ -62,7 +62,7 @@ class Programs:
         self._actions = ProgramActions(taps, ledger)
         self.by_name: dict[str, Program] = {}  # the dead ones, too
         self.launched: list[Program] = []  # including those that are still starting
-        self.probes = ProgramProbes(ledger)
+        self.probes = ProgramProbes(ledger, lambda queue: session.depth(queue)[0])
         self._relays: list[TcpProxy] = []
 
     # --- starting ----------------------------------------------------------------------------

@@ -6,13 +6,13 @@ import re
 import shutil
 import tempfile
 import time
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 
 from labkit.clients.connection_classes import blocking_advice
 from labkit.clients.program import Program
 from labkit.clients.program_lookup import lesson_versions
-from labkit.errors import BrokenProgramError
+from labkit.errors import BrokenProgramError, LabError
 from labkit.lab.awaited_lines import AwaitedLine
 from labkit.lab.diagnosis import Diagnosis, ProbedScript
 from labkit.lab.probe_reports import ProbeReports
@@ -20,6 +20,7 @@ from labkit.lab.rejections import diagnose_rejections
 from labkit.lab.suspicions import Suspicions
 from labkit.lab.tracebacks import MAX_LINE_LENGTH, without_pika_log
 from labkit.ledger import Ledger
+from labkit.log import ignoring
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 GRACE_TIME = (
@@ -62,7 +63,9 @@ def broken(program: Program, diagnosis: Diagnosis) -> BrokenProgramError:
 class ProgramProbes:
     """The probed programs of one experiment."""
 
-    def __init__(self, ledger: Ledger) -> None:
+    def __init__(self, ledger: Ledger, count_ready: Callable[[str], int]) -> None:
+        """``count_ready`` asks the broker how many messages are ready in a queue."""
+        self._count_ready = count_ready
         self._ledger = ledger
         self._suspicions = Suspicions()
         self._folder: Path | None = None  # where the probes write their reports
@@ -121,11 +124,21 @@ class ProgramProbes:
         diagnosis = None
         if script.reports.starts or (not is_worker and (line.output or self._ledger.counts().published)):
             diagnosis = line.diagnose_wording()
-        if diagnosis is None and is_worker and not publishing:
+        is_about_task = diagnosis is None and is_worker and not publishing
+        if is_about_task:
             diagnosis = line.diagnose_task(self._ledger)
         subject = (program, text)
         if self._suspicions.has_lasted(subject, diagnosis is not None, OUTPUT_DELAY) and diagnosis:
-            self._announce(subject, program, diagnosis)
+            self._suspicions.forget(subject)
+            if not (is_about_task and self._has_unseen_messages(script)):
+                self._announce(subject, program, diagnosis)
+
+    def _has_unseen_messages(self, script: ProbedScript) -> bool:
+        """Return True if the script's queue may hold messages that were published without the lab's knowledge."""
+        with ignoring(LabError):
+            ready = self._count_ready(script.reports.first["subscribed"]["queue"])
+            return ready > self._ledger.counts().waiting
+        return True
 
     def _check_rejections(self, grace: float) -> None:
         scripts = self._scripts.copy()

@@ -28,13 +28,17 @@ class Suspicions:
     def has_lasted(self, subject: Hashable, suspected: bool, seconds: float) -> bool:
         """Return True if every check of this subject during the last ``seconds`` has suspected it."""
         if not suspected:
-            self._ages.pop(subject, None)
+            self.forget(subject)
             return False
         now = time.monotonic()
         last_check, age = self._ages.get(subject, (now, 0.0))
         age += min(now - last_check, MAX_STEP)
         self._ages[subject] = (now, age)
         return age >= seconds
+
+    def forget(self, subject: Hashable) -> None:
+        """Start counting from zero the next time that this subject is suspected."""
+        self._ages.pop(subject, None)
 
     def warn(self, subject: Hashable, diagnosis: Diagnosis) -> None:
         """Show a diagnosis without stopping the experiment, unless there already was a warning about this subject."""

@@ -154,6 +154,18 @@ def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker,
         ada.wait_for("started b'task 3", timeout=FOREVER)
 
 
+def test_a_wait_continues_for_a_task_that_was_queued_before_the_experiment(lab, write_worker, monkeypatch):
+    monkeypatch.setattr("labkit.lab.program_probes.OUTPUT_DELAY", 0)
+    write_worker({"channel.basic_consume": "channel.basic_qos(prefetch_count=1)\nchannel.basic_consume"})
+    lab.publish("tasks", tasks.equal(3, cost=3000))
+    lab.begin()
+    (ada,) = lab.program("worker.py", consumers="tasks")
+    ada.wait_for("started")
+    with pytest.raises(WaitTimeoutError) as raised:
+        ada.wait_for("started b'task 3", timeout=0.2)
+    assert not isinstance(raised.value, BrokenProgramError)
+
+
 @pytest.mark.parametrize("is_probed", [True, False])
 def test_an_auto_ack_worker_with_other_words_never_has_false_losses(lab, write_worker, is_probed):
     # All bodies are equal, and the crash comes right after the second task.
