@@ -131,10 +131,10 @@ def _show_changed(passed: list[str], failed: list[str]) -> None:
     comparison = []
     if failed:
         # A statement can fail just because it expects the original's numbers, so its opposite needn't be true.
-        comparison.append(paragraph("Your results (see above) differ from the original experiment, where:"))
+        comparison.append(paragraph("Your results above are different. In the original experiment:"))
         comparison.append(bullets(failed))
     if passed:
-        comparison.append(paragraph("As in the original experiment:"))
+        comparison.append(paragraph("In both your version and the original:"))
         comparison.append(bullets(passed))
     if outcome.runs:
         markup = "".join(passage.markup for passage in comparison)

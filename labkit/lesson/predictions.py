@@ -93,7 +93,7 @@ class Prediction:
 
     def _answer_to(self, question: str, outcome: Any) -> Passage:
         answer = self._as_text(outcome)
-        markup = f'<div style="margin:.4em 0">{html.escape(question)} <b>{html.escape(answer)}</b></div>'
+        markup = f'<div style="margin:.4em 0">{html.escape(question)}<br><b>{html.escape(answer)}</b></div>'
         return Passage(f"{question} {answer}", markup)
 
     def _compared(self, outcome: Any, answer: Any) -> tuple[list[str], str]:

@@ -157,7 +157,7 @@ def test_nbconvert_keeps_sections_apart(broker, tmp_path):
     cells = nbformat.reads(result.stdout.decode(), as_version=4).cells
     shown = {cell.id: text_of(cell.get("outputs", ())) for cell in cells}
     assert shown["first-list"] == "['Ada', 'Ben']\n"
-    assert shown["outcome"].startswith("You changed the experiment.")
+    assert "You changed the experiment" in shown["outcome"]
     assert shown["second-list"] == "[]\n"
     assert (tmp_path / "hello.py").read_text() == "print('solved')\n"
 

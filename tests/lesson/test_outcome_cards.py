@@ -101,7 +101,7 @@ def test_survivors_get_a_cause_only_if_it_fits(name, queue, messages, kept, caus
     lines = explain_survivors(matrix).splitlines()
     (counts,) = (line for line in lines if ": " in line)
     assert numbers(counts) == ([6] if kept is None else [kept, 6])
-    assert [cause in line for line in lines if line != counts] == ([True] if cause else [])
+    assert [cause in line for line in lines if line not in (counts, "")] == ([True] if cause else [])
 
 
 @pytest.mark.parametrize("path", named(LESSONS))

@@ -104,7 +104,7 @@ def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_pat
 
 
 def test_a_changed_experiment_in_a_learners_copy_is_explained(broker, tmp_path):
-    edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1"), ("sleep(3)", "sleep(0)")]
+    edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1"), ("sleep(2)", "sleep(0)")]
     with learner_in("02", tmp_path, release="f97ec51c") as learner:
         explanation = learner.explained("kill-outcome", {"kill-run": edits}, "run.explain()")
     assert "20" in explanation and "auto_ack=True" in explanation

@@ -88,7 +88,7 @@ def reveal_uncaught(lab: Lab, prediction: Prediction, fate: str, run: Run) -> No
         " message. It doesn't reject anything for you. The message is requeued only when the worker"
         " disconnects, and then the next worker hits the same exception. To avoid this, wrap the work in"
         " a try block, and make sure that every code path acks or rejects the message.",
-        restated="What happens to the first message that fails, while the worker is still connected?",
+        restated="While the worker is connected, what happens to the task that fails, if any?",
     )
     lesson.claims(
         lab,

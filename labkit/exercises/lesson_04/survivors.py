@@ -17,7 +17,7 @@ def explain_survivors(matrix: SurvivalMatrix) -> str:
     if matrix.name.startswith("Without "):
         return "\n".join(["RabbitMQ never went down, so durability wasn't put to the test.", *lines])
     rules = dict.fromkeys(_rule(queue, messages, result) for (queue, messages), result in results.items())
-    return "\n".join([*lines, " ".join(filter(None, rules))]).strip()
+    return "\n".join([*lines, "", " ".join(filter(None, rules))]).strip()
 
 
 def _fate(result: SurvivalResult) -> str:
