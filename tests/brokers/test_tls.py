@@ -7,12 +7,14 @@ from urllib.parse import urlsplit
 
 import pika
 import pytest
+import requests
 import trustme
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.clients import program_environment
 from labkit.errors import BrokerDownError, ManagementError, UsageError
+from labkit.exercises import lesson_01
 from labkit.lab import Lab
 from labkit.tap import TcpProxy
 
@@ -66,6 +68,19 @@ def test_labkit_ca_applies_to_amqp_and_to_the_management_api(broker, encrypted, 
     assert remote.status().running
     with management.of(remote) as api, api.copy() as copied:
         assert copied.overview().rabbitmq_version == remote.status().rabbitmq_version
+
+
+def test_the_request_of_lesson_01_works_over_tls_and_behind_a_proxy(
+    broker, encrypted, authority_file, monkeypatch
+):
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+    # This port only speaks TLS, so any request that uses it as a proxy fails.
+    proxy = f"http://127.0.0.1:{encrypted(broker.management_url)}"
+    for name in ("http_proxy", "https_proxy"):
+        monkeypatch.setenv(name, proxy)
+    api, vhost, options = lesson_01.api_access(over_tls(broker, encrypted))
+    assert requests.get(f"{api}/vhosts/{vhost}/channels", **options).status_code == 200
 
 
 def test_a_learners_own_program_connects_over_tls_with_the_url_alone(broker, encrypted, authority_file):

@@ -103,6 +103,26 @@ def test_an_exercise_can_be_the_first_click_also_after_a_restart(page, jupyterla
         exercise.get_by_text("Not attempted").wait_for(timeout=READY)
 
 
+GLOSSARY_IS_ON_SCREEN = """() => {
+    const cells = jupyterapp.shell.currentWidget.content.widgets;
+    const heading = [...document.querySelectorAll("h2")].find((h2) => h2.textContent.startsWith("Glossary"));
+    const top = heading?.getBoundingClientRect().top;
+    return cells.every((cell) => !cell.isPlaceholder()) && top > 0 && top < innerHeight / 2;
+}"""
+
+
+@pytest.mark.timeout(300)
+def test_a_glossary_link_lands_on_the_glossary_of_a_notebook_that_is_not_open_yet(page, jupyterlab):
+    lesson = nbformat.read(bootstrap.ROOT / "notebooks" / "00_start_here.ipynb", as_version=4)
+    lesson.cells = [cell for cell in lesson.cells if cell.cell_type == "markdown"]
+    with stored(lesson) as target:
+        link = nbformat.v4.new_markdown_cell(f"[a term](../{target}#Glossary)")
+        with stored(nbformat.v4.new_notebook(cells=[link])) as path:
+            open_notebook(page, jupyterlab, path)
+            page.locator("a[data-commandlinker-command]", has_text="a term").click()
+            page.wait_for_function(GLOSSARY_IS_ON_SCREEN, timeout=READY)
+
+
 def answers(client):
     client.kernel_info()
     with contextlib.suppress(queue.Empty):

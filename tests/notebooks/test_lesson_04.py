@@ -183,14 +183,14 @@ def test_connections_that_a_producer_left_open_are_closed(broker):
 ACK = "channel.basic_ack(method.delivery_tag)"
 NOT_DURABLE = keep({"durable=True": 'arguments={"x-queue-type": "classic"}'})
 ANSWERS = {  # by name: exercise, answer, whether it is right, part of the message
-    "transient": (lesson_04.keep, keep(CLASSIC | TRANSIENT), False, "0 of 20"),
+    "transient": (lesson_04.keep, keep(CLASSIC | TRANSIENT), False, "None of the 20"),
     "half of it": (
         lesson_04.keep,
         keep(CLASSIC | {", persistent)": ", persistent if order in orders[:10] else None)"}),
         False,
-        "10 of 20",
+        "10 of the 20",
     ),
-    "quorum queue": (lesson_04.keep, keep(QUORUM | TRANSIENT), True, "20 of 20"),
+    "quorum queue": (lesson_04.keep, keep(QUORUM | TRANSIENT), True, "All 20"),
     "without reconnecting": (lesson_04.serve, serve_once, False, "raised"),
     "reconnecting once": (lesson_04.serve, reconnecting_once, False, "raised"),
     "never acknowledging": (lesson_04.serve, serve({ACK: ""}), False, "acknowledged?"),

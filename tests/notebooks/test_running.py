@@ -4,7 +4,8 @@ import nbformat
 import pytest
 from support.cell_log import run_from_top_to_bottom
 from support.lesson_checks import check_outputs, skip_unless_possible
-from support.lessons import NOTEBOOKS, named, number_of
+from support.lessons import MAIN_PATH, NOTEBOOKS, named, number_of
+from support.picture_labels import unexplained_labels
 
 from labkit.exercises import on_call
 
@@ -49,6 +50,9 @@ def test_a_notebook_runs_in_a_kernel(path, broker, tmp_path, request):
         cells[cell_id].source += f"\n{assertion}"
     run_from_top_to_bottom(path.name, notebook, tmp_path, request)
     check_outputs(path, notebook)
+    if path in MAIN_PATH:
+        labels = unexplained_labels(path, notebook)
+        assert labels and not any(labels.values()), labels
     for cell_id, text in PRINTED.get(path.stem, {}).items():
         assert text in str(cells[cell_id].outputs), cell_id
     if path.stem == "on_call":

@@ -17,3 +17,6 @@ def number_of(path):
 def named(paths):
     """Return the notebooks as parameters of a test, named after their files."""
     return [pytest.param(path, id=path.stem) for path in paths]
+
+
+MAIN_PATH = [path for path in LESSONS if number_of(path) in ("00", "01", "02", "03", "04", "05")]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from labkit.exercises.lesson_01.api_requests import api_access as api_access
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import Receiver, Trial
 from labkit.exercises.shared.texts import Texts

@@ -47,7 +47,7 @@ def promised(answer: Iterable[str]) -> str:
     expect(len(letters) == 2, "That case is correct, but there is one more. Consider both queue types.")
     return (
         "The message has to be confirmed. It also has to be either a persistent message in a durable"
-        " queue or any message in a quorum queue."
+        " classic queue or any message in a quorum queue."
     )
 
 
@@ -68,11 +68,20 @@ def keep(answer: Function) -> str:
             print("The lab can't restart this broker, so the checker will work out what would survive.")
             found = _would_survive(lab, settings)
     kept = {message.body for message in found}
-    result = f"After a restart, the queue still holds {len(kept & set(ORDERS))} of {len(ORDERS)} orders."
+    result = _describe_survivors(len(kept & set(ORDERS)), restarted=lab.broker.can_restart)
     expect(found, f"{result} The queue is durable now, but are the messages persistent?")
     missing = set(ORDERS) - kept
     expect(not missing, f"{result} Missing: {order_names(missing)}. Did you publish them all the same way?")
     return result
+
+
+def _describe_survivors(count: int, *, restarted: bool) -> str:
+    survived = "survived the restart" if restarted else "would survive a restart"
+    if count == 0:
+        return f"None of the {len(ORDERS)} orders {survived}."
+    if count == len(ORDERS):
+        return f"All {count} orders {survived}."
+    return f"Only {count} of the {len(ORDERS)} orders {survived}."
 
 
 def _would_survive(lab: Lab, queue: Queue) -> list[survival.Fetched]:

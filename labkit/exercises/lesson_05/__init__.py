@@ -25,6 +25,13 @@ def low_or_high(prefetch_count: int | None) -> str:
     return "low" if prefetch_count and prefetch_count <= HIGHEST_LOW_PREFETCH else "high"
 
 
+def prefetch_name(lab: Lab) -> str:
+    """Return a name for a run, such as "prefetch 1", from the count that its workers really subscribed with."""
+    subscriptions = lab.ledger.routing.subscriptions.copy()
+    count = max((subscription.prefetch for subscription in subscriptions.values()), default=0)
+    return f"prefetch {count}"
+
+
 @texts.exercise
 def subscribe(answer: Function) -> str:
     with Trial(answer) as trial:

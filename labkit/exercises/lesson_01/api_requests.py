@@ -1,0 +1,24 @@
+"""Give the learner's own ``requests`` calls what they need to reach the lab's management API."""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import quote, urlsplit
+
+from labkit.brokers import Broker
+from labkit.management.http_client import ANSWER_TIMEOUT, is_loopback
+from labkit.setup.ca_file import authority
+
+
+def api_access(broker: Broker) -> tuple[str, str, dict[str, Any]]:
+    """Return the API's address, the virtual host as it's written in a URL, and keyword arguments for ``requests``."""
+    url = broker.management_url
+    # RabbitMQ expects UTF-8, but requests would encode strings as Latin-1.
+    login = tuple(part.encode("utf-8", "surrogateescape") for part in broker.management_credentials)
+    options: dict[str, Any] = {"auth": login, "timeout": ANSWER_TIMEOUT}
+    if url.startswith("https:"):
+        options["verify"] = authority() or True
+    if is_loopback(url):
+        # An HTTP proxy can't reach an address on this machine.
+        options["proxies"] = {"no_proxy": urlsplit(url).hostname}
+    return f"{url}/api", quote(broker.vhost, safe=""), options
