@@ -16,10 +16,10 @@ MARKS = {"again": "↻", "twice": "2×"}
 
 
 def labels_in(scene):
-    """Return the labels of a scene, without their numbers."""
+    """Return the labels of a scene, without their numbers. A worker's status is left out: it depends on timing."""
     labels = {group["title"] for group in scene["bins"]}
     for worker in scene["workers"]:
-        labels |= {re.sub(r" \d+$", "", worker["setting"]), worker["word"], worker["status"]}
+        labels |= {re.sub(r" \d+$", "", worker["setting"]), worker["word"]}
         for token in worker["tray"]:
             labels |= {MARKS.get(look, "") for look in Token(*token).look.split()}
     return FIXED_LABELS | {label.lower() for label in labels if label}
