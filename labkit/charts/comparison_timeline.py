@@ -34,6 +34,7 @@ from labkit.ledger import Span
 from labkit.results.comparison import Comparison, Result
 from labkit.results.fault_records import FaultRecord
 from labkit.results.focus import class_name, class_of, key_of
+from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import one_line
 from labkit.results.run_history import RunHistory, history_of
 from labkit.words import some
@@ -163,9 +164,7 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
     if entries == [STYLES["finished"]]:
         entries = [Style("a task (one row per worker)", BLUE)]
     faults = [fault for band in bands for fault in band.result.facts.faults]
-    crashes = [
-        f"{name} {crash_word(band.history, name)}" for band in bands for name, _ in band.history.crashes
-    ]
+    crashes = [_crash_text(band.history, name, at) for band in bands for name, at in band.history.crashes]
     if crashes:
         label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"
         entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
@@ -174,6 +173,12 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
     if any(band.history.downtimes for band in bands):
         entries.append(Style("broker down", FAINT, BROKER_DOWN["hatch"], BROKER_DOWN["edgecolor"]))
     return entries
+
+
+def _crash_text(history: RunHistory, worker: str, at: float) -> str:
+    if cause := history.cause(worker, at):
+        return lab_did([cause])
+    return f"{worker} {crash_word(history, worker)}"
 
 
 def _has_line(fault: FaultRecord) -> bool:

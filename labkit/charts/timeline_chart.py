@@ -16,6 +16,7 @@ from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.charts.timeline_rows import LOWEST_ROW, TimelineRows, worker_rows
 from labkit.charts.timeline_styles import CROSS, STYLES, styles_in
+from labkit.charts.trouble_text import crash_label
 from labkit.ledger.evidence import Evidence
 from labkit.results.comparison import Comparison
 from labkit.results.measures import TOTAL_TIME
@@ -122,13 +123,13 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
     counts = [history.facts.counts for history in histories]
     incomplete = [name for name, count in zip(names, counts, strict=True) if count.done < count.total]
     if len(incomplete) == 1:
-        return f"“{incomplete[0]}” didn't finish every task"
+        return f"Not every task was finished with “{incomplete[0]}”"
     if incomplete:
         return f"{len(incomplete)} of the {len(histories)} runs didn't finish every task"
     if alike:
         runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
         return f"{runs} took about the same time"
-    title = f"“{names[order[0]]}” took {time_text(fast)}, while “{names[order[-1]]}” took {time_text(slow)}"
+    title = f"The run took {time_text(fast)} with “{names[order[0]]}” and {time_text(slow)} with “{names[order[-1]]}”"
     if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > 2:
         return f"The {len(histories)} runs took between {time_text(fast)} and {time_text(slow)}"
     return title
@@ -139,9 +140,7 @@ def _key(histories: Iterable[RunHistory]) -> list[Style | Line2D]:
     used, crashes = set(), []
     for each in histories:
         used |= styles_in(each)
-        crashes += [
-            "disconnected unexpectedly" if each.is_foreign(name) else "crash" for name, _ in each.crashes
-        ]
+        crashes += [crash_label(each, name, at) for name, at in each.crashes]
     found: dict[Style, list[str]] = {}
     for name, style in STYLES.items():
         if name in used and used != {"finished"}:

@@ -18,9 +18,10 @@ from labkit.charts.text_metrics import width_of
 from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES, style_of, waited
 from labkit.charts.trouble_text import early_ack_note, pause_word
 from labkit.ledger import Span
+from labkit.results.intervention_text import by_the_lab
 from labkit.results.run_history import BlindSpot, RunHistory
 from labkit.results.task_popups import Spot
-from labkit.words import plural
+from labkit.words import listed, plural
 
 # In inches, if there is room:
 ROW, LANE, MARGIN = 0.62, 0.3, 0.075
@@ -210,7 +211,8 @@ class TimelineRows:
             [gap.start], [gap.end], [top], [bottom], **STYLES["unknown"].patch_style(), linestyle="--"
         )
         room = (gap.end - gap.start) / self.second - 0.2
-        texts = ("disconnected, may still be working", "may still be working", "unknown", "?")
+        (how,) = self._cause_label(gap.worker, gap.start) or ["disconnected"]
+        texts = (f"{how}, may still be working", "may still be working", "unknown", "?")
         text = next((text for text in texts if width_of(text) <= room), None)
         if text and not self.low and not self._has_closure_text(gap):
             self.panel.write((gap.start + gap.end) / 2, (top + bottom) / 2, text, ha="center", zorder=4)
@@ -333,17 +335,17 @@ class TimelineRows:
         for name, at in history.crashes:
             lost = [history.ledger.label(task_id) for task_id, last in history.lost.items() if last == name]
             if lost and not history.is_foreign(name):
-                some = f"lost: {', '.join(lost[:3])} … ({len(lost)})"
-                yield name, at, 0.4, [f"lost: {', '.join(lost)}", some, f"{len(lost)} lost"], alarm
+                named = f"task {lost[0]}" if len(lost) == 1 else f"tasks {listed(lost)}"
+                yield name, at, 0.4, [f"{named} lost", f"{plural(len(lost), 'task')} lost"], alarm
         for name, start, stop in history.paused:
             if not any(span.started < stop and span.ended > start for span in self.spans[name]):
                 yield name, start, 0.06, [pause_word(history, name)], {"color": GREY}
         for name, at in history.left:
-            yield name, at, 0.1, ["stopped"], {"color": GREY}
+            yield name, at, 0.1, [*self._cause_label(name, at), "stopped"], {"color": GREY}
         closed = {one.name for one in history.closures}
         for name, at, _ in [] if history.downtimes else history.lost_connections:
             if name not in closed and not history.is_blind(name, at):
-                yield name, at, 0.1, ["connection lost", "cut off"], alarm
+                yield name, at, 0.1, [*(self._cause_label(name, at) or ["connection lost"]), "cut off"], alarm
         for one in history.closures[:MOST_CLOSURE_TEXTS]:
             if history.downtimes and history.is_blind(one.name, one.time):
                 continue  # the outage is the reason, and is named above the bars
@@ -355,6 +357,11 @@ class TimelineRows:
             else:
                 texts = [one.reason, one.reason.partition(" (")[0], "closed"]
             yield one.name, one.time, 0.08, texts, {**alarm, "zorder": 5}
+
+    def _cause_label(self, worker: str, at: float) -> list[str]:
+        """Return the label for a connection that the lab ended at this time, or nothing if it didn't."""
+        cause = self.history.cause(worker, at)
+        return [] if cause is None else [by_the_lab(cause)]
 
     def _write_beside(
         self, worker: str, at: float, gap: float, texts: Sequence[str], style: dict[str, Any]

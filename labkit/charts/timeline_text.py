@@ -8,8 +8,10 @@ from dataclasses import replace
 
 from labkit.charts.chart_input import value_range
 from labkit.charts.trouble_text import crash_word, early_ack_note, pause_word, period, trouble
-from labkit.ledger import Outcome
+from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.lab_actions import Action
+from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
 from labkit.results.run_history import RunHistory
@@ -32,8 +34,12 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
         return _outage_title(history)
     if history.closures:
         return _clauses(_closures_title(history), _repeats(history))
+    if loop_endings := [deed for deed in history.interventions if deed.action is Action.END_LOOP]:
+        return _clauses(capitalized(lab_did(loop_endings)), _repeats(history))
     if crashed:
         return _crash_title(history, crashed, brief)
+    if deeds := _lab_caused(history, [(name, at) for name, at, _ in history.lost_connections]):
+        return _clauses(capitalized(deeds), _repeats(history))
     if names := list(dict.fromkeys(name for name, *_ in history.lost_connections)):
         if len(names) > 1:
             return _clauses(f"{len(names)} workers lost their connections", _repeats(history))
@@ -41,9 +47,12 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
     if len({name for name, _ in history.left}) == 1:
         name, at = history.left[-1]
         if after := _redelivered(history.redelivered_since(at)):
-            return f"{called(name)} stopped, and {after}"
+            stopped = capitalized(_lab_caused(history, [(name, at)])) or f"{called(name)} stopped"
+            return f"{stopped}, and {after}"
     for task_id, times in history.facts.repeated_deliveries.most_common(1):
         if times >= LOOP_DELIVERIES:
+            if deeds := lab_did(history.causes_of(Kind.STOPPED)):
+                return f"Task {history.ledger.label(task_id)} was delivered {times:,} times, and {deeds}"
             completed = _tasks_were(counts.done) if counts.done else "no task was"
             return f"Task {history.ledger.label(task_id)} was delivered {times:,} times, and {completed} completed"
     return _title_without_trouble(history, brief)
@@ -65,12 +74,25 @@ def _share_was(count: int, total: int) -> str:
     return f"{count:,} of {total:,} tasks {'was' if count == 1 else 'were'}"
 
 
+def _lab_caused(history: RunHistory, disconnects: Sequence[tuple[str, float]]) -> str:
+    """Return what the lab did, if it caused all of these disconnects; otherwise ""."""
+    causes = [history.cause(name, at) for name, at in disconnects]
+    if not causes or not all(causes):
+        return ""
+    return lab_did([*filter(None, causes), *history.unseen_kills])
+
+
 def _who_crashed(history: RunHistory, crashed: Sequence[str]) -> str:
+    if deeds := _lab_caused(history, history.crashes):
+        return capitalized(deeds)
     who = called(crashed[0]) if len(crashed) == 1 else plural(len(crashed), "worker")
     return f"{who} {crash_word(history, crashed[0])}"
 
 
 def _outage(history: RunHistory) -> str:
+    causes = history.causes_of(Kind.BROKER_DOWN)
+    if len(causes) == len(history.downtimes):
+        return capitalized(lab_did(causes))
     return f"The broker was down for {history.facts.time_text(history.downtime)}"
 
 
@@ -78,11 +100,15 @@ def _loss_title(history: RunHistory, crashed: Sequence[str]) -> str:
     counts = history.facts.counts
     lost = f"{_share_was(counts.lost, counts.total)} lost"
     if any(map(history.is_foreign, crashed)):  # the disconnect isn't known to be the cause
-        return f"{capitalized(lost)}, and {_who_crashed(history, crashed)}"
+        crash = _lab_caused(history, history.crashes) or _who_crashed(history, crashed)
+        return f"{capitalized(lost)}, and {crash}"
     if crashed:
         return f"{_who_crashed(history, crashed)}, and {lost}"
     if history.downtimes:
         return f"{_outage(history)}, and {lost}"
+    disconnects = history.causes_of(Kind.DISCONNECTED) + history.causes_of(Kind.STOPPED)
+    if deeds := lab_did(deed for deed in disconnects if history.records[deed.client].lost):
+        return f"{capitalized(deeds)}, and {lost}"
     return capitalized(lost)
 
 
@@ -117,15 +143,24 @@ def _title_without_trouble(history: RunHistory, brief: bool) -> str:
     if not counts.done and all(record.evidence is Evidence.DELIVERIES for record in records):
         received = plural(history.deliveries_to(history.workers), "task")
         return f"{workers} received {received} with auto-ack, so the outcome is unknown"
+    if not counts.done and (processed := len(history.facts.times_processed)):
+        return f"{_tasks_were(processed)} processed but not acknowledged"
     headline = _work_done(history, brief)
     if failed := history.facts.failed_attempts:
         return f"{headline}; {plural(failed, 'attempt')} failed"
-    return _clauses(headline, elsewhere or _idle(history))
+    return _clauses(headline, elsewhere or _still_unacknowledged(history) or _idle(history))
+
+
+def _still_unacknowledged(history: RunHistory) -> str:
+    if count := history.facts.still_unacknowledged:
+        return f"{_tasks_were(count)} still unacknowledged at the end"
+    return ""
 
 
 def _work_done(history: RunHistory, brief: bool) -> str:
     """Return how many tasks were done in what time, by the workers that received any."""
-    done = history.facts.counts.done
+    # A task that was processed but not acknowledged doesn't count as done.
+    done = max(history.facts.counts.done, len(history.facts.times_processed))
     verb = history.facts.done_word.replace("done", "processed")
     time = history.facts.time_text(history.end)
     active = history.active_workers
@@ -178,6 +213,11 @@ def _closures_title(history: RunHistory) -> str:
     """Return what the broker closed."""
     first = history.closures[0]
     count = len(history.closures)
+    if len(provoked := history.causes_of(Kind.CHANNEL_CLOSED)) == count:
+        return capitalized(lab_did(provoked))
+    blocked = [deed for deed in history.causes_of(Kind.DISCONNECTED) if deed.action is Action.SILENCE]
+    if count == 1 and first.what == "connection" and [deed.client for deed in blocked] == [first.name]:
+        return f"{capitalized(lab_did(blocked))}, and the broker closed it: {first.code_and_reason}"
     if len({closure.code_and_reason for closure in history.closures}) > 1:
         return f"The broker closed {count:,} channels or connections"
     text = capitalized(replace(first, name=called(first.name)).sentence)
@@ -305,7 +345,7 @@ def _trouble(history: RunHistory) -> Iterator[str]:
         )
     if history.paused:
         pauses = [
-            f"{called(name)} was {pause_word(history, name)} {period(history, start, end)}"
+            f"{called(name)} was {pause_word(history, name)} by the lab {period(history, start, end)}"
             for name, start, end in history.paused
         ]
         yield f"{some(pauses, MOST_NAMED)}."
@@ -343,6 +383,8 @@ def _outcomes(history: RunHistory) -> Iterator[str]:
         yield f"{plural(rejected, 'delivery was', 'deliveries were')} rejected."
     if unanswered := facts.never_acknowledged:
         yield f"{_tasks_were(unanswered)} delivered but never acknowledged."
+    if held := _still_unacknowledged(history):
+        yield f"{held}."
 
 
 def _done_twice(history: RunHistory) -> Iterator[str]:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labkit.ledger import Kind
+from labkit.results.intervention_text import by_the_lab, lab_did
+from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
 from labkit.words import called, some
 
@@ -13,6 +16,13 @@ MOST_NAMED = 6  # events in a sentence
 def crash_word(history: RunHistory, worker: str) -> str:
     """Return what happened to a worker that crashed, as far as it is known."""
     return "disconnected unexpectedly" if history.is_foreign(worker) else "crashed"
+
+
+def crash_label(history: RunHistory, worker: str, at: float) -> str:
+    """Return what the mark of a crash stands for."""
+    if cause := history.cause(worker, at):
+        return by_the_lab(cause)
+    return "disconnected unexpectedly" if history.is_foreign(worker) else "crash"
 
 
 def pause_word(history: RunHistory, worker: str) -> str:
@@ -27,23 +37,35 @@ def period(history: RunHistory, start: float, end: float) -> str:
 
 def disconnects(history: RunHistory, end: float) -> list[tuple[float, str, str]]:
     """Return when workers disconnected, how, and why if that is worth a word, for a chart that ends at ``end``."""
-    crashes = dict(history.crashes)
-    found = [(at, f"{called(name)} {crash_word(history, name)}", "") for name, at in crashes.items()]
-    found += [(at, f"{called(name)} stopped", "") for name, at in history.left_before(end)]
-    found += [
-        (at, f"{called(name)}'s connection dropped", f" ({why})")
+
+    def described(name: str, at: float, predicate: str, why: str = "") -> tuple[float, str, str]:
+        if cause := history.cause(name, at):
+            return at, lab_did([cause]), ""
+        return at, f"{called(name)}{predicate}", why
+
+    events = [described(name, at, f" {crash_word(history, name)}") for name, at in history.crashes]
+    events += [described(name, at, " stopped") for name, at in history.left_before(end)]
+    events += [
+        described(name, at, "'s connection dropped", f" ({why})")
         for name, at, why in history.lost_connections
     ]
-    return sorted(found)
+    events += [(kill.time, lab_did([kill]), "") for kill in history.unseen_kills]
+    return sorted(events)
 
 
 def trouble(history: RunHistory, end: float) -> Iterator[str]:
-    """Yield when the broker was down, and when workers disconnected, in a sentence each."""
+    """Yield what the lab did, when the broker was down, and when workers disconnected, in a sentence each."""
+    effects = (None, Kind.CHANNEL_CLOSED, Kind.BROKER_DOWN)
+    causes = [deed for effect in effects for deed in history.causes_of(effect)]
+    if deeds := lab_did(deed for deed in causes if deed not in history.unseen_kills):
+        yield f"{capitalized(deeds)}."
     for down, up in history.downtimes:
         yield f"The broker was down {period(history, down, up)}."
     time_text = history.facts.time_text
     if found := [f"{what} at {time_text(at)}{why}" for at, what, why in disconnects(history, end)]:
-        yield f"{some(found, MOST_NAMED)}."
+        sentence = f"{some(found, MOST_NAMED)}."
+        # A worker's name keeps its spelling.
+        yield capitalized(sentence) if sentence.startswith("the lab ") else sentence
 
 
 def early_ack_note(history: RunHistory, worker: str) -> str:

@@ -23,6 +23,7 @@ from labkit.ledger.connections import (
 )
 from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog, Row
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
+from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
 from labkit.ledger.lab_actions import MAX_ACTIONS, Action, Cleanup, LabAction
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import Routing
@@ -341,6 +342,12 @@ class Ledger(EventLog):
     def connection_times(self) -> dict[str, ConnectionTimes]:
         """Return, for each worker, when it was connected or paused and how its connections ended."""
         return connection_times(self.events(LIFECYCLE))
+
+    def interventions(self) -> list[Intervention]:
+        """Return what the lab did to the workers and the broker, oldest first."""
+        if not self.actions:
+            return []
+        return interventions(self.actions, self.events(RELEVANT_KINDS))
 
     def left_before_first_task(self) -> set[str]:
         """Return the names of the workers that disconnected before the first task, and so belong to an earlier run."""

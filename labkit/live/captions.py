@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from labkit.ledger import Kind
 from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
 from labkit.live.scene import WorkerRow
 from labkit.live.task_locations import TaskLocations
+from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized, time_text
 from labkit.results.tally import REJECTED, RETRYING, Ending
 from labkit.words import called, listed, plural, some
@@ -51,7 +53,11 @@ def totals(state: RunState, where: TaskLocations, workers: Sequence[WorkerRow]) 
             parts.append(f"{len(twice):,} {done} twice")
         sentences = [f"{', '.join(parts)}."]
     if state.broker_down:
-        sentences.append("RabbitMQ is down.")
+        sentences.append("The lab is restarting RabbitMQ." if "" in state.causes else "RabbitMQ is down.")
+    causes = {name: cause for name, cause in state.causes.items() if name}
+    if causes:
+        sentences.append(f"{capitalized(lab_did(causes.values()))}.")
+    workers = [worker for worker in workers if worker["name"] not in causes]
     for status, words in TROUBLE.items():
         if names := [called(worker["name"]) for worker in workers if worker["status"] == status]:
             sentences.append(f"{some(names, MAX_NAMED)} {words.format(be=_agree('is', len(names)))}.")
@@ -67,14 +73,16 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
     cause = _cause(ending)
     counts = [(tally.count(states.DONE), "was", ending.done_word)]
     counts += [(tally.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
-    unacked = len(tally.done_but_held())
+    held = tally.count(states.IN_FLIGHT)
+    holders = "the workers" if held > 1 and len(ending.finished) > 1 else "a worker"
     counts += [
-        (unacked, "was", "processed but not acknowledged"),
         (tally.count(RETRYING), "is", ELSEWHERE[RETRYING]),
-        (tally.count(states.IN_FLIGHT) - unacked, "is", "still with a worker"),
+        (held, "is", f"still with {holders}"),
         (tally.count(states.WAITING), "is", "still queued"),
     ]
     counts = [(count, verb, words) for count, verb, words in counts if count]
+    if len(tally.done_but_held()) == total:
+        counts = [(total, "was", "processed but not acknowledged")]
     if len(counts) == 1:
         _, verb, words = counts[0]
         subject = {1: "the only task", 2: "both tasks"}.get(total, f"all {total:,} tasks")
@@ -99,11 +107,17 @@ def _agree(verb: str, count: int) -> str:
 
 
 def _cause(ending: Ending) -> str:
+    clauses = []
     if ending.restarts:
-        return "after RabbitMQ restarted, "
-    if len(ending.crashed) > MAX_NAMED:
-        return f"after {len(ending.crashed)} workers crashed, "
-    return f"after {listed([called(name) for name in ending.crashed])} crashed, " if ending.crashed else ""
+        if not any(deed.effect is Kind.BROKER_DOWN for deed in ending.interventions):
+            clauses.append("RabbitMQ restarted")
+    elif len(ending.crashed) > MAX_NAMED:
+        clauses.append(f"{len(ending.crashed)} workers crashed")
+    elif ending.crashed:
+        clauses.append(f"{listed([called(name) for name in ending.crashed])} crashed")
+    if ending.interventions:
+        clauses.append(lab_did(ending.interventions))
+    return f"after {listed(clauses)}, " if clauses else ""
 
 
 def _shares(finished: Mapping[str, int]) -> str:
@@ -121,6 +135,8 @@ def _remarks(state: RunState, ending: Ending) -> str:
         remarks += f"; {_tasks_were(state, twice)} {ending.done_word} {how_often}"
     if unacked := tally.done_but_queued():
         remarks += f"; {_tasks_were(state, unacked)} processed but never acknowledged"
+    if 0 < len(held := tally.done_but_held()) < tally.total:
+        remarks += f"; {_tasks_were(state, held)} processed but not acknowledged"
     if not remarks and (deliveries := ending.repeated_deliveries):
         most = max(deliveries.values())
         how = f"delivered {most:,} times" if len(deliveries) == 1 and most > 2 else "redelivered"

@@ -8,6 +8,7 @@ from typing import Any
 
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
+from labkit.ledger.lab_actions import Action
 from labkit.live import captions
 from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.run_state import RunState
@@ -326,6 +327,9 @@ class Picture:
 
     def _status(self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks) -> str:
         status = STATUS_WORDS.get(worker.status, worker.status)
+        cause = self.state.causes.get(worker.name)
+        if worker.state == "crashed" and cause is not None and cause.action is Action.STOP:
+            return "stopped"
         if worker.status == "gone" and worker.name in self._seen.programs:
             return "crashed"
         if not status and tasks.current is not None:

@@ -7,9 +7,10 @@ import re
 from bisect import bisect_right
 from itertools import islice
 
-from labkit.ledger import Delivery, Kind, Ledger, TaskStates
+from labkit.ledger import Delivery, Event, Kind, Ledger, TaskStates
 from labkit.ledger.event_log import Columns
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
 from labkit.ledger.task_identity import is_generated
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
 from labkit.live.observations import observations_of
@@ -34,6 +35,7 @@ CLOCK_ENDS = frozenset(
         Kind.BROKER_UP,
     )
 )
+CONNECTION_EVENT = re.compile(b"[%s]" % re.escape(bytes(sorted(RELEVANT_KINDS))))
 REFUSALS = frozenset((int(Kind.REJECTED), int(Kind.DELAYED)))
 
 
@@ -57,6 +59,9 @@ class RunState(TaskStates):
         self.times_delivered: list[int] = []  # by task
         self.last_refusal: dict[int, int] = {}  # by task: REJECTED or DELAYED, until it is delivered again
         self.restarts = 0  # how often the broker has come back
+        # What the lab did to cause the latest change in each connection, by worker. The broker's name is "".
+        self.causes: dict[str, Intervention] = {}
+        self._connection_events: list[Event] = []
         self._open: list[Delivery] = []
         self._reports_read = 0
         self._labels: dict[int, str] = {}
@@ -103,11 +108,22 @@ class RunState(TaskStates):
 
     def _read_connections(self, columns: Columns) -> None:
         times, kinds, _, workers, _ = columns
-        kind_bytes = kinds.tobytes()
-        event = -1
-        while (event := kind_bytes.find(Kind.CONNECTED, event + 1)) >= 0:
-            if workers[event] >= 0:
-                self.first_connections.setdefault(self.workers[workers[event]].name, times[event])
+        first = self.event_count - len(times)
+        positions = [match.start() for match in CONNECTION_EVENT.finditer(kinds.tobytes())]
+        for position in positions:
+            name = self.workers[workers[position]].name if workers[position] >= 0 else None
+            note = self.ledger.notes.get(first + position)
+            event = Event(times[position], Kind(kinds[position]), None, name, note)
+            self._connection_events.append(event)
+            if event.kind is Kind.CONNECTED and name is not None:
+                self.first_connections.setdefault(name, event.time)
+        if positions and self.ledger.actions:
+            latest = {event.worker or "": (event.time, event.kind) for event in self._connection_events}
+            self.causes = {
+                deed.client: deed
+                for deed in interventions(self.ledger.actions, self._connection_events)
+                if latest.get(deed.client) == (deed.time, deed.effect)
+            }
 
     def _follow_deliveries(self) -> None:
         """Pass new and finished deliveries on to their workers' logs."""
@@ -179,6 +195,7 @@ class RunState(TaskStates):
             (event.time, event.kind, event.task_id, event.worker, event.note, event.delivery)
             for event in islice(self.ledger.events(), self.event_count)
         )
+        shown.actions = tuple(action for action in self.ledger.actions if action.time <= shown.now())
         return ending_of(RunFacts(shown, {}), sightings)
 
     @property

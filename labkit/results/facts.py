@@ -12,6 +12,7 @@ from typing import Any, TypeVar, cast
 
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
+from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
 from labkit.results.fault_records import FaultRecord, faults_of
@@ -137,6 +138,11 @@ class RunFacts:
         in_order = sorted(self.attempts, key=lambda attempt: attempt.delivered)
         last = {attempt.task_id: attempt for attempt in in_order}
         return sum(attempt.how == "unanswered" for attempt in last.values())
+
+    @property
+    def still_unacknowledged(self) -> int:
+        """The number of deliveries that the workers were holding at the end, and hadn't acknowledged."""
+        return sum(record.unacknowledged for record in self.records.values())
 
     @cached_property
     def foreign_rejections(self) -> int:
@@ -305,6 +311,12 @@ class RunFacts:
     def faults(self) -> list[FaultRecord]:
         """The faults that hit the run, in order. Their times count from the first task."""
         return faults_of(self.ledger, self._about)
+
+    @cached_property
+    def interventions(self) -> list[Intervention]:
+        """What the lab did to the run, in order, with the ledger's times."""
+        earlier = self.records.keys() - self.workers
+        return [deed for deed in self.ledger.interventions() if deed.client not in earlier]
 
     @cached_property
     def outages(self) -> list[tuple[float, float]]:

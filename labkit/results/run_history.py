@@ -14,6 +14,8 @@ from typing import NamedTuple
 from labkit.ledger import Kind, Ledger, Outcome, Span
 from labkit.ledger.connections import Disconnect
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.interventions import Intervention
+from labkit.ledger.lab_actions import Action
 from labkit.results.facts import RunFacts
 
 BEFORE_END = 0.25  # seconds that a worker must leave before the end of the run to be worth a mention
@@ -55,6 +57,11 @@ class RunHistory:
         ]
         self.downtimes = _downtimes_since(ledger, self.zero)
         self._departures = _departures(self.facts, self._offset)
+        self.interventions = [
+            deed._replace(time=deed.time - facts.start + self._offset) for deed in facts.interventions
+        ]
+        self._causes = {(deed.client, deed.time): deed for deed in self.interventions if deed.effect}
+        self.unseen_kills = [deed for deed in self.causes_of(None) if deed.action is Action.KILL]
         self.crashes = self._departed(Kind.CRASHED)
         self.end = self._find_end()
         self.lost_connections = self._find_lost_connections()
@@ -69,6 +76,18 @@ class RunHistory:
         self.early_acks: dict[str, float] = {}
         if any(record.foreign for record in self.records.values()):
             self.early_acks = ledger.early_acks(ledger.deliveries())
+
+    def cause(self, worker: str, at: float) -> Intervention | None:
+        """Return what the lab did to end the worker's connection at this time, if anything."""
+        return self._causes.get((worker, at))
+
+    def causes_of(self, effect: Kind | None) -> list[Intervention]:
+        """Return what the lab did that had this effect since ``zero``; for None, what had no visible effect."""
+        return [
+            deed
+            for deed in self.interventions
+            if deed.effect is effect and (effect is None or deed.time >= 0)
+        ]
 
     def _departed(self, kind: Kind) -> list[tuple[str, float]]:
         """Return the workers whose connection ended in this way, and when."""
@@ -117,7 +136,7 @@ class RunHistory:
         ]
 
     def _find_blind_spots(self) -> list[BlindSpot]:
-        """Return the periods from a foreign worker's disconnect to its reconnect, if it was holding tasks."""
+        """Return the periods from a foreign worker's disconnect to its reconnect or death, if it was holding tasks."""
         unsettled = sorted(
             (span for span in self.spans if span.how in ("back", "unanswered")), key=attrgetter("ended")
         )
@@ -128,7 +147,11 @@ class RunHistory:
                 continue
             nearby = unsettled[bisect_left(ends, at - SAME_MOMENT) : bisect_left(ends, at + SAME_MOMENT)]
             task_ids = frozenset(span.task_id for span in nearby if span.worker == worker)
-            if task_ids and (end := self._next_connection(worker, at)) > at:
+            end = self._next_connection(worker, at)
+            for kill in self.unseen_kills:
+                if kill.client == worker and at - SAME_MOMENT < kill.time < end:
+                    end = kill.time if kill.time > at + SAME_MOMENT else at
+            if task_ids and end > at:
                 blind_spots.append(BlindSpot(worker, at, end, task_ids))
         return blind_spots
 

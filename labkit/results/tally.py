@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from math import inf
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
+from labkit.ledger.interventions import Intervention
+from labkit.ledger.lab_actions import Action
 from labkit.ledger.task_states import IN_FLIGHT, LOST, WAITING
 from labkit.results.facts import RunFacts
 
@@ -101,9 +104,10 @@ class Ending:
         done_word: What is known of the finished tasks: "done", "acknowledged", or "done or acknowledged".
         duration: The seconds from the first task until the last one finished.
         finished: How many tasks each worker finished, by name.
-        crashed: The workers that crashed and didn't come back.
+        crashed: The workers that crashed without the lab's help and didn't come back.
         restarts: How often the broker came back after going down.
         repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
+        interventions: What the lab did that may have affected the result.
     """
 
     tally: Tally
@@ -113,6 +117,7 @@ class Ending:
     crashed: Sequence[str]
     restarts: int
     repeated_deliveries: Mapping[int, int]
+    interventions: Sequence[Intervention]
 
 
 def tally_of(facts: RunFacts, sightings: Sightings) -> Tally:
@@ -124,6 +129,12 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
     """Return how a run ended. Without any sightings, the answer depends only on what the run recorded."""
     records = [record for name, record in facts.records.items() if name in facts.workers]
     all_observed = all(not record.work_hidden or record.name in sightings.observed for record in records)
+    ended_by_lab = {
+        deed.client
+        for deed in facts.interventions
+        if deed.effect is Kind.CRASHED
+        and deed.time - facts.start == facts.connections[deed.client].disconnects[-1].time
+    }
     repeated = facts.repeated_deliveries
     return Ending(
         tally=tally_of(facts, sightings),
@@ -137,7 +148,9 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
         crashed=[
             record.name
             for record in records
-            if record.state == "crashed" and (not record.work_hidden or record.name in sightings.programs)
+            if record.state == "crashed"
+            and record.name not in ended_by_lab
+            and (not record.work_hidden or record.name in sightings.programs)
         ],
         restarts=facts.restarts,
         repeated_deliveries={
@@ -145,7 +158,17 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
             for task, task_id in enumerate(facts.ledger.task_ids())
             if task_id in repeated
         },
+        interventions=_notable_interventions(facts),
     )
+
+
+def _notable_interventions(facts: RunFacts) -> list[Intervention]:
+    """Return what the lab did, except for stopping workers after the last task or as its way of ending a loop."""
+    ends = [deed.time for deed in facts.interventions if deed.action is Action.END_LOOP]
+    if facts.counts.done == facts.counts.total:
+        ends.append((facts.first_task or 0.0) + facts.makespan)
+    end = min(ends, default=inf)
+    return [deed for deed in facts.interventions if deed.action is not Action.STOP or deed.time < end]
 
 
 def _last_ends(facts: RunFacts) -> dict[int, int]:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Container, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
-from labkit.ledger.task_states import DISCONNECTS
+from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
+from labkit.results.intervention_text import lab_does
 from labkit.results.run import Run, outcome_text
 from labkit.results.table_text import html_table
 from labkit.words import listed, seconds
@@ -187,6 +188,8 @@ def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event
     """
     columns, workers, notes, task_ids = ledger.columns(), ledger.workers, ledger.notes, ledger.task_ids()
     states = TaskStates()
+    causes = {(deed.time, deed.effect, deed.client): lab_does(deed) for deed in ledger.interventions()}
+    begun: set[int] = set()
 
     def apply_until(end: int) -> None:
         times, kinds, tasks, names, deliveries = columns
@@ -198,7 +201,8 @@ def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event
         if at == len(columns[0]):  # recorded meanwhile
             return
         number, name = columns[2][at], columns[3][at]
-        if number not in numbers and (number >= 0 or columns[1][at] not in DISCONNECTS):
+        cause = causes.get((event.time, event.kind, event.worker or ""), "")
+        if number not in numbers and (number >= 0 or not (cause or event.kind in DISCONNECTS)):
             continue
         apply_until(at)
         worker = states.workers[name] if name >= 0 else None
@@ -207,12 +211,19 @@ def _lines(ledger: Ledger, numbers: Container[int]) -> Iterator[tuple[int, Event
             held.setdefault(one.task, []).append(one)
         apply_until(at + 1)
         if number >= 0:
+            begun.add(number)
+            # A tap records the requeued messages just before the closure of their channel.
+            closure = causes.get((event.time, Kind.CHANNEL_CLOSED, event.worker or ""))
+            if closure and event.kind is Kind.REQUEUED:
+                yield number, replace(event, note=None), closure
             yield number, event, _event_text(event, worker, held.get(number, []))
-            continue
-        left = _DISCONNECT_TEXT[event.kind].format(worker=event.worker)
-        for task in filter(numbers.__contains__, held):
-            state = _state_after_disconnect(held[task], list(Outcome)[states.state[task]])
-            yield task, event, f"{left}; {state}"
+        elif event.kind in DISCONNECTS:
+            left = cause or _DISCONNECT_TEXT[event.kind].format(worker=event.worker)
+            for task in begun.intersection(held):
+                state = _state_after_disconnect(held[task], list(Outcome)[states.state[task]])
+                yield task, event, f"{left}; {state}"
+        elif event.kind is Kind.BROKER_DOWN:
+            yield from ((task, event, cause) for task in begun if states.state[task] in (WAITING, IN_FLIGHT))
 
 
 def _state_after_disconnect(held: list[Delivery], outcome: Outcome) -> str:

@@ -545,7 +545,7 @@ def test_a_crash_with_manual_acks_shows_what_was_redelivered():
 def test_a_crash_with_automatic_acks_names_the_lost_tasks():
     chart = charts.timeline(crashed("automatic"))
     assert chart.title == "worker-2 crashed, and 2 of 6 tasks were lost"
-    assert "lost: 4, 6" in words(chart)
+    assert "tasks 4 and 6 lost" in words(chart)
     assert "Tasks 4 and 6 were lost." in chart.sentence
 
 
@@ -578,7 +578,7 @@ def test_the_sentence_counts_tasks_done_twice_and_failed_attempts():
 
 def test_runs_side_by_side_share_the_time_axis():
     chart = charts.timeline([even(2, 2, "short"), even(2, 6, "long")])
-    assert chart.title == "“short” took 1.0 s, while “long” took 3.0 s"
+    assert chart.title == "The run took 1.0 s with “short” and 3.0 s with “long”"
     first, second = (axes.get_xlim() for axes in chart.axes[:2])
     assert first == second
     left = [axes.get_position().x0 for axes in chart.axes[:2]]

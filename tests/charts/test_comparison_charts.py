@@ -130,7 +130,7 @@ def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
     _, complete, stranding = simulated_runs.crash().runs
     stranding.ledger.record(Kind.CRASHED, None, "worker-1")
     chart = charts.timeline([complete, stranding])
-    assert chart.title == "“queue per worker” didn't finish every task"
+    assert chart.title == "Not every task was finished with “queue per worker”"
     assert "worker-1 crashed, and 5 of 24 tasks were left unfinished" in all_text(chart)
 
 

@@ -32,7 +32,7 @@ def test_the_last_caption_agrees_with_the_facts(seed):
     assert shown("lost|rejected") == counts.lost
     assert shown("dead-lettered") == counts.dead_lettered
     assert shown("still queued") == counts.waiting
-    assert shown("still with a worker|processed but not acknowledged") == counts.in_flight
+    assert shown("still with") == counts.in_flight
 
 
 def last_caption(state):

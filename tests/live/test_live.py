@@ -235,7 +235,7 @@ def test_a_crash_is_shown_and_its_tasks_are_marked_as_redelivered(lab):
         lab.finish(timeout=TIMEOUT)
     crashed = [frame for frame in frames if "crashed" in statuses(frame)]
     assert crashed
-    assert "worker-1 crashed." in crashed[-1]["say"]
+    assert "killed worker-1." in crashed[-1]["say"]
     assert any("again" in look for frame in crashed for look in looks(frame).values())
 
 
@@ -252,7 +252,7 @@ def test_tasks_lost_with_a_worker_end_up_in_the_lost_bin(lab):
     lost = [label for label, look in looks(last).items() if look == "lost"]
     assert lost == [task.rpartition("-")[2] for task in run.ledger.lost()]
     assert len(lost) == 6
-    assert last["caption"].startswith("After worker-1 crashed, ")
+    assert last["caption"].startswith("After the lab killed worker-1, ")
 
 
 def test_a_paused_worker_and_its_progress_stand_still(lab):

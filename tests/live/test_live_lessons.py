@@ -76,7 +76,7 @@ def test_a_crash_loses_a_programs_tasks_with_auto_ack_and_returns_them_without(
         until(lambda: workers(view.scene)["Ada"]["status"] == "crashed", "the crash to be shown")
     assert bins(view.scene) == lost
     assert labels(view.scene["queues"][0]["tokens"]) == queued
-    assert view.scene["caption"] == f"After Ada crashed, 1 of 3 tasks was done and {ending}."
+    assert view.scene["caption"] == f"After the lab killed Ada, 1 of 3 tasks was done and {ending}."
 
 
 def test_a_program_with_other_words_for_its_work_is_not_said_to_have_lost_anything():
@@ -126,4 +126,7 @@ def test_a_restart_empties_or_keeps_each_queue(lab):
             (1, ["1", "2"]),
             (2, ["5"]),
         ]
-        assert scene["caption"] == "After RabbitMQ restarted, 3 of 5 tasks were lost and 2 are still queued."
+        assert (
+            scene["caption"]
+            == "After the lab restarted RabbitMQ, 3 of 5 tasks were lost and 2 are still queued."
+        )
