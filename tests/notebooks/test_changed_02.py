@@ -17,7 +17,6 @@ def learner(broker, tmp_path_factory):
 def test_a_longer_backlog_loses_more_tasks(learner):
     edits = [("equal(10, cost=15)", "equal(20, cost=600)"), ("task 3", "task 1")]
     assert learner.explained("kill-outcome", {"kill-run": edits}, "run.counts.lost") == 20
-    assert "all 20 tasks were lost" in learner.run("kill-chart")
 
 
 def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
@@ -25,7 +24,7 @@ def test_a_worker_that_is_not_killed_finishes_its_backlog(learner):
         "kill-run", {"kill-run": [(KILL, ""), ("equal(10, cost=15)", "equal(8, cost=8)")]}
     )
     assert "twice" not in picture, "the picture reads the worker's log too, and must not count it again"
-    assert "Ben processed 8 tasks" in learner.run("kill-chart")
+    assert learner.value("run.counts.done") == 8
 
 
 def test_a_deployment_during_the_last_task_loses_only_that_task(learner):

@@ -45,5 +45,5 @@ def _rule(queue: str, messages: str, result: SurvivalResult) -> str:
     if messages == "confirmed messages":
         return ""
     return (
-        "Until RabbitMQ has confirmed a message, it may exist only in memory, where it won't survive a crash."
+        "Even a persistent message may exist only in memory until RabbitMQ confirms it, so a crash can lose it."
     )
