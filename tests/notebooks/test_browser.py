@@ -119,7 +119,7 @@ def test_a_glossary_link_lands_on_the_glossary_of_a_notebook_that_is_not_open_ye
         link = nbformat.v4.new_markdown_cell(f"[a term](../{target}#Glossary)")
         with stored(nbformat.v4.new_notebook(cells=[link])) as path:
             open_notebook(page, jupyterlab, path)
-            page.locator("a[data-commandlinker-command]", has_text="a term").click()
+            page.locator("a[href*='/files/']", has_text="a term").click()
             page.wait_for_function(GLOSSARY_IS_ON_SCREEN, timeout=READY)
 
 

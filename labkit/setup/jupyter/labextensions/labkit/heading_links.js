@@ -21,6 +21,9 @@ async function showHeading(shell, path, fragment) {
   notebook.activeCellIndex = index;
   // The cells above keep growing while they're rendered.
   follow(notebook, () => [cell.node]);
+  // JupyterLab adds cells only while the browser is idle, which takes long on a busy computer. This method is private,
+  // but without it the heading still comes into view once its cell has been added.
+  await notebook._runOnIdleTime?.(Infinity);
 }
 
 export function addHeadingLinks(app) {

@@ -1,4 +1,5 @@
 // What the lab adds to every JupyterLab that it starts.
+import { addHeadingLinks } from "./heading_links.js";
 import { addPresenting } from "./presenting.js";
 import { addStepping } from "./stepping.js";
 
@@ -25,6 +26,7 @@ export default {
       if (!app.commands.hasCommand("notebook:run-cell")) return;
       addStepping(app);
       addPresenting(app);
+      addHeadingLinks(app);
       closeFirstLauncher(app.shell);
     });
   },
