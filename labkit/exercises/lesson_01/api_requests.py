@@ -12,7 +12,7 @@ from labkit.setup.ca_file import authority
 
 def api_access(broker: Broker) -> tuple[str, str, dict[str, Any]]:
     """Return the API's address, the virtual host as it's written in a URL, and keyword arguments for ``requests``."""
-    url = broker.management_url
+    url = broker.management_url or ""
     # RabbitMQ expects UTF-8, but requests would encode strings as Latin-1.
     login = tuple(part.encode("utf-8", "surrogateescape") for part in broker.management_credentials)
     options: dict[str, Any] = {"auth": login, "timeout": ANSWER_TIMEOUT}
