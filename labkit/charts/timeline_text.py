@@ -35,7 +35,11 @@ def title(history: RunHistory, *, brief: bool = False) -> str:
     if history.closures:
         return _clauses(_closures_title(history), _repeats(history))
     if loop_endings := [deed for deed in history.interventions if deed.action is Action.END_LOOP]:
-        return _clauses(capitalized(lab_did(loop_endings)), _repeats(history))
+        looped = [
+            f"task {history.ledger.label(task_id)} was delivered {times:,} times"
+            for task_id, times in history.facts.repeated_deliveries.most_common(1)
+        ]
+        return _clauses(capitalized(lab_did(loop_endings)), *looped)
     if crashed:
         return _crash_title(history, crashed, brief)
     if deeds := _lab_caused(history, [(name, at) for name, at, _ in history.lost_connections]):

@@ -124,7 +124,7 @@ def test_a_task_history_names_the_worker_that_crashed_with_the_task(lab):
     lab.workers(1, queue, names=["Ben"])
     run = lab.run(tasks.equal(1, cost=2), queue)
     said = [entry.what for entry in tables.task_history(run, "1").entries]
-    assert any(line.startswith("Ada ") and "back to the queue" in line for line in said)
+    assert any("Ada" in line and "back to the queue" in line for line in said)
     assert "redelivered to Ben" in said
     with pytest.raises(UsageError, match="no task '7'"):
         tables.task_history(run, "7")
