@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import html
 import re
 from collections.abc import Collection, Sequence
@@ -51,7 +52,7 @@ def page(executed: ExecutedNotebook, pages: Collection[str] = (), author: str = 
         "byline": byline,
         "good": executed.good,
     }
-    written, _ = exporter.from_notebook_node(for_readers(executed.notebook), resources)
+    written, _ = exporter.from_notebook_node(for_readers(copy.deepcopy(executed.notebook)), resources)
     return with_working_links(written, pages)
 
 

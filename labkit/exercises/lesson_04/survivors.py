@@ -44,6 +44,4 @@ def _rule(queue: str, messages: str, result: SurvivalResult) -> str:
         return "A classic queue drops its transient messages (`delivery_mode=1`) when RabbitMQ goes down."
     if messages == "confirmed messages":
         return ""
-    return (
-        "Even a persistent message may exist only in memory until RabbitMQ confirms it, so a crash can lose it."
-    )
+    return "Even a persistent message may exist only in memory until RabbitMQ confirms it, so a crash can lose it."
