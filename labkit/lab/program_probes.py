@@ -11,7 +11,7 @@ from pathlib import Path
 
 from labkit.clients.connection_classes import blocking_advice
 from labkit.clients.program import Program
-from labkit.clients.program_lookup import lesson_versions
+from labkit.clients.program_lookup import kept_names
 from labkit.errors import BrokenProgramError, LabError
 from labkit.lab.awaited_lines import AwaitedLine
 from labkit.lab.diagnosis import Diagnosis, ProbedScript
@@ -35,7 +35,7 @@ def is_learners_program(command: object) -> bool:
 
     Lessons demonstrate mistakes on purpose in files with other names.
     """
-    return isinstance(command, str) and Path(command).name in (*LEARNERS_PROGRAMS, *lesson_versions)
+    return isinstance(command, str) and Path(command).name in (*LEARNERS_PROGRAMS, *kept_names)
 
 
 def with_output(program: Program, diagnosis: Diagnosis) -> Diagnosis:

@@ -25,9 +25,14 @@ class Passage:
     markup: str
 
 
+def with_code(text: str) -> str:
+    """Escape plain text, and return it as HTML in which the parts between backticks are code."""
+    return _CODE.sub(r"<code>\1</code>", html.escape(text))
+
+
 def paragraph(text: str, label: str = "") -> Passage:
     """Return plain text as a paragraph that starts with a bold ``label``, and in which backticks mark code."""
-    markup = _CODE.sub(r"<code>\1</code>", html.escape(text))
+    markup = with_code(text)
     if label:
         text = f"{label}: {text}"
         markup = f"<b>{html.escape(label)}:</b> {markup}"

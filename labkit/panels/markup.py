@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit import charts
+from labkit.lesson.cards import with_code
 from labkit.log import logger
 from labkit.panels.experiment import Experiment, Measurement, Values
 from labkit.results.run import Run
@@ -25,7 +26,8 @@ def result(experiment: Experiment, values: Values, measured: Measurement, *, out
     """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
     label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
     settings = f"{label} {html.escape(experiment.describe(values))}" if experiment.settings else ""
-    return f'<p role="status"><b>{html.escape(measured.sentence)}</b> <small>{settings}</small></p>'
+    outcome, period, causes = measured.sentence.partition(". ")
+    return f'<p role="status"><b>{with_code(outcome + period)}</b>{with_code(causes)} <small>{settings}</small></p>'
 
 
 def comparison(experiment: Experiment, results: Sequence[tuple[Values, Measurement]]) -> str:

@@ -26,7 +26,7 @@ EXPECTED = {
     "kept by quorum": {"survival"},
     "republished": {"retry"},
     "requeued": {"requeue", "delivery_limit"},
-    "returned": {"redelivery", "partial_redelivery", "returned", "delivery_limit"},
+    "returned": {"redelivery", "partial_redelivery", "returned", "delivery_limit", "requeue"},
 }
 
 

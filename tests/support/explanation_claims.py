@@ -86,7 +86,7 @@ def workers_that(truth, condition):
 
 # What happened.
 
-MOMENT = r"(?: ((?:during|after|before) (?:WORD ){1,2}(?:WORD )?\w+ (?:tasks?|attempt)))?"
+MOMENT = r"(?: ((?:during|after|before) (?:WORD ){1,2}(?:WORD )?\w+ (?:tasks?|attempt|acks)))?"
 
 
 def left(truth, how, who, moment):
@@ -97,7 +97,7 @@ def left(truth, how, who, moment):
     when, *_, count, _ = moment.split()
     if "received" in moment:
         assert worker.received == 0
-    elif "acknowledged" in moment:
+    elif " ack" in moment:
         assert worker.acks == (0 if count == "any" else number(count))
     else:
         assert not truth.tapped and worker.started == number(count)
@@ -177,7 +177,7 @@ def delivery_limit(truth, tasks, failed, count, limit, verb):
     assert not failed or within_limit(truth, "returned") == truth.log["returned"]
 
 
-@claim("The queue that held TASKS wasn't durable, so [a-z, ]+")
+@claim("The queue wasn't durable, so the restart deleted it, along with TASKS")
 def non_durable(truth, tasks):
     same_pairs(truth.log["non-durable"], tasks)
 
@@ -379,6 +379,6 @@ def imbalance(truth, busiest, most, idlest, least, who):
         assert busiest in holders and idlest not in holders
 
 
-@claim("(?:because |although )?the lab ran NAME at a lower speed")
+@claim("(?:because )?the lab ran NAME at a lower speed")
 def slow_worker(truth, name):
     assert workers_that(truth, lambda worker: worker.speed < 1) == [name]

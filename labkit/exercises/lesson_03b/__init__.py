@@ -13,6 +13,7 @@ from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import ALWAYS, try_worker
 from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger
+from labkit.ledger.lab_actions import Action
 from labkit.tasks import Task
 from labkit.waiting import becomes_true
 
@@ -45,6 +46,7 @@ def stop_if_looping(lab: Lab) -> None:
 
     lab.wait(lambda: finished() or looping(), "the tasks to be processed", EXPERIMENT_TIMEOUT)
     if not finished():
+        lab.ledger.record_action(Action.END_LOOP)
         for program in lab.programs.values():
             program.stop()
 

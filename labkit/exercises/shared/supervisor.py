@@ -7,6 +7,7 @@ import time
 from labkit.errors import ProgramError
 from labkit.lab import Lab
 from labkit.ledger import Kind
+from labkit.ledger.lab_actions import Action
 from labkit.log import ignoring
 from labkit.results.run import Run
 from labkit.waiting import becomes_true
@@ -45,6 +46,7 @@ def restart_after_crashes(lab: Lab, program: str, queue: str) -> None:
             return
         for name in crashed():
             if restarts == MAX_RESTARTS:
+                lab.ledger.record_action(Action.END_LOOP)
                 print(f"{name} keeps crashing, so the lab gave up after {restarts} restarts.")
                 return
             restarts += 1

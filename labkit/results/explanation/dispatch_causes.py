@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from labkit.results.explanation.disturbances import disturbances
 from labkit.results.explanation.sharing import Sharing
-from labkit.results.explanation.wording import MAX_NAMED, all_of, name, names, pronouns, sentence_case
+from labkit.results.explanation.wording import MAX_NAMED, all_of, name, names, pronouns
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
 from labkit.words import listed, plural
@@ -37,16 +37,20 @@ def dispatch(facts: RunFacts) -> Iterator[str]:
             f"With `prefetch_count={limit}`, tasks waited in the queue until a worker {room};"
             f" {_shares(facts, sharing, 'each worker')}"
         )
+        if sharing.latecomers:
+            yield _latecomers(sharing)
     else:
         yield _shares(facts, sharing)
         yield from _mixed_limits(sharing)
-        if sharing.latecomers:
+        if sharing.latecomers and sharing.has_one_queue:
             yield _latecomers(sharing)
 
 
 def _backlog(facts: RunFacts, sharing: Sharing) -> str:
     count = len(sharing.backlog)
-    tasks = sentence_case(all_of(count)) if count == facts.counts.total else plural(count, "task")
+    tasks = plural(count, "task")
+    if count == facts.counts.total:
+        tasks = all_of(count)
     return f"{tasks} {'was' if count == 1 else 'were'}"
 
 
@@ -135,8 +139,8 @@ def idleness(facts: RunFacts) -> Iterator[str]:
     if history_of(facts).idlest() is None:
         span = most if most == least else f"between {least} and {most}"
         slowest = _slowest(facts, sharing)
-        although = f", although the lab ran {name(slowest)} at a lower speed" if slowest else ""
-        yield f"Each worker was busy for {span}{although}"
+        remark = f"; the lab ran {name(slowest)} at a lower speed" if slowest else ""
+        yield f"Each worker was busy for {span}{remark}"
         return
     reasons = []
     if busiest in sharing.with_long_tasks and idlest not in sharing.with_long_tasks:

@@ -143,7 +143,7 @@ def _moment(facts: RunFacts, departure: Departure) -> str:
     if record.foreign:
         acks = sum(delivery.end == Kind.ACKNOWLEDGED for delivery in earlier)
         if not acks:
-            return f" before {own.they} had acknowledged any tasks"
+            return f" before {own.they} had sent any acks"
         return f" after {own.they} had acknowledged {plural(acks, 'task')}"
     started = [delivery for delivery in earlier if delivery.started is not None]
     if not started:

@@ -82,13 +82,15 @@ def unseen_work(facts: RunFacts) -> Iterator[str]:
     hasty = history_of(facts).early_acks
     if not hasty or not all(task.cost for task in facts.tasks):
         return
-    interrupted = hasty.keys() & {departure.worker for departure in notable_departures(facts)}
+    interrupted = hasty.keys() & {
+        left.worker for left in notable_departures(facts) if left.kind is Kind.CRASHED
+    }
     risk = (
-        "the task in progress may have been lost"
+        "the lab can't tell whether any work was lost"
         if interrupted
         else "an ack doesn't prove that the work was done"
     )
-    yield f"{names(interrupted or hasty)} appeared to acknowledge tasks before working on them, so {risk}"
+    yield f"{names(interrupted or hasty)} appeared to acknowledge tasks without working on them first, so {risk}"
 
 
 def lucky_acks(facts: RunFacts) -> Iterator[str]:

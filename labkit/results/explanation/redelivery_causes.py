@@ -65,7 +65,8 @@ def returns(facts: RunFacts) -> Iterator[str]:
         yield f"RabbitMQ redelivered {tasks} to {heirs}, because {reason}"
     elif redelivered:
         yield f"RabbitMQ requeued {tasks} because {reason}, and redelivered {redelivered:,} of them to {heirs}"
-    else:
+    elif not set(trails) <= set(trails_behind(facts, facts.once(rejections_of))):
+        # For tasks that were being requeued anyway, one more return isn't news.
         yield f"RabbitMQ put {tasks} back in the queue, because {reason}"
 
 

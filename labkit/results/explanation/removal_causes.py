@@ -39,10 +39,7 @@ _SENTENCES = {
         " exchange"
     ),
     Removal.GIVEN_UP: "{tasks.subject} {tasks.was} dead-lettered because {who} gave up on {tasks.it}",
-    Removal.NON_DURABLE_QUEUE: (
-        "The queue that held {tasks} wasn't durable, so the restart deleted it along with its messages, persistent"
-        " or not"
-    ),
+    Removal.NON_DURABLE_QUEUE: ("The queue wasn't durable, so the restart deleted it, along with {tasks}"),
     Removal.TRANSIENT_MESSAGE: (
         "The queue was durable, but {tasks} had been published without `delivery_mode=2`, and a classic queue"
         " discards such transient messages in a restart"

@@ -38,7 +38,7 @@ def explain(facts: RunFacts) -> str:
         caveats.append(f"These numbers may be incomplete, because {as_plain_text(problems[0]).rstrip('.')}")
     causes = causes[: MAX_SENTENCES - 1 - len(caveats)] + caveats
     opening = _opening(facts, MAX_SENTENCES - len(causes))
-    return " ".join(f"{sentence}." for sentence in [*opening, *causes])
+    return " ".join(f"{sentence_case(sentence)}." for sentence in [*opening, *causes])
 
 
 def _opening(facts: RunFacts, room: int) -> list[str]:

@@ -87,7 +87,7 @@ class Sharing:
     def too_late(self) -> list[str]:
         """The workers that received nothing, and that subscribed only after the last delivery."""
         deliveries = self._facts.once(deliveries_of)
-        if not deliveries or self._facts.counts.waiting:
+        if not deliveries or self._facts.counts.waiting or not self.has_one_queue:
             return []
         return [worker for worker in self.workers if self.subscribed[worker] > deliveries[-1].delivered]
 

@@ -68,14 +68,16 @@ class TaskWords:
         return sentence_case(str(self))
 
     def __str__(self) -> str:
-        if len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
+        # A message without an ID is numbered across experiments, so "#29" can be the learner's first email.
+        has_serials = any(label.startswith("#") for label in self._labels)
+        if has_serials or len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
             return plural(len(self._labels), "task")
         return f"{self.choose('task', 'tasks')} {listed([as_plain_text(label) for label in self._labels])}"
 
 
 def sentence_case(clause: str) -> str:
     """Capitalize a clause, unless it starts with a worker's name."""
-    if clause.partition(" ")[0] in ("the", "task", "tasks", "all", "both", "of", "no", "there"):
+    if clause.partition(" ")[0] in ("the", "task", "tasks", "all", "both", "this"):
         return clause[0].upper() + clause[1:]
     return clause
 
