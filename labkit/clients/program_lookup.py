@@ -18,7 +18,6 @@ STORE_ALIASES = "windowsapps"  # the folder whose python.exe may only open the M
 
 # The names of the programs that the notebook in this process saves with %%keep.
 kept_names: set[str] = set()
-lesson_versions = kept_names
 
 
 def command_line(command: object, arguments: Sequence[object]) -> list[str]:

@@ -131,7 +131,8 @@ def reveal_forgotten(lab: Lab, prediction: Prediction, run: Run) -> None:
     """Show the outcome for “A forgotten acknowledgement”."""
     prediction.reveal(
         run.counts.waiting,
-        "As far as RabbitMQ knows, none of the work was done, so the next worker will repeat all of it.",
+        "Ben held on to all the messages until the lab stopped him after the run, and only then did RabbitMQ requeue"
+        " them. As far as RabbitMQ knows, none of the work was done, so the next worker will repeat all of it.",
         restated=None,
     )
     claims: Claims = {

@@ -10,6 +10,7 @@ from operator import attrgetter
 
 from labkit.ledger import Kind
 from labkit.ledger.connections import Closure, Disconnect
+from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.task_states import DISCONNECTS
 from labkit.ledger.worker_record import Delivery
@@ -18,12 +19,6 @@ from labkit.results.run_history import OUTAGE_MARGIN
 
 # Seconds between a closure, the requeuing that it causes, and the end of the connection
 CLOSING_TIME = 1.0
-# The actions that can end a connection in each way. If there were several, the first of these explains it.
-_ACTIONS = {
-    Kind.CRASHED: (Action.KILL, Action.PLANNED_CRASH, Action.STOP, Action.SILENCE),
-    Kind.STOPPED: (Action.STOP,),
-    Kind.DISCONNECTED: (Action.CUT, Action.DISCONNECT, Action.DROP_ACK, Action.DROP_CONFIRM, Action.SILENCE),
-}
 # What a tap notes at the end of a connection, which is all that a run without recorded actions has
 _TAP_NOTES = {"cut at the tap": Action.CUT, "closed at the tap": Action.DISCONNECT}
 _CLEANUP_NOTES = ("the run is over", "the tap was closed")
@@ -96,12 +91,9 @@ def departures_of(facts: RunFacts) -> list[Departure]:
 
 def _departure(facts: RunFacts, worker: str, connected: float, disconnect: Disconnect) -> Departure:
     time, kind, reason = disconnect
-    actions = _actions_between(facts, worker, connected, time)
-    if kind is Kind.CRASHED and worker in facts.conditions.workers:
-        # A process can die of the request to stop, but a thread can't.
-        actions.discard(Action.STOP)
-    action = next((action for action in _ACTIONS[kind] if action in actions), _TAP_NOTES.get(reason or ""))
-    if action is Action.STOP and Action.END_LOOP in _actions_between(facts, "", connected, time):
+    deed = facts.once(deeds_of).get((worker, time, kind))
+    action = _TAP_NOTES.get(reason or "") if deed is None else deed.action
+    if action is Action.STOP and any(connected <= end <= time for end in facts.once(_loop_ends)):
         action = Action.END_LOOP
     # The lab's own workers don't leave unless they are asked to.
     unprompted = kind is Kind.STOPPED and action is None and worker in facts.conditions.workers
@@ -110,14 +102,19 @@ def _departure(facts: RunFacts, worker: str, connected: float, disconnect: Disco
         time,
         kind,
         action,
-        dropped_ack=Action.DROP_ACK in actions,
+        dropped_ack=deed is not None and deed.dropped_ack,
         in_outage=kind is Kind.DISCONNECTED and action is None and _is_near_outage(facts, time),
         is_cleanup=reason in _CLEANUP_NOTES or (unprompted and time >= facts.once(_end_of_work)),
     )
 
 
-def _actions_between(facts: RunFacts, worker: str, start: float, end: float) -> set[Action]:
-    return {what for time, what, client in facts.ledger.actions if client == worker and start <= time <= end}
+def deeds_of(facts: RunFacts) -> dict[tuple[str, float, Kind | None], Intervention]:
+    """Return the lab's interventions by the client, the time and the kind of the event that each one caused."""
+    return {(deed.client, deed.time, deed.effect): deed for deed in facts.interventions}
+
+
+def _loop_ends(facts: RunFacts) -> list[float]:
+    return [deed.time for deed in facts.interventions if deed.action is Action.END_LOOP]
 
 
 def _is_near_outage(facts: RunFacts, time: float) -> bool:
@@ -136,8 +133,7 @@ def _add_closure(facts: RunFacts, closure: Closure, departures: list[Departure])
         return
     departure = Departure(closure.name, closure.time, None, closure=closure)
     departure.in_outage = _is_near_outage(facts, closure.time)
-    since = departures[position - 1].time if position else 0.0
-    if Action.CLOSE_CHANNEL in _actions_between(facts, closure.name, since, closure.time):
+    if (closure.name, closure.time, Kind.CHANNEL_CLOSED) in facts.once(deeds_of):
         departure.action = Action.CLOSE_CHANNEL
     departures.insert(position, departure)
 

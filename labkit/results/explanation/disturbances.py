@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
-from labkit.results.explanation.departures import Departure, deliveries_of, departures_of
+from labkit.results.explanation.departures import Departure, deeds_of, deliveries_of, departures_of
 from labkit.results.explanation.trails import trails_behind, words_for
 from labkit.results.explanation.wording import as_plain_text, name, names, ordinal, pronouns, times
 from labkit.results.facts import RunFacts
@@ -26,6 +26,8 @@ _BY_THE_LAB = {
     Action.DROP_CONFIRM: "the lab dropped a confirm and cut {connection}",
     Action.SILENCE: "the lab blocked {connection} until it broke",
     Action.CLOSE_CHANNEL: "the lab made RabbitMQ close a channel on {connection}",
+    Action.RESTART_BROKER: "the lab restarted RabbitMQ",
+    Action.KILL_BROKER: "the lab killed and restarted RabbitMQ",
 }
 _OTHER_ACTIONS = {
     Action.SILENCE: "the lab blocked all traffic to and from {who}",
@@ -63,15 +65,9 @@ def notable_departures(facts: RunFacts) -> list[Departure]:
 
 def _outages(facts: RunFacts) -> Iterator[Clause]:
     by_cause: defaultdict[str, list[float]] = defaultdict(list)
-    since = 0.0
-    for down, up in facts.ledger.downtimes():
-        actions = {what for time, what, _ in facts.ledger.actions if since <= time <= down}
-        since = up
-        clause = "RabbitMQ went down"
-        if Action.KILL_BROKER in actions:
-            clause = "the lab killed and restarted RabbitMQ"
-        elif Action.RESTART_BROKER in actions:
-            clause = "the lab restarted RabbitMQ"
+    for down, _ in facts.ledger.downtimes():
+        deed = facts.once(deeds_of).get(("", down, Kind.BROKER_DOWN))
+        clause = "RabbitMQ went down" if deed is None else _BY_THE_LAB[deed.action]
         if facts.first_task is not None and down < facts.first_task:
             clause += " before the first task"
         by_cause[clause].append(down)
@@ -176,6 +172,9 @@ def _other_faults(facts: RunFacts) -> Iterator[Clause]:
             hits[_OTHER_ACTIONS[what]].setdefault(client, time)
         elif what in (Action.CUT, Action.DISCONNECT, Action.DROP_CONFIRM) and client not in facts.records:
             hits[_BY_THE_LAB[what]].setdefault(client, time)
+    for deed in facts.interventions:
+        if deed.action is Action.KILL and deed.effect is None:
+            hits[_BY_THE_LAB[deed.action]].setdefault(deed.client, deed.time)
     for event in facts.ledger.events({Kind.PAUSED}):
         hits["the lab froze {who}"].setdefault(event.worker or "", event.time)
     for fault in facts.faults:
