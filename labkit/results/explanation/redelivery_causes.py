@@ -98,15 +98,16 @@ def duplicates(facts: RunFacts) -> Iterator[str]:
 def _dropped_acks(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about work that only a dropped acknowledgement shows."""
     trails = facts.once(trails_of)
-    workers = [
-        departure.worker
+    held = [
+        delivery
         for departure in facts.once(departures_of)
         if departure.dropped_ack
-        and departure.held
-        and all(trails[delivery.task].outcome is Outcome.DONE for delivery in departure.held)
+        for delivery in departure.held
+        if trails[delivery.task].outcome is Outcome.DONE
     ]
-    if workers:
-        yield f"Any work that {names(workers)} had done before sending the dropped ack was therefore repeated"
+    if held:
+        tasks = words_for(facts, trails_behind(facts, held))
+        yield f"Any work that {names(receivers(facts, held))} did on {tasks} was therefore repeated"
 
 
 def requeues(facts: RunFacts) -> Iterator[str]:
