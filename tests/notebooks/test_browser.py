@@ -103,6 +103,7 @@ def test_an_exercise_can_be_the_first_click_also_after_a_restart(page, jupyterla
         exercise.get_by_text("Not attempted").wait_for(timeout=READY)
 
 
+KERNEL_IS_IDLE = "jupyterapp.shell.currentWidget.sessionContext.kernelDisplayStatus === 'idle'"
 GLOSSARY_IS_ON_SCREEN = """() => {
     const cells = jupyterapp.shell.currentWidget.content.widgets;
     const heading = [...document.querySelectorAll("h2")].find((h2) => h2.textContent.startsWith("Glossary"));
@@ -121,6 +122,8 @@ def test_a_glossary_link_lands_on_the_glossary_of_a_notebook_that_is_not_open_ye
             open_notebook(page, jupyterlab, path)
             page.locator("a[href*='/files/']", has_text="a term").click()
             page.wait_for_function(GLOSSARY_IS_ON_SCREEN, timeout=READY)
+            # If the file is deleted while JupyterLab is still opening it, an error dialog blocks the next tests.
+            page.wait_for_function(KERNEL_IS_IDLE, timeout=READY)
 
 
 def answers(client):
