@@ -300,7 +300,7 @@ def test_a_failure_is_a_sentence_in_the_picture(lab):
 def test_the_website_gets_a_recording_of_a_burst(lab, monkeypatch):
     monkeypatch.setattr(hands_on_setup, "SECONDS_PER_DOT", QUICK)
     page = showing.recording(lab, FIRST_STEPS.demonstration)
-    assert "<script" in page and "8 of 8" in page and "Settings:" not in page
+    assert "<script" in page and "All 8 tasks" in page and "Settings:" not in page
 
 
 @pytest.mark.parametrize(

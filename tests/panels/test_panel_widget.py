@@ -150,4 +150,4 @@ def test_anything_but_a_lab_is_refused():
 
 def test_the_website_gets_a_recording_with_the_result_and_the_chart(lab):
     page = showing.recording(lab, dispatch.ROUND_ROBIN)
-    assert "<script" in page and "Each worker processed 6" in page and "lk-chart" in page
+    assert "<script" in page and "each worker received 6" in page and "lk-chart" in page

@@ -237,10 +237,12 @@ def test_conditions_are_read_from_the_runs_description():
     mappings = {"strategy": {"prefetch": 1}, "speeds": {"Ada": 0.5}, "poll_intervals": {"Ada": 2}}
     about = {**texts, **numbers, **mappings, "notes": ["One", 2, " "], "baseline": True, "busy": True}
     about["queue_arguments"] = {"first": {"a": 1}, "second": {"b": 2}}
-    about["workers"] = [{"name": "Zoe"}, {"name": "Ada"}]
+    about["workers"] = [{"name": "Zoe", "speed": 2, "crash_in": None}, {"name": "Ada", "crash_in": 3}]
     assert Conditions.from_about(about).in_order(["w10", "Ada", "w9", "Zoe"]) == ["Zoe", "Ada", "w9", "w10"]
     assert vars(Conditions.from_about(about)) == {
         "workers": ("Zoe", "Ada"),
+        "final_speeds": {"Zoe": 2},
+        "planned_crashes": {"Ada": 3},
         **texts,
         **numbers,
         **mappings,
