@@ -114,7 +114,7 @@ class ProgramProbes:
     def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> None:
         """Raise BrokenProgramError if the program is never going to print ``text``, and warn if that is likely.
 
-        ``publishing`` says whether more tasks may be on their way.
+        ``publishing`` says whether more tasks may still be published.
         """
         script = self._scripts.get(program)
         if script is None or program.signaled:
