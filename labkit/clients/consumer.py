@@ -28,8 +28,9 @@ class SubscriptionCancelledError(LabError):
 class ConsumingClient(ReconnectingClient):
     """Consumes from one queue or several, on one channel.
 
-    Of the ``settings`` it uses ``ack``, ``prefetch``, ``priority``, ``poll_interval`` and ``reconnect``. If the broker
-    ends one of its subscriptions, it reconnects, and continues once all of its queues exist.
+    Of the ``settings`` it uses ``ack``, ``prefetch``, ``priority``, ``queue_settings``, ``poll_interval`` and
+    ``reconnect``. If the broker ends one of its subscriptions, it reconnects, and continues once all of its queues
+    exist.
     https://www.rabbitmq.com/docs/consumers
     """
 
@@ -46,6 +47,8 @@ class ConsumingClient(ReconnectingClient):
         super().__init__(parameters, name=name, reconnect=settings.reconnect)
         self.queues = queue_names(queue)
         self.queue = self.queues[0]
+        settings.check_queues(self.queues)
+        self._consumers = {name: settings.consumer(name) for name in self.queues}
         self.polls = settings.poll_interval is not None
         self.consumer_tags = () if self.polls else consumer_tags(name, len(self.queues))
         self.settings = settings
@@ -58,6 +61,8 @@ class ConsumingClient(ReconnectingClient):
         self._label = name  # Thread's own ``name`` is slow, and this is read four times a task
         self._connection_recorded = self._consuming = False  # recorded in the ledger; subscribed
         self._intake: Subscriber | Poller | None = None  # of the current channel
+        self._intake_stopped = False  # no more messages can arrive
+        self._close_requested = False  # the connection is closed as soon as the intake has stopped
         # Unanswered messages without an id: queue, fingerprint and task id by delivery tag.
         # None: RabbitMQ requeues them.
         self._nameless: dict[int, tuple[str, bytes, str]] | None = None
@@ -81,17 +86,22 @@ class ConsumingClient(ReconnectingClient):
 
     def _use_channel(self, channel: Channel) -> None:
         self._nameless = {}
-        self.ledger.routing.subscriptions[self._label] = Subscription(
-            queue=self.queue,
-            prefetch=0 if self.polls else self.prefetch or 0,
-            queues=self.queues,
-            priority=self.priority,
-            polls=self.polls,
-        )
+        self.ledger.routing.subscriptions[self._label] = self._subscription()
         self._session.connected(self.ack)
         self._connection_recorded = True
         self._intake = self._make_intake(channel)
+        self._intake_stopped = self._close_requested = False
         self._intake.start()
+
+    def _subscription(self) -> Subscription:
+        consumers = self._consumers.values()
+        return Subscription.of_consumers(
+            self.queues,
+            [0 if self.polls else consumer.prefetch or 0 for consumer in consumers],
+            [consumer.priority for consumer in consumers],
+            polls=self.polls,
+            concurrency=self.settings.concurrency,
+        )
 
     def _make_intake(self, channel: Channel) -> Subscriber | Poller:
         if self.settings.poll_interval is not None:
@@ -109,8 +119,7 @@ class ConsumingClient(ReconnectingClient):
             channel,
             dict(zip(self.consumer_tags, self.queues, strict=True)),
             auto_ack=self.ack == "automatic",
-            prefetch=self.prefetch,
-            priority=self.priority,
+            consumers=self._consumers,
             on_message=self._delivered,
             on_ready=self._intake_ready,
             on_cancel=self._subscription_cancelled,
@@ -148,11 +157,23 @@ class ConsumingClient(ReconnectingClient):
         """
         self._return_nameless()
         channel = self._channel
-        if channel is None or not channel.is_open or self._intake is None:
+        if channel is None or not channel.is_open or self._intake is None or self._intake_stopped:
             super()._close_connection()
-        elif not self._intake.stopping:
-            self._intake.stop(super()._close_connection)
+        elif not self._close_requested:
+            self._close_requested = True
+            self._stop_intake()
             self._cut_when_silent(self._bytes_received())
+
+    def _stop_intake(self) -> None:
+        """Take no more messages. Those that have been delivered can still be acknowledged."""
+        is_open = self._channel is not None and self._channel.is_open
+        if is_open and self._intake is not None and not self._intake.stopping:
+            self._intake.stop(self._intake_has_stopped)
+
+    def _intake_has_stopped(self) -> None:
+        self._intake_stopped = True
+        if self._close_requested:
+            super()._close_connection()
 
     def _channel_closed(self, channel: Channel, reason: Exception) -> None:
         super()._channel_closed(channel, reason)

@@ -14,6 +14,7 @@ from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
 from labkit import checks
+from labkit.clients.worker_settings import ConsumerSettings
 
 OnMessage = Callable[[Channel, Any, BasicProperties, bytes], None]
 Callback = Callable[[], None]
@@ -42,7 +43,7 @@ class Subscriber:
     """Runs a consumer for each queue, to which RabbitMQ pushes messages.
 
     ``queues``     by consumer tag
-    ``priority``   the consumer priority (``x-priority``)
+    ``consumers``  the prefetch limit and the priority (``x-priority``) of each consumer, by queue
     ``on_ready``   called when the broker has confirmed all subscriptions
     ``on_cancel``  called with a queue whose subscription the broker has ended
     """
@@ -53,8 +54,7 @@ class Subscriber:
         queues: Mapping[str, str],
         *,
         auto_ack: bool,
-        prefetch: int | None,
-        priority: int | None,
+        consumers: Mapping[str, ConsumerSettings],
         on_message: OnMessage,
         on_ready: Callback,
         on_cancel: Callable[[str], None],
@@ -63,8 +63,7 @@ class Subscriber:
         self._channel = channel
         self._queues = queues
         self._auto_ack = auto_ack
-        self._prefetch = prefetch
-        self._priority = priority
+        self._consumers = consumers
         self._on_message = on_message
         self._on_ready = on_ready
         self._on_cancel = on_cancel
@@ -74,8 +73,6 @@ class Subscriber:
     def start(self) -> None:
         """Subscribe to all queues, or to none if one of them is missing."""
         self._channel.add_on_cancel_callback(self._cancelled_by_broker)
-        if self._prefetch is not None:
-            self._channel.basic_qos(prefetch_count=self._prefetch)
         if len(self._queues) == 1:
             self._subscribe()
         else:
@@ -102,13 +99,19 @@ class Subscriber:
         if self.stopping or not self._channel.is_open:
             return
         self._requested = True
+        channel_prefetch = None
         for tag, queue in self._queues.items():
+            prefetch, priority = self._consumers[queue]
+            # A consumer keeps the limit that was set when it subscribed.
+            if prefetch != channel_prefetch:
+                self._channel.basic_qos(prefetch_count=prefetch or 0)
+                channel_prefetch = prefetch
             self._channel.basic_consume(
                 queue,
                 self._on_message,
                 auto_ack=self._auto_ack,
                 consumer_tag=tag,
-                arguments=None if self._priority is None else {"x-priority": self._priority},
+                arguments=None if priority is None else {"x-priority": priority},
                 callback=self._subscribed,
             )
 

@@ -1,4 +1,4 @@
-"""Run the tasks of a consumer one after the other, from the delivery to the acknowledgement."""
+"""Run the tasks of a consumer in its slots, from the delivery to the acknowledgement."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from labkit.clients.event_loop import PausableTimer
 from labkit.clients.messages import ReceivedMessage, death_history
 from labkit.clients.republisher import Republisher, Step
 from labkit.clients.retries import Retries
+from labkit.clients.slots import Slot, Slots
 from labkit.clients.worker_listener import VERDICTS, Listener
 from labkit.errors import LabError, TaskError, UsageError
 from labkit.ledger import Kind
@@ -37,7 +38,8 @@ ANSWERS = {"acknowledge": Kind.ACKNOWLEDGED, "requeue": Kind.REQUEUED, "reject":
 class TaskRunner(ConsumingClient):
     """A consumer that does the tasks it receives. ``Worker`` explains the parameters, and adds the controls.
 
-    A task takes time (a timer in the event loop, so that heartbeats are answered), then its handler runs.
+    A task takes time (a timer in the event loop, so that heartbeats are answered), then its handler runs. Tasks
+    start in the order of their delivery, whenever a slot is free.
     """
 
     def __init__(self, *client: Any, listener: Listener | None, **more: Any) -> None:
@@ -59,22 +61,31 @@ class TaskRunner(ConsumingClient):
                 do="Use separate workers for each queue, or leave out retries.",
                 field="retries",
             )
-        self.current: str | None = None  # the id of the task that it works on
+        self.concurrency = settings.concurrency
         self._speed = settings.speed
         self._listener = listener
         self._only_dots = listener is None and settings.handlers.get("dots") is COUNT_DOTS
         self._buffer: deque[ReceivedMessage] = deque()  # delivered, and not yet started
         self._task_count = 0  # started so far
-        self._task: ReceivedMessage | None = None  # the one that it works on, and the time that it takes
-        self._timer: PausableTimer | None = None
+        self._slots = Slots(settings.concurrency)
         self._republisher: Republisher | None = None
         # How tasks ended whose message the broker had taken back by then: their error, None if they were done. They are
         # not done again. By id and body, since another job may have the same id.
         self._late: dict[tuple[str, bytes], BaseException | None] = {}
         # The socket that ``cut`` has broken: its messages were requeued, and no answer reaches the broker.
         self._cut_socket: socket.socket | None = None
-        self._crashed = self._paused = self._handler_running = False
+        self._crashed = self._paused = False
         self._state_lock = threading.Lock()  # a task is finished before a crash or a pause, or not at all
+
+    @property
+    def in_progress(self) -> tuple[str, ...]:
+        """The IDs of the tasks that the worker is processing, oldest first."""
+        return self._slots.task_ids()
+
+    @property
+    def current(self) -> str | None:
+        """The ID of the task in progress, or None. If there are several, this is the oldest."""
+        return next(iter(self.in_progress), None)
 
     @property
     def buffered(self) -> int:
@@ -103,7 +114,9 @@ class TaskRunner(ConsumingClient):
                 return
             if self._retries is not None or self.on_error == "dead-letter":
                 self._republisher = Republisher(channel, self._republished)
-            if self.prefetch == 1 or self.polls:
+            limits = [consumer.prefetch for consumer in self._consumers.values()]
+            # With no task in reserve, a slot is idle until its acknowledgement has reached the broker.
+            if self.polls or all(limit is not None and limit <= self.concurrency for limit in limits):
                 self._send_unbuffered()
             super()._use_channel(channel)
 
@@ -118,18 +131,18 @@ class TaskRunner(ConsumingClient):
 
     def _connection_lost(self) -> None:
         self._consuming = False
-        if self._task is None or self._crashed:
+        if not self._slots.taken or self._crashed:
             self._stop_loop()  # otherwise when the task is done: real workers notice a lost connection only then
 
     def _forget_deliveries(self) -> None:
         super()._forget_deliveries()
         self._buffer.clear()
-        self._task = self.current = self._timer = None
+        self._slots.taken.clear()
 
     # --- from one task to the next -----------------------------------------------------------
 
     def _delivered(self, _: Channel, method: Arrival, properties: BasicProperties, body: bytes) -> None:
-        """Record a delivery, and start it when those before it are done."""
+        """Record a delivery, and start it when those before it have started and a slot is free."""
         if self._cut_socket is self._socket:
             return
         tag: int = method.delivery_tag  # type: ignore[assignment]
@@ -150,7 +163,7 @@ class TaskRunner(ConsumingClient):
 
         Most of a throughput measurement is spent here.
         """
-        busy = self._task is not None or self._buffer or self._nameless or b"." in body
+        busy = self._slots.taken or self._buffer or self._nameless or b"." in body
         if busy or not self._only_counts_dots(properties, body):
             return False
         with self._state_lock:
@@ -169,22 +182,33 @@ class TaskRunner(ConsumingClient):
         return self._only_dots and properties.content_type == TEXT and body.isascii()
 
     def _start_next(self) -> None:
-        """Start the next task, if the worker is free; a polling worker fetches it first."""
-        if self._task is not None:
+        """Start a task in each free slot; a polling worker fetches it first."""
+        if self._is_closed or self.leaving:
+            self._wind_down()
             return
-        if self._is_closed:
-            self._stop_loop()
-        elif self.leaving:
-            self._close_connection()
-        elif not self._paused and self._close_reason is None:
-            if self._buffer:
-                self._start_task(self._buffer.popleft())
-            else:
+        # A task may end immediately. The count is fixed so that the connection is served before its slot is reused.
+        for _ in range(self._slots.free):
+            if self._paused or self.leaving or self._close_reason is not None:
+                return
+            if not self._buffer:
                 self._fetch()
+                return
+            self._start_task(self._buffer.popleft())
 
-    def _end_task(self) -> None:
+    def _wind_down(self) -> None:
+        """End the connection once the last task is over."""
+        if self._slots.taken:
+            # Otherwise each acknowledgement would bring a new task, which would wait for the slowest slot.
+            if self.concurrency > 1 and not self._crashed:
+                self._stop_intake()
+        elif self._is_closed:
+            self._stop_loop()
+        else:
+            self._close_connection()
+
+    def _end_task(self, slot: Slot) -> None:
         """Start the next task after the connection has been served, if there is anything to do."""
-        self._task = self.current = None
+        self._slots.release(slot)
         if self._buffer or self.polls or self.leaving or self._is_closed:
             self._call_later(self._start_next)
 
@@ -196,12 +220,12 @@ class TaskRunner(ConsumingClient):
             error, done = self._late.pop((task_id, body)), self.ledger.events({Kind.ACKNOWLEDGED})
             # If another worker has done it, this is a later message with its id.
             if not any(one.task_id == task_id and one.worker != self._label for one in done):
-                self._task = delivery
+                slot = self._slots.take(delivery, 0)
                 if error is None:
                     self._answer(ACKNOWLEDGED, delivery)
-                    self._end_task()
+                    self._end_task(slot)
                 else:
-                    self._task_failed(delivery, error)
+                    self._task_failed(slot, error)
                 return
         only_dots = self._only_counts_dots(properties, body)
         with self._state_lock:
@@ -209,87 +233,87 @@ class TaskRunner(ConsumingClient):
                 self._buffer.appendleft(delivery)
                 return
             self._task_count += 1
-            self._task, self.current = delivery, task_id
+            slot = self._slots.take(delivery, self._task_count)
             self._session.started(task_id, tag)
         if self.ack_when == "before" and self.ack == "manual":
             self._answer(ACKNOWLEDGED, delivery)
         try:
             task = None if only_dots else parse(body, task_id, as_text(properties.content_type))
         except TaskError as error:
-            self._task_failed(delivery, error)
+            self._task_failed(slot, error)
             return
         if task is not None:
             self._notify("received", task, redelivered)
         seconds = (body.count(b".") if task is None else task.cost) * self.seconds_per_dot
-        if self._crashes_in_this_task("middle"):
+        if self._crashes_in(slot, "middle"):
             seconds /= 2
         if seconds:
-            self._set_timer(seconds, self._speed, delivery, task)
+            self._set_timer(seconds, self._speed, slot, task)
         else:
-            self._time_is_up(delivery, task)
+            self._time_is_up(slot, task)
 
-    def _set_timer(self, seconds: float, speed: float, delivery: ReceivedMessage, task: Task | None) -> None:
+    def _set_timer(self, seconds: float, speed: float, slot: Slot, task: Task | None) -> None:
         assert self._loop is not None  # this is called in the loop
-        self._timer = PausableTimer(self._loop, seconds, speed, lambda: self._time_is_up(delivery, task))
+        slot.timer = PausableTimer(self._loop, seconds, speed, lambda: self._time_is_up(slot, task))
 
-    def _crashes_in_this_task(self, when: str) -> bool:
+    def _crashes_in(self, slot: Slot, when: str) -> bool:
         """Return True if the worker is to crash in this task, and at this point of it."""
-        return self._task_count == self.settings.crash_in and self.settings.crash_when == when
+        return slot.number == self.settings.crash_in and self.settings.crash_when == when
 
     def _crash_as_planned(self) -> None:
         self.ledger.record_action(Action.PLANNED_CRASH, self._label)
         self.crash()
 
-    def _time_is_up(self, delivery: ReceivedMessage, task: Task | None) -> None:
+    def _time_is_up(self, slot: Slot, task: Task | None) -> None:
         """Run the handler, if the task has one, and finish the task."""
-        self._timer = None
-        if self._crashes_in_this_task("middle"):
+        slot.timer = None
+        if self._crashes_in(slot, "middle"):
             self._crash_as_planned()
             return
         computes = task is not None and self.handlers.get(task.kind) is not COUNT_DOTS  # it may take time
         if computes and not self._is_closed and self._anything_unsent:
             # A handler blocks the loop: earlier acknowledgements have to be sent first.
-            self._call_when_sent(lambda: self._time_is_up(delivery, task))
+            self._call_when_sent(lambda: self._time_is_up(slot, task))
             return
         with self._state_lock:
             if self._crashed:
                 return
             if self._paused:
-                self._set_timer(0.0, 0.0, delivery, task)
+                self._set_timer(0.0, 0.0, slot, task)
                 return
-            self._handler_running = task is not None
+            slot.handler_running = task is not None
             if task is None:
-                self._session.finished(delivery.task_id, delivery.tag)
+                self._session.finished(slot.delivery.task_id, slot.delivery.tag)
         if task is None:
-            self._acknowledge(delivery)
-        elif self.own_thread:
+            self._acknowledge(slot)
+        elif self.own_thread or (computes and self.concurrency > 1):
             threading.Thread(
-                target=lambda: self._call_in_loop(self._run_handler(delivery, task)),
+                target=lambda: self._call_in_loop(self._run_handler(slot, task)),
                 name=f"{self._label} computes",
                 daemon=True,
             ).start()
         elif computes:
             # It has blocked the loop: heartbeats are due, and the connection may be lost.
-            self._call_later(self._run_handler(delivery, task))
+            self._call_later(self._run_handler(slot, task))
         else:
-            self._run_handler(delivery, task)()
+            self._run_handler(slot, task)()
 
-    def _run_handler(self, delivery: ReceivedMessage, task: Task) -> Callable[[], None]:
+    def _run_handler(self, slot: Slot, task: Task) -> Callable[[], None]:
         """Return what the loop has to do after the handler."""
         try:
             result = perform(task, self.handlers)
         except BaseException as error:  # handlers are the learner's, and may raise SystemExit
-            return functools.partial(self._task_failed, delivery, error)
+            return functools.partial(self._task_failed, slot, error)
         with self._state_lock:
-            self._handler_running = False
+            slot.handler_running = False
             if not self._crashed:
-                self._session.finished(delivery.task_id, delivery.tag)
-        return functools.partial(self._handler_returned, delivery, task, result)
+                self._session.finished(slot.delivery.task_id, slot.delivery.tag)
+        return functools.partial(self._handler_returned, slot, task, result)
 
-    def _handler_returned(self, delivery: ReceivedMessage, task: Task, result: object) -> None:
+    def _handler_returned(self, slot: Slot, task: Task, result: object) -> None:
         if not self._crashed:
             self._notify("done", task, result)
-            self._acknowledge(delivery)
+            self._acknowledge(slot)
 
     # --- answers -----------------------------------------------------------------------------
 
@@ -310,15 +334,15 @@ class TaskRunner(ConsumingClient):
                 channel.basic_reject(delivery.tag, requeue=kind == REQUEUED)
             self._session.answered(recorded_as or kind, delivery.task_id, delivery.tag)
 
-    def _acknowledge(self, delivery: ReceivedMessage) -> None:
+    def _acknowledge(self, slot: Slot) -> None:
         """Acknowledge a finished task, unless its setting says otherwise, and go on to the next."""
-        if self._crashes_in_this_task("after"):
+        if self._crashes_in(slot, "after"):
             self._crash_as_planned()
             return
         if self.ack == "manual" and self.ack_when == "after":
-            self._answer(ACKNOWLEDGED, delivery)
-            self._remember_if_late(delivery, None)
-        self._end_task()
+            self._answer(ACKNOWLEDGED, slot.delivery)
+            self._remember_if_late(slot.delivery, None)
+        self._end_task(slot)
 
     def _remember_if_late(self, delivery: ReceivedMessage, error: BaseException | None) -> None:
         """Note how a task ended if the broker has taken its message back: it will be delivered again.
@@ -330,14 +354,16 @@ class TaskRunner(ConsumingClient):
 
     # --- a failed task -----------------------------------------------------------------------
 
-    def _task_failed(self, delivery: ReceivedMessage, error: BaseException) -> None:
+    def _task_failed(self, slot: Slot, error: BaseException) -> None:
         """Record the failure, and do with the message what ``on_error`` says."""
+        delivery = slot.delivery
         with self._state_lock:
-            self._handler_running = False
+            slot.handler_running = False
             if self._crashed:
                 return
             self._session.failed(delivery.task_id, delivery.tag, checks.error_text(error))
-        silent = self.ack != "manual" or self.ack_when == "before" or self._is_closed
+        is_closing = self._is_closed or self._close_reason is not None
+        silent = self.ack != "manual" or self.ack_when == "before" or is_closing
         if self.ack == "manual" and self.ack_when == "after":
             self._remember_if_late(delivery, error)
         if not silent and self._republisher is not None:
@@ -346,7 +372,7 @@ class TaskRunner(ConsumingClient):
                 step = self._retries.after(delivery.properties, error)
             # ``_republished`` follows when the broker has confirmed the message.
             self._republisher.publish(delivery, error, step)
-            self._end_task()
+            self._end_task(slot)
             return
         kind = ANSWERS.get(self.on_error, Kind.REJECTED)
         if kind is Kind.REJECTED and self.settings.dead_letters:
@@ -356,7 +382,7 @@ class TaskRunner(ConsumingClient):
 
         def leave() -> None:
             self._notify("failed", delivery.body, error, "" if silent else VERDICTS[kind])
-            self._end_task()
+            self._end_task(slot)
 
         self._call_when_sent(leave)
 

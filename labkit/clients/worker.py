@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
+from typing import Any
 
 import pika
 
@@ -13,7 +14,7 @@ from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL
 from labkit.clients.retries import Retries
 from labkit.clients.task_runner import TaskRunner
 from labkit.clients.worker_listener import Listener, OnEvent
-from labkit.clients.worker_settings import Ack, AckWhen, CrashWhen, OnError, WorkerSettings
+from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError, WorkerSettings
 from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
@@ -40,7 +41,9 @@ class State(str, Enum):
 
 @checks.known_settings()
 class Worker(TaskRunner):
-    """A consumer that processes tasks one at a time, in its own thread, and records what it does in a ledger.
+    """A consumer that processes tasks in its own thread, and records what it does in a ledger.
+
+    It processes one task at a time, or up to ``concurrency`` tasks if it has a pool.
 
     You normally get workers from ``Lab.workers``. If you create one yourself, call ``start`` to run it. The arguments
     that aren't listed here are described under ``WorkerSettings``.
@@ -55,7 +58,6 @@ class Worker(TaskRunner):
         on_event: A function to call instead of a listener, with the name of each event and its details.
 
     Attributes:
-        current: The ID of the task in progress, or None.
         error: Why the worker isn't connected or has given up, or None if all is well.
         connections: How many times the worker has connected so far.
 
@@ -78,8 +80,10 @@ class Worker(TaskRunner):
         on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
+        concurrency: int = 1,
         speed: float = 1.0,
         priority: int | None = None,
+        queue_settings: Mapping[str, Mapping[str, Any]] = NO_QUEUE_SETTINGS,
         seconds_per_dot: float = 0.1,
         handlers: Mapping[str, Handler] = HANDLERS,
         retries: Retries | None = None,
@@ -100,8 +104,10 @@ class Worker(TaskRunner):
             on_error=on_error,
             own_thread=own_thread,
             reconnect=reconnect,
+            concurrency=concurrency,
             speed=speed,
             priority=priority,
+            queue_settings=queue_settings,
             seconds_per_dot=seconds_per_dot,
             handlers=handlers,
             retries=retries,
@@ -137,7 +143,11 @@ class Worker(TaskRunner):
     @property
     def unacknowledged(self) -> int:
         """The number of deliveries that the worker has yet to acknowledge."""
-        return 0 if self.ack == "automatic" else len(self._buffer) + (self.current is not None)
+        if self.ack == "automatic":
+            return 0
+        if self.ack == "manual" and self.ack_when == "before":
+            return len(self._buffer)
+        return len(self._buffer) + len(self.in_progress)
 
     # --- controls, for any thread ------------------------------------------------------------
 
@@ -170,13 +180,11 @@ class Worker(TaskRunner):
         self._call_in_loop(self._apply_controls)
 
     def _apply_controls(self) -> None:
-        if self._timer is not None:
-            self._timer.run_at(0.0 if self._paused else self._speed)
-        else:
-            self._start_next()
+        self._slots.run_at(0.0 if self._paused else self._speed)
+        self._start_next()
 
     def stop(self, timeout: float | None = 10) -> None:
-        """Ask the worker to finish its current task and disconnect, leaving its other deliveries unacknowledged.
+        """Ask the worker to finish its tasks in progress and disconnect, leaving its other deliveries unacknowledged.
 
         A paused worker is resumed so that it can finish.
 
@@ -184,7 +192,7 @@ class Worker(TaskRunner):
             timeout: How long to wait, in seconds. Pass None to return immediately.
 
         Raises:
-            WaitTimeoutError: The task didn't finish in time.
+            WaitTimeoutError: A task didn't finish in time.
         """
         if not self.leaving:
             self.ledger.record_action(Action.STOP, self._label)
@@ -209,7 +217,7 @@ class Worker(TaskRunner):
     def _mark_crashed(self, force: bool = False) -> bool:
         """Mark the worker as crashed. Return False if a handler is running and ``force`` is not set."""
         with self._state_lock:
-            if self._handler_running and not force:
+            if self._slots.any_handler_running() and not force:
                 return False
             self._crashed = True
             self._reconnect_now.set()
@@ -219,7 +227,8 @@ class Worker(TaskRunner):
 
     def _cut_after_last_acks(self) -> None:
         """Break the connection once all acknowledgements are sent that the ledger has recorded."""
-        if self._handler_running:  # it blocks the loop; everything was sent before it began
+        # A single worker's handler blocks the loop, and everything was sent before it began.
+        if self.concurrency == 1 and self._slots.any_handler_running():
             self.cut()
             self._call_in_loop(self._stop_loop)
             return

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import functools
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import Field, dataclass, field, fields
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
 
 from labkit import checks
 from labkit.errors import UsageError
@@ -27,7 +28,16 @@ OnError = Literal["reject", "requeue", "acknowledge", "dead-letter"]
 CrashWhen = Literal["middle", "after"]
 ACKS: tuple[Ack, ...] = get_args(Ack)
 ON_ERROR: tuple[OnError, ...] = get_args(OnError)
+MAX_CONCURRENCY = 1000  # slots of one worker; each running handler is a thread
+NO_QUEUE_SETTINGS: Mapping[str, Mapping[str, Any]] = MappingProxyType({})
 F = TypeVar("F", bound=Callable[..., Any])
+
+
+class ConsumerSettings(NamedTuple):
+    """The settings that can differ between the queues of one worker."""
+
+    prefetch: int | None
+    priority: int | None
 
 
 def setting(
@@ -63,6 +73,34 @@ def boolean(default: bool, explanation: str = "", **more: Any) -> Any:
     return setting(default, explanation, check=checks.boolean, parse=yes_or_no, example=example, **more)
 
 
+def _priority(name: str, value: Any) -> int | None:
+    return None if value is None else checks.whole(name, value, -(2**31), 2**31 - 1)
+
+
+def _queue_settings(name: str, value: Any) -> dict[str, dict[str, Any]]:
+    """Return a checked copy of the settings for each queue."""
+    checked = {}
+    for queue, given in checks.mapping(name, value).items():
+        checks.text(f"A queue in {name}", queue)
+        if not isinstance(given, Mapping):
+            do = 'Use a dictionary, such as {"prefetch": 1}.'
+            raise UsageError(f"{name}[{queue!r}] can't be {given!r}.", do=do, field=name)
+        if "ack" in given:
+            raise UsageError(
+                f"{name}[{queue!r}] can't set 'ack', because a worker acknowledges all of its tasks in the same way.",
+                do="Use separate workers for the queues that need a different ack.",
+                field=name,
+            )
+        checks.setting_names(f"{name}[{queue!r}]", map(str, given), ConsumerSettings._fields)
+        own = dict(given)
+        if "prefetch" in own:
+            own["prefetch"] = checks.prefetch(own["prefetch"])
+        if "priority" in own:
+            own["priority"] = _priority("priority", own["priority"])
+        checked[queue] = own
+    return checked
+
+
 class CheckedSettings:
     """A frozen dataclass that checks its fields. UsageError for an invalid setting."""
 
@@ -91,6 +129,9 @@ class TeamSettings(CheckedSettings):
         own_thread: Whether to run handlers in a separate thread. Otherwise, as in most programs, a CPU-bound handler
             blocks the connection, including its heartbeats.
         reconnect: Whether to reconnect if the connection is lost.
+        concurrency: How many tasks a worker processes at the same time, from 1 to 1,000. These *slots* share one
+            connection and one buffer, and the prefetch limit isn't multiplied by their number. With more than one
+            slot, each handler runs in its own thread.
     """
 
     prefetch: int | None = setting(
@@ -122,6 +163,15 @@ class TeamSettings(CheckedSettings):
         False, "process tasks in a separate thread, so that long tasks don't block heartbeats", kw_only=True
     )
     reconnect: bool = boolean(True, "reconnect if the connection is lost", kw_only=True)
+    concurrency: int = setting(
+        1,
+        f"how many tasks a worker processes at the same time, up to {MAX_CONCURRENCY:,} (default: 1)",
+        check=lambda name, value: checks.whole(name, value, 1, MAX_CONCURRENCY),
+        parse=int,
+        kind="a whole number",
+        example="4",
+        kw_only=True,
+    )
 
     def team_settings(self) -> dict[str, Any]:
         """Return the shared settings as keyword arguments for ``Lab.workers``."""
@@ -142,6 +192,8 @@ class WorkerSettings(TeamSettings):
         dead_letter_queue: The queue for failed tasks when ``on_error`` is ``"dead-letter"``.
         retries: A ``Retries`` object, to retry failed tasks after a delay instead of applying ``on_error``.
         priority: The consumer priority (``x-priority``).
+        queue_settings: A different ``prefetch`` or ``priority`` for some of the worker's queues, by queue name, such as
+            ``{"bulk": {"prefetch": 1}, "urgent": {"prefetch": 10, "priority": 5}}``.
         poll_interval: Poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever all queues
             are empty. The prefetch limit doesn't apply to polling.
         crash_in: Make the worker crash during this task, counting from 1.
@@ -165,9 +217,9 @@ class WorkerSettings(TeamSettings):
     dead_letters: bool = False
     dead_letter_queue: str | None = None
     retries: Retries | None = None
-    priority: int | None = setting(
-        None,
-        check=lambda name, value: None if value is None else checks.whole(name, value, -(2**31), 2**31 - 1),
+    priority: int | None = setting(None, check=_priority)
+    queue_settings: Mapping[str, Mapping[str, Any]] = field(
+        default_factory=lambda: NO_QUEUE_SETTINGS, metadata={"check": _queue_settings}
     )
     poll_interval: float | None = setting(
         None, check=lambda name, value: None if value is None else checks.seconds(name, value)
@@ -185,6 +237,27 @@ class WorkerSettings(TeamSettings):
                 do="Leave out priority or poll_interval.",
                 field="priority",
             )
+        if self.poll_interval is not None and self.queue_settings:
+            raise UsageError(
+                "A polling worker can't have queue_settings, because it doesn't subscribe.",
+                do="Leave out queue_settings or poll_interval.",
+                field="queue_settings",
+            )
+
+    def consumer(self, queue: str) -> ConsumerSettings:
+        """Return the prefetch limit and the priority of the worker's consumer on this queue."""
+        own = self.queue_settings.get(queue, {})
+        return ConsumerSettings(own.get("prefetch", self.prefetch), own.get("priority", self.priority))
+
+    def check_queues(self, queues: Collection[str]) -> None:
+        """Raise UsageError if ``queue_settings`` names a queue that isn't among the worker's ``queues``."""
+        for queue in self.queue_settings:
+            if queue not in queues:
+                raise UsageError(
+                    f"queue_settings names the queue {queue!r}, which the worker doesn't consume from.",
+                    do=f"Use one of these: {', '.join(queues)}.",
+                    field="queue_settings",
+                )
 
 
 def options() -> list[Field[Any]]:

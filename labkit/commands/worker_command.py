@@ -82,8 +82,8 @@ def run(args: argparse.Namespace) -> int:
 
     broker = arguments.running_broker(args.url)
     parameters = broker.parameters(args.name)
-    # Tells a tap that this worker does one task at a time.
-    parameters.client_properties = {**(parameters.client_properties or {}), "at_once": 1}
+    # Tells a tap how many tasks this worker does at a time.
+    parameters.client_properties = {**(parameters.client_properties or {}), "at_once": args.concurrency}
     dead_letter_queue = None
     try:
         # A broker that is down is an error now; later the worker waits for it.

@@ -142,6 +142,7 @@ class Lane:
             "seconds_per_dot": plan.pace,
             "speeds": dict(zip(self._names, self._speeds, strict=True)),
             "poll_intervals": self._poll_intervals(),
+            "slots": run.about.get("slots", {}) | self._slots(),
             "baseline": plan.baseline == self.number - 1,
             "busy": self._load.busy_with_other_programs,
             "in_turn": plan.ran_in_turn,
@@ -158,6 +159,15 @@ class Lane:
             if interval := self._entry.worker_settings(worker, self._speeds).get("poll_interval"):
                 intervals[name] = interval
         return intervals
+
+    def _slots(self) -> dict[str, int]:
+        """Return each worker's concurrency, by its name. A user's own command decides that for itself."""
+        if self._pool.kind == "command":
+            return {}
+        return {
+            name: int(self._entry.worker_settings(worker, self._speeds)["concurrency"])
+            for worker, name in enumerate(self._names)
+        }
 
     def _declare_queues(self) -> None:
         queue_type = self.strategy.queue_type
@@ -221,6 +231,11 @@ class Lane:
             "loads": self._loads,
             **own_settings,
         }
+        if per_queue := own_settings.get("queue_settings"):
+            # ``settings_for`` isn't told a worker's queues, so it may also name those of other workers.
+            settings["queue_settings"] = {
+                self._queues[queue]: per_queue[queue] for queue in queues if queue in per_queue
+            }
         self._pool.workers(len(workers), names[0] if len(names) == 1 else names, **settings)
 
     def _add_worker(self, name: str) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import difflib
+import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
 from typing import Any, ClassVar, Literal, get_args
@@ -59,6 +60,7 @@ class Strategy(TeamSettings):
         prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
         ack: ``"manual"``, ``"automatic"`` or ``"forgotten"``. This applies to every worker, as do ``ack_when``,
             ``on_error``, ``own_thread`` and ``reconnect``. See ``labkit.clients.TeamSettings``.
+        concurrency: How many tasks each worker processes at the same time. ``prefetch`` isn't multiplied by it.
         queue_type: ``"classic"`` or ``"quorum"``.
         publish_first: Whether to publish all tasks before the first worker subscribes.
         priorities: The consumer priority (``x-priority``) of each worker. Any remaining workers get 0.
@@ -141,7 +143,10 @@ class Strategy(TeamSettings):
         return queues
 
     def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
-        """Return the ``WorkerSettings`` to override for this worker, such as ``{"prefetch": 10}``."""
+        """Return the ``WorkerSettings`` to override for this worker, such as ``{"prefetch": 10}``.
+
+        In ``queue_settings``, use the queue names that ``queue_for`` returns.
+        """
         if not self.priorities:
             return {}
         return {"priority": self.priorities[worker] if worker < len(self.priorities) else 0}
@@ -157,10 +162,12 @@ class Strategy(TeamSettings):
             UsageError: The strategy can't be used with these tasks, these workers or this broker.
         """
         queues = self.queue_names(tasks, workers)
+        # Tasks share their destinations, because the model lays out a million of them for every size of team.
+        destination = functools.lru_cache(maxsize=None, typed=True)(Destination)
         return Layout(
             queues={queue: self.queue_arguments(queue) for queue in queues},
             destinations={
-                task.id: Destination(self.queue_for(task, workers), self.priority_for(task)) for task in tasks
+                task.id: destination(self.queue_for(task, workers), self.priority_for(task)) for task in tasks
             },
             subscriptions=tuple(self.subscription(worker, queues) for worker in range(workers)),
         )
@@ -177,6 +184,10 @@ class Strategy(TeamSettings):
     def team(self, default: Sequence[float]) -> list[float]:
         """Return the speed of each worker, or ``default`` if the strategy doesn't specify its own workers."""
         return list(self.speeds or (self.workers and [1.0] * self.workers) or default)
+
+    def for_model(self) -> Strategy:
+        """Return the variant of this strategy to simulate, if it leaves a choice that the model can't follow."""
+        return self
 
     def impossible(self, reason: str, do: str) -> UsageError:
         """Return an error that says why this strategy can't be used.
@@ -216,6 +227,8 @@ class Strategy(TeamSettings):
                 continue
             if field.name == "ack_when":
                 parts.append(f"ack {value} work")
+            elif field.name == "concurrency":
+                parts.append(plural(value, "slot"))
             else:
                 words = {True: "", False: "no "}.get(value, f"{value} ")
                 parts.append(f"{words}{field.name.replace('_', ' ')}")

@@ -74,7 +74,16 @@ def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot:
             }
             for worker in experiment.workers
         ],
+        "slots": _slots(experiment),
     }
+
+
+def _slots(experiment: Experiment) -> dict[str, int]:
+    """Return the number of slots of each worker that is known to have a pool."""
+    subscriptions = experiment.ledger.routing.subscriptions.copy()
+    slots = {name: subscription.concurrency for name, subscription in subscriptions.items()}
+    slots |= experiment.process_slots
+    return {name: int(count) for name, count in slots.items() if count > 1}
 
 
 def _wait(session: LabSession, experiment: Experiment, timeout: float, label: str, *, progress: bool) -> None:

@@ -54,6 +54,7 @@ class Experiment:
         self.faults: list[Fault] = []
         self.programs = Programs(session, taps, self.ledger)
         self.process_queues: dict[Program, str] = {}  # what each worker process consumes from
+        self.process_slots: dict[str, int] = {}  # the concurrency of each worker process, by name
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
@@ -229,6 +230,7 @@ class Experiment:
             **settings,
         )
         self.process_queues.update(dict.fromkeys(started, queue))
+        self.process_slots.update({process.name: settings.get("concurrency", 1) for process in started})
         if parameters is None and not self._taps:
             self.missing.others = True
         self._start_sampler()

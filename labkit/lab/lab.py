@@ -27,7 +27,7 @@ from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
-from labkit.clients.worker_settings import Ack, AckWhen, CrashWhen, OnError
+from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
 from labkit.compare import Comparison, Fault, Race, RaceObserver, Scenario, Strategy, compare
 from labkit.compare.scenarios import Focus
 from labkit.compare.strategy import QueueType
@@ -446,8 +446,10 @@ class Lab:
         on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
+        concurrency: int = 1,
         speed: float | Sequence[float] = 1.0,
         priority: int | Sequence[int] | None = None,
+        queue_settings: Mapping[str, Mapping[str, Any]] = NO_QUEUE_SETTINGS,
         seconds_per_dot: float | None = None,
         latency: float = 0.0,
         handlers: Mapping[str, Handler] = HANDLERS,
@@ -481,8 +483,12 @@ class Lab:
                 or ``"dead-letter"``, which publishes it to ``dead_letter_queue``.
             own_thread: Whether to run handlers in a separate thread, so that they don't block heartbeats.
             reconnect: Whether to reconnect if the connection is lost.
+            concurrency: How many tasks each worker processes at the same time, from 1 to 1,000. The prefetch limit
+                isn't multiplied by this number.
             speed: One speed for all workers, or a list with one per worker. At 2.0, a task takes half the time.
             priority: One consumer priority for all workers, or a list with one per worker.
+            queue_settings: A different ``prefetch`` or ``priority`` for some of the queues, by queue name, such as
+                ``{bulk: {"prefetch": 1}, urgent: {"prefetch": 10, "priority": 5}}``.
             seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
             latency: The network delay to add between the workers and the broker, in seconds each way.
             handlers: The function to call for each kind of task.
@@ -526,6 +532,8 @@ class Lab:
             "on_error": on_error,
             "own_thread": own_thread,
             "reconnect": reconnect,
+            "concurrency": concurrency,
+            "queue_settings": queue_settings,
             "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
             "handlers": handlers,
             "retries": retries,
@@ -562,6 +570,7 @@ class Lab:
         on_error: OnError = "reject",
         own_thread: bool = False,
         reconnect: bool = True,
+        concurrency: int = 1,
         speed: float = 1.0,
         seconds_per_dot: float | None = None,
         loads: bool = True,
@@ -585,6 +594,8 @@ class Lab:
                 or ``"dead-letter"``, which publishes it to ``QUEUE.dead-letters``.
             own_thread: Whether to run handlers in a separate thread, so that they don't block heartbeats.
             reconnect: Whether to reconnect if the connection is lost.
+            concurrency: How many tasks each worker processes at the same time, from 1 to 1,000. The prefetch limit
+                isn't multiplied by this number.
             speed: How fast the workers are. At 2.0, a task takes half the time.
             seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
             loads: Whether to collect per-worker metrics from the management API.
@@ -611,6 +622,7 @@ class Lab:
             "on_error": on_error,
             "own_thread": own_thread,
             "reconnect": reconnect,
+            "concurrency": concurrency,
             "speed": speed,
             "seconds_per_dot": self.seconds_per_dot if seconds_per_dot is None else seconds_per_dot,
         }

@@ -337,6 +337,7 @@ class Ledger(EventLog):
             records = {worker.name: copy.copy(worker) for worker in self._states.workers}
             for worker in records.values():
                 worker.held, worker.lanes = worker.held.copy(), worker.lanes.copy()
+                worker.also_running = worker.also_running.copy()
             return records
 
     def connection_times(self) -> dict[str, ConnectionTimes]:
@@ -360,6 +361,8 @@ class Ledger(EventLog):
 
     def busy_seconds(self, until: float | None = None) -> dict[str, float]:
         """Return how many seconds each worker spent working, or holding messages in the case of a foreign worker.
+
+        The work of a pool is added up over its slots.
 
         Args:
             until: The time up to which a task in progress is counted. The default is now.

@@ -14,6 +14,7 @@ from typing import Any, TextIO, TypeVar
 from labkit import checks
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
+from labkit.ledger.evidence import MOST_PARALLEL
 from labkit.ledger.lab_actions import Action, Cleanup, LabAction
 from labkit.ledger.ledger import Ledger
 from labkit.ledger.queue_depths import QueueDepths
@@ -26,6 +27,8 @@ from labkit.tasks.task import MAX_PRIORITY
 # routing.
 FORMAT = 4
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
+PREFETCH_RANGE = (0, 65_535)
+PRIORITY_RANGE = (-(2**31), 2**31 - 1)  # of a consumer
 T = TypeVar("T")
 
 
@@ -77,12 +80,19 @@ def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
 
 
 def _subscription_fields(subscription: Subscription) -> dict[str, Any]:
-    return {
+    fields: dict[str, Any] = {
         "queues": subscription.queues,
         "prefetch": subscription.prefetch,
         "priority": subscription.priority,
         "polls": subscription.polls,
     }
+    if subscription.concurrency > 1:
+        fields["concurrency"] = subscription.concurrency
+    if subscription.prefetches:
+        fields["prefetches"] = subscription.prefetches
+    if subscription.priorities:
+        fields["priorities"] = subscription.priorities
+    return fields
 
 
 def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
@@ -204,11 +214,22 @@ def _subscription(saved: Any) -> Subscription:
     _require(all(isinstance(queue, str) for queue in queues), "a queue name is not a string")
     return Subscription(
         queue=queues[0] if queues else "",
-        prefetch=_whole(saved, "prefetch", 0, 65_535) or 0,
+        prefetch=_whole(saved, "prefetch", *PREFETCH_RANGE) or 0,
         queues=tuple(queues),
-        priority=_whole(saved, "priority", -(2**31), 2**31 - 1),
+        priority=_whole(saved, "priority", *PRIORITY_RANGE),
         polls=_field(saved, "polls", False),
+        concurrency=_whole(saved, "concurrency", 1, MOST_PARALLEL) or 1,
+        prefetches=tuple(count or 0 for count in _per_queue(saved, "prefetches", *PREFETCH_RANGE)),
+        priorities=_per_queue(saved, "priorities", *PRIORITY_RANGE),
     )
+
+
+def _per_queue(subscription: dict[str, Any], name: str, least: int, most: int) -> tuple[int | None, ...]:
+    """Return an optional field that has a whole number, or None, for each of a subscription's queues."""
+    values: list[Any] = _field(subscription, name, [])
+    fits = len(values) in (0, len(subscription.get("queues", ())))
+    _require(fits, f"the field {name!r} doesn't have one value per queue")
+    return tuple(_whole({name: value}, name, least, most) for value in values)
 
 
 def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:

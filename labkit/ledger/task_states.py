@@ -188,7 +188,10 @@ class TaskStates:
     def _start(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
         if delivery.started is None:
             delivery.started = at
-            worker.current = delivery
+            if worker.current is None:
+                worker.current = delivery
+            else:
+                worker.also_running.append(delivery)
 
     def _finish(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
         if delivery.result:
@@ -200,7 +203,9 @@ class TaskStates:
         worker.done += 1
         if delivery.started is not None:
             worker.busy += at - delivery.started
-        if worker.current is delivery:
+        if worker.also_running:
+            worker.free_slot(delivery)
+        elif worker.current is delivery:
             worker.current = None
         if self.times_done[task] < MAX_TIMES_DONE:
             self.times_done[task] += 1
@@ -313,15 +318,13 @@ class TaskStates:
         if one.ended is None:
             one.ended = at
             worker.busy += at - one.started if one.started is not None else 0.0
-        if worker.current is one:
-            worker.current = None
+        worker.free_slot(one)
 
     def _take_from(self, worker: WorkerRecord, key: int, kind: int, state: int) -> None:
         """Take a delivery from its worker, and set the task's state."""
         one = worker.held.pop(key)
         one.end = kind
-        if worker.current is one:
-            worker.current = None
+        worker.free_slot(one)
         if one.lane is not None:
             worker.lanes[one.lane] = None
         if one.task in self._held_twice and state != WAITING and self._is_later_attempt(one.task):

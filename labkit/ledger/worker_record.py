@@ -5,6 +5,8 @@ from __future__ import annotations
 import heapq
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Iterable, Sequence
+from itertools import pairwise
+from operator import attrgetter
 
 from labkit.ledger.events import Kind, Span
 from labkit.ledger.evidence import Evidence, Mode, mode_of
@@ -94,7 +96,7 @@ class WorkerRecord:
         state: "connecting", "connected", "reconnecting", "crashed" or "stopped".
         connections: How many times the worker has connected.
         held: The deliveries that the worker is holding, oldest first.
-        current: The delivery that it is processing, or None.
+        current: The delivery that it is processing, or None. With a pool, this is the oldest one in ``running``.
         delivered: The number of deliveries, including redeliveries.
         redelivered: The number of redeliveries.
         automatic: The number of deliveries with automatic acknowledgement.
@@ -112,6 +114,7 @@ class WorkerRecord:
         # By their keys, in the order of delivery. The first one of a dict is slow to find after many deletions.
         self.held: OrderedDict[int, Delivery] = OrderedDict()
         self.current: Delivery | None = None  # what it works on
+        self.also_running: list[Delivery] = []  # in the other slots of its pool, oldest first
         self.done = 0
         self.done_cost = 0.0  # in dots, where the costs are known
         self.last_done: float | None = None  # when it finished a task, or a foreign worker acknowledged one
@@ -155,12 +158,29 @@ class WorkerRecord:
         return sum(not one.acked_early for one in self.held.values())
 
     @property
+    def running(self) -> list[Delivery]:
+        """The deliveries that the worker is processing. For a foreign worker, this is an estimate."""
+        if self.foreign:
+            return [delivery for delivery in self.lanes if delivery is not None]
+        return [] if self.current is None else [self.current, *self.also_running]
+
+    @property
     def prefetched(self) -> int:
-        """The number of deliveries that the worker is holding in addition to the one it is processing."""
-        return len(self.held) - (self.current is not None)
+        """The number of deliveries that the worker is holding in addition to those it is processing."""
+        return len(self.held) - len(self.running)
+
+    def free_slot(self, delivery: Delivery) -> None:
+        """Note that the worker is no longer processing this delivery, if it was."""
+        if self.current is delivery:
+            self.current = self.also_running.pop(0) if self.also_running else None
+        elif delivery in self.also_running:
+            self.also_running.remove(delivery)
 
     def busy_seconds(self, now: float) -> float:
-        """Return the seconds spent working up to ``now``, or spent holding messages in the case of a foreign worker."""
+        """Return the seconds spent working up to ``now``, or spent holding messages in the case of a foreign worker.
+
+        The work of a pool is added up over its slots.
+        """
         if self.foreign:
             return self.busy + (0.0 if self.holding_since is None else max(0.0, now - self.holding_since))
         running = (one.started for one in self.held.values() if one.started is not None and one.ended is None)
@@ -175,6 +195,7 @@ class WorkerRecord:
         self.auto_ack, self.foreign = now.auto_ack, now.evidence is Evidence.ANSWERS
         self.lanes = [None] * (now.parallel or 0)
         self.current = None
+        self.also_running = []
         for one in self.held.values():
             one.started = one.lane = None
             one.mode = now
@@ -234,6 +255,7 @@ def spans(
     """
     found = []
     unknown_parallel: defaultdict[int, list[Span]] = defaultdict(list)  # by worker
+    own: defaultdict[int, list[Span]] = defaultdict(list)  # by worker
     for one in deliveries:
         started, ended = one.started, one.ended
         if one.end == Kind.HANDED_OVER:
@@ -256,6 +278,12 @@ def spans(
             span.lane = one.lane
             if one.mode.parallel is None:
                 unknown_parallel[one.worker].append(span)
+        elif one.end != Kind.HANDED_OVER:
+            own[one.worker].append(span)
+    for attempts in own.values():
+        attempts.sort(key=attrgetter("started"))
+        if any(later.started < earlier.ended for earlier, later in pairwise(attempts)):
+            _assign_lanes(attempts)
     for held in unknown_parallel.values():
         if _assign_lanes(held) > 1:
             for span in held:
@@ -265,7 +293,7 @@ def spans(
 
 
 def _assign_lanes(spans: Sequence[Span]) -> int:
-    """Give each span, in the order of delivery, the lowest free lane; return the number of lanes."""
+    """Give each span, in the order of their starts, the lowest free lane; return the number of lanes."""
     taken: list[tuple[float, int]] = []  # (until, lane)
     free: list[int] = []
     for span in spans:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeGuard
 
+from labkit.ledger.evidence import MOST_PARALLEL
 from labkit.results.phrases import one_line
 from labkit.words import natural
 
@@ -25,6 +26,7 @@ class Conditions:
         queue_arguments: The arguments of all queues, merged.
         is_baseline: True if this run was chosen as the baseline.
         busy: True if other programs kept the computer busy.
+        simulated: True if the model worked out the run, and no broker was involved.
         speed_up: How many times as fast as the workload's own clock the run was.
         latency: The one-way delay between the workers and the broker.
         seconds_per_dot: How long one dot was planned to take, or 0 if that is unknown.
@@ -33,6 +35,7 @@ class Conditions:
         workers: The names of the workers that were set up, in order.
         final_speeds: The speed of each of those workers at the end of the run, by name.
         planned_crashes: The ``crash_in`` setting of those workers that had one, by name.
+        slots: How many tasks each worker could process at the same time, by name. A missing name means 1.
     """
 
     title: str
@@ -44,6 +47,7 @@ class Conditions:
     queue_arguments: Mapping[str, Any]
     is_baseline: bool
     busy: bool
+    simulated: bool
     speed_up: float
     latency: float
     seconds_per_dot: float
@@ -52,6 +56,7 @@ class Conditions:
     workers: tuple[str, ...]
     final_speeds: Mapping[str, float]
     planned_crashes: Mapping[str, int]
+    slots: Mapping[str, int] = field(default_factory=dict)
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Conditions:
@@ -70,6 +75,7 @@ class Conditions:
             queue_arguments=queue_arguments,
             is_baseline=about.get("baseline") is True,
             busy=about.get("busy") is True,
+            simulated=about.get("simulated") is True,
             speed_up=_positive(about.get("speed_up")) or 1.0,
             latency=_positive(about.get("latency")),
             # Without the speeds, this is only the lab's default, which the workers may not have used.
@@ -79,7 +85,12 @@ class Conditions:
             workers=tuple(str(_mapping(worker).get("name")) for worker in as_list(about.get("workers"))),
             final_speeds=_worker_setting(about, "speed"),
             planned_crashes={name: int(task) for name, task in _worker_setting(about, "crash_in").items()},
+            slots=_slots(about.get("slots")),
         )
+
+    def slots_of(self, worker: str) -> int:
+        """Return how many tasks this worker could process at the same time."""
+        return self.slots.get(worker, 1)
 
     def in_order(self, workers: Iterable[str]) -> list[str]:
         """Return the workers in the order in which they were set up, and then the others by name."""
@@ -112,6 +123,10 @@ def _positive(value: object) -> float:
 def _worker_setting(about: Mapping[str, Any], setting: str) -> dict[str, float]:
     workers = map(_mapping, as_list(about.get("workers")))
     return _numbers({str(worker.get("name")): worker.get(setting) for worker in workers})
+
+
+def _slots(value: object) -> dict[str, int]:
+    return {name: int(count) for name, count in _numbers(value).items() if 1 <= count <= MOST_PARALLEL}
 
 
 def _numbers(value: object) -> dict[str, float]:

@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import INTO_ITSELF
-from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, foreign_mode, mode_of
+from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, MOST_PARALLEL, foreign_mode, mode_of
 from labkit.ledger.routing import Subscription
 from labkit.tap import amqp_events
 from labkit.tap.attempts import attempt_in
@@ -140,7 +140,8 @@ class ConnectionRecorder:
             consumer for consumer in consumers if not is_dramatiq_delay_queue(consumer.queue)
         ] or consumers
         queues = tuple(dict.fromkeys(consumer.queue for consumer in consumers))
-        subscription = Subscription(queues[0], _largest_prefetch(consumers) or 0, queues)
+        slots = min(self._parallel or 1, MOST_PARALLEL)
+        subscription = Subscription(queues[0], _largest_prefetch(consumers) or 0, queues, concurrency=slots)
         self.recorder.ledger.routing.subscriptions[self.name] = subscription
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:

@@ -198,10 +198,10 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
         crash.start()
         crash.join(0.1)  # it has to wait for the ledger
 
-    def later():
+    def later(slot):
         crash.join(0.1)
         unsent.append(worker._anything_unsent)
-        go_on()
+        go_on(slot)
 
     monkeypatch.setattr(worker._channel, "basic_ack", slowly)
     monkeypatch.setattr(worker, "_end_task", later)
