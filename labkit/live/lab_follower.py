@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.lab import Lab
-from labkit.ledger import WorkerRecord
+from labkit.ledger import Delivery
 from labkit.live.lab_observer import LabObserver
 from labkit.live.run_state import RunState
 
@@ -18,8 +18,8 @@ class LabFollower:
         self.ledger = self._observer.ledger
         self.state = RunState(self.ledger)
         self._answers = 0  # of the observer, at the last read
-        # By worker: start of its task, work done, time of the last picture
-        self._progress: dict[str, list[float]] = {}
+        # By running delivery: the seconds of work done at normal speed, and the time of the last picture
+        self._progress: dict[Delivery, tuple[float, float]] = {}
         self.mark_time()
 
     def read(self) -> bool:
@@ -45,21 +45,21 @@ class LabFollower:
         """Return the ledger's time, and make it the moment that ``pace`` is about."""
         self.workers = {worker.name: worker for worker in self._lab.active}
         self._now = self.ledger.now()
+        self._progress = {delivery: known for delivery, known in self._progress.items() if not delivery.end}
         return self._now
 
-    def pace(self, record: WorkerRecord) -> tuple[float, float] | None:
-        """Return how much of its task one of the lab's own workers has done, and how much it does per second.
+    def pace(self, delivery: Delivery) -> tuple[float, float] | None:
+        """Return how much of a task one of the lab's own workers has done, and how much it does per second.
 
         It is computed from the time that has passed, and the speeds that the worker had.
         """
+        record = self.state.workers[delivery.worker]
         worker = self.workers.get(record.name)
-        if worker is None or record.current is None or (since := record.current.started) is None:
+        if worker is None or delivery.started is None:
             return None
         speed = 0.0 if record.paused else worker.speed
-        known = self._progress.get(record.name)
-        if known is None or known[0] != since:
-            known = self._progress[record.name] = [since, 0.0, since]
-        known[1] += (self._now - known[2]) * speed
-        known[2] = self._now
-        seconds = (self.state.cost(record.current.task) or 0) * worker.seconds_per_dot
-        return (min(1.0, known[1] / seconds), speed / seconds) if seconds else (0.0, 0.0)
+        done, since = self._progress.get(delivery, (0.0, delivery.started))
+        done += (self._now - since) * speed
+        self._progress[delivery] = (done, self._now)
+        seconds = (self.state.cost(delivery.task) or 0) * worker.seconds_per_dot
+        return (min(1.0, done / seconds), speed / seconds) if seconds else (0.0, 0.0)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from labkit.ledger import WorkerRecord
 from labkit.ledger import task_states as states
+from labkit.live.consumer_labels import prefetch_by_queue, priority_label
 from labkit.live.dispatch import Workload
 from labkit.live.findings import Finding, finding
 from labkit.live.picture import Pace, Picture
@@ -49,7 +50,7 @@ class LanePicture(Picture):
         *,
         now: float,
         title: str,
-        pace: Pace = lambda worker: None,
+        pace: Pace = lambda delivery: None,
         final: bool = False,
         stopped: bool = False,
         run: Run | None = None,
@@ -177,8 +178,10 @@ class LanePicture(Picture):
         subscription = self._routing.subscriptions.get(worker.name)
         first_connections = self.state.first_connections
         notes = []
-        if subscription and subscription.priority is not None:
-            notes.append(f"priority {subscription.priority}")
+        if subscription and subscription.prefetches and not worker.auto_ack:
+            notes.append(prefetch_by_queue(subscription, self._queues_of(subscription)))
+        if subscription and (priority := priority_label(subscription, self._queues_of(subscription))):
+            notes.append(priority)
         if first_connections.get(worker.name, 0.0) > self._start_of_work() + LATE_START:
             notes.append("joined")
         speeds = self._dispatch.speeds

@@ -9,10 +9,12 @@ from typing import Any
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.routing import Subscription
 from labkit.live import captions
+from labkit.live.consumer_labels import prefetch_by_queue, priority_label
 from labkit.live.dispatch import Dispatch, short_name
 from labkit.live.run_state import RunState
-from labkit.live.scene import Bin, QueueRow, Scene, Token, WorkerRow
+from labkit.live.scene import Bin, Pool, QueueRow, Scene, Slot, Token, WorkerRow
 from labkit.live.task_locations import TaskLocations, WorkerTasks
 from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
@@ -21,8 +23,10 @@ from labkit.results.tally import REJECTED, RETRYING
 from labkit.words import listed, prefetch_limit
 
 MAX_WORKERS = 64  # in the picture; the others are only counted
-MAX_ROWS = 8  # with more workers, only the task in progress is drawn
+MAX_ROWS = 8  # with more workers, only the tasks in progress are drawn
 MAX_QUEUES = 4
+MAX_SLOTS = 64  # of one pool; those of a larger one are only counted
+MAX_TEAM_SLOTS = 256  # the same for all workers together
 MAX_TOKENS = 24  # in a queue, a buffer or a bin
 MAX_TRAY_TOKENS = 240  # finished tasks of all workers together
 LARGE_RUN = 500  # tasks; beyond that no tray could hold its share, so each shows only its latest tasks
@@ -43,8 +47,8 @@ BINS = {
 # The ledger's words for workers whose work it cannot see
 STATUS_WORDS = {"gone": "connection lost", "closed": "stopped", "holding": "", "connected": ""}
 
-# How much of its task a worker has done (0 to 1) and how much it does per second; None if that isn't known.
-Pace = Callable[[WorkerRecord], tuple[float, float] | None]
+# How much of a running task is done (0 to 1) and how much gets done per second; None if that isn't known.
+Pace = Callable[[Delivery], tuple[float, float] | None]
 
 
 class Picture:
@@ -62,7 +66,7 @@ class Picture:
         state: RunState,
         *,
         now: float,
-        pace: Pace = lambda worker: None,
+        pace: Pace = lambda delivery: None,
         title: str = "",
         sample: Sample | None = None,
         final: bool = False,
@@ -270,16 +274,21 @@ class Picture:
         elif worker.auto_ack:
             prefetch = 0  # RabbitMQ ignores it
             setting = "auto-ack"
+        elif subscription and subscription.prefetches:
+            setting = prefetch_by_queue(subscription, self._queues_of(subscription))
         else:
             setting = "" if prefetch is None else prefetch_limit(prefetch or None)
-        if subscription and subscription.priority is not None:
-            setting += f", priority {subscription.priority}"
+        if subscription and (priority := priority_label(subscription, self._queues_of(subscription))):
+            setting += f", {priority}"
         queues = subscription.queues if subscription else ()
         rows = list(dict.fromkeys(self._rows.get(queue, 0) for queue in queues)) or [0]
         has_row = len(self.state.workers) <= MAX_ROWS
         buffer = tasks.buffer[:MAX_TOKENS] if has_row else []
         tray = tasks.finished[-self._tray_size() :] if has_row else []
-        progress, pace = self._progress(worker, log, tasks.current)
+        has_pool = len(tasks.slots) > 1
+        slot = self._slot(worker, log, None if has_pool else tasks.slots[0])
+        if subscription and subscription.prefetches and prefetch:
+            prefetch = sum(subscription.prefetches)
         return WorkerRow(
             name=worker.name,
             status=self._status(worker, log, tasks),
@@ -288,9 +297,10 @@ class Picture:
             polls=polls,
             prefetch=prefetch or 0,
             setting=setting,
-            current=None if tasks.current is None else self._token(tasks.current.task, "work"),
-            progress=round(progress, 3),
-            pace=round(pace, 3),
+            current=slot["current"],
+            progress=slot["progress"],
+            pace=slot["pace"],
+            pool=self._pool(worker, log, tasks) if has_pool else None,
             waiting=len(tasks.buffer),
             buffer=[self._token(delivery.task, _buffer_look(delivery, log)) for delivery in buffer],
             finished=tasks.finished_count,
@@ -299,6 +309,31 @@ class Picture:
             acks=0 if worker.auto_ack else worker.acknowledged,
             nacks=log.nacks,
         )
+
+    def _queues_of(self, subscription: Subscription) -> list[str]:
+        """Return a worker's queues in the order in which they are drawn."""
+        order = {name: number for number, name in enumerate(self._queue_names)}
+        return sorted(subscription.queues, key=lambda name: order.get(name, len(order)))
+
+    def _slot(self, worker: WorkerRecord, log: WorkerLog, delivery: Delivery | None) -> Slot:
+        if delivery is None:
+            return Slot(current=None, progress=0.0, pace=0.0)
+        progress, pace = self._progress(worker, log, delivery)
+        token = self._token(delivery.task, "work")
+        return Slot(current=token, progress=round(progress, 3), pace=round(pace, 3))
+
+    def _pool(self, worker: WorkerRecord, log: WorkerLog, tasks: WorkerTasks) -> Pool:
+        size = len(tasks.slots)
+        slots = []
+        if size <= MAX_SLOTS and size * len(self.state.workers) <= MAX_TEAM_SLOTS:
+            slots = [self._slot(worker, log, delivery) for delivery in tasks.slots]
+        room = 0
+        subscription = self._routing.subscriptions.get(worker.name)
+        if subscription and subscription.prefetch and not (subscription.polls or worker.auto_ack):
+            limit = sum(map(subscription.prefetch_of, subscription.queues)) or subscription.prefetch
+            # A running task that has been acknowledged no longer counts, and new tasks go to the free slots first.
+            room = max(0, limit - worker.unacknowledged - (size - tasks.busy))
+        return Pool(size=size, busy=tasks.busy, slots=slots, room=room)
 
     def _tray_size(self) -> int:
         is_large = len(self.state.state) > LARGE_RUN
@@ -332,7 +367,7 @@ class Picture:
             return "stopped"
         if worker.status == "gone" and worker.name in self._seen.programs:
             return "crashed"
-        if not status and tasks.current is not None:
+        if not status and tasks.busy:
             status = "working"
         elif not status and not tasks.buffer and (log.reports_work or not worker.auto_ack):
             status = "idle"
@@ -355,13 +390,9 @@ class Picture:
             look += " copy"  # the message itself went back to the queue
         return self._token(delivery.task, look)
 
-    def _progress(
-        self, worker: WorkerRecord, log: WorkerLog, current: Delivery | None
-    ) -> tuple[float, float]:
-        """Return the progress of the current task and its pace; for a program, an estimate from the task's cost."""
-        if current is None:
-            return 0.0, 0.0
-        if current is worker.current and (known := self._pace(worker)) is not None:
+    def _progress(self, worker: WorkerRecord, log: WorkerLog, current: Delivery) -> tuple[float, float]:
+        """Return the progress of a running task and its pace; for a program, an estimate from the task's cost."""
+        if current in worker.running and (known := self._pace(current)) is not None:
             return known
         started = log.started.get(current, current.started)
         duration = (self.state.cost(current.task) or 0.0) * self._seen.seconds_per_dot
@@ -399,6 +430,7 @@ def _unobserved(load: Load) -> WorkerRow:
         current=None,
         progress=0.0,
         pace=0.0,
+        pool=None,
         waiting=load.unacknowledged,
         buffer=[],
         finished=load.acknowledged,

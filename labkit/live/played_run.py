@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.errors import UsageError
-from labkit.ledger import WorkerRecord
+from labkit.ledger import Delivery
 from labkit.ledger.routing import Subscription
 from labkit.live.dispatch import Dispatch
 from labkit.live.observations import QueueSettings, observations_of
@@ -31,7 +31,7 @@ class PlayedRun:
         self.began = self.times[0]  # seconds
         end = self.times[-1] if ledger.cleanup is None else ledger.cleanup.time
         self.length = max([end, *self.observed_times()]) + AFTER_LAST_EVENT
-        self._ends = {(span.worker, span.started): span.ended for span in ledger.spans()}
+        self._ends = {(span.worker, span.task_id, span.started): span.ended for span in ledger.spans()}
         whole = RunState(run.ledger)
         whole.read()
         self.clock_start = whole.clock_start or 0.0  # like the time axis of the charts
@@ -73,10 +73,12 @@ class PlayedRun:
             facts=self.run.facts,
         )
 
-    def pace(self, worker: WorkerRecord) -> tuple[float, float]:
-        """Return the fraction of its current task that a worker has done, and the fraction it does per second."""
-        since = 0.0 if worker.current is None or worker.current.started is None else worker.current.started
-        seconds = self._ends.get((worker.name, since), self.position) - since
+    def pace(self, delivery: Delivery) -> tuple[float, float]:
+        """Return the fraction of a running task that is done, and the fraction that gets done per second."""
+        worker = self.state.workers[delivery.worker]
+        since = delivery.started or 0.0
+        attempt = (worker.name, self.state.ledger.task_id(delivery.task), since)
+        seconds = self._ends.get(attempt, self.position) - since
         if seconds <= 0:
             return 0.0, 0.0
         return min(1.0, (self.position - since) / seconds), 0.0 if worker.paused else 1 / seconds

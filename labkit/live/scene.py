@@ -39,6 +39,23 @@ class Bin(TypedDict):
     beside: int | None  # the queue that it is drawn next to
 
 
+class Slot(TypedDict):
+    """A slot of a pool, and the task that it is processing."""
+
+    current: Token | None
+    progress: float  # 0 to 1
+    pace: float  # progress per second
+
+
+class Pool(TypedDict):
+    """The slots of a worker that can process several tasks at the same time."""
+
+    size: int
+    busy: int
+    slots: list[Slot]  # empty if there are too many to draw
+    room: int  # how many more tasks its prefetch count allows in the buffer
+
+
 class WorkerRow(TypedDict):
     """A worker: its current task, the first of the ``waiting`` ones, and the last of the ``finished`` ones."""
 
@@ -49,9 +66,10 @@ class WorkerRow(TypedDict):
     polls: bool
     prefetch: int  # 0: no limit, or unknown
     setting: str  # "prefetch 1", "auto-ack"
-    current: Token | None
+    current: Token | None  # None if it has a pool
     progress: float  # of the current task, 0 to 1
     pace: float  # progress per second
+    pool: Pool | None  # None if it has one slot
     waiting: int
     buffer: list[Token]
     finished: int

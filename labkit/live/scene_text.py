@@ -6,12 +6,13 @@ import html
 import textwrap
 from collections.abc import Sequence
 
-from labkit.live.scene import Scene, Token, WorkerRow
+from labkit.live.scene import Pool, Scene, Token, WorkerRow
 from labkit.results.phrases import speed_up_note
 from labkit.words import called, plural
 
 WIDTH = 80  # characters
 MAX_LABELS = 8  # in a list of tasks
+MAX_RUNNING = 4  # tasks of a pool whose progress is shown
 BAR_LENGTH = 10  # characters
 TITLE_WIDTH = 28  # characters of a strategy's name
 
@@ -24,9 +25,10 @@ def scene_text(scene: Scene) -> str:
     for queue in scene["queues"]:
         status = "gone" if queue["gone"] else f"{queue['count']} ready"
         lines.append(_line(queue["name"] or "queue", status, _labels(queue["tokens"], queue["count"])))
-    lines += [
-        _line(worker["name"], worker["status"], _work(worker, scene["final"])) for worker in scene["workers"]
-    ]
+    for worker in scene["workers"]:
+        lines.append(_line(worker["name"], worker["status"], _work(worker, scene["final"])))
+        if (pool := worker["pool"]) and pool["busy"] and pool["slots"]:
+            lines.append(_line("", "", _running(pool)))
     if scene["moreWorkers"]:
         lines.append(f"and {plural(scene['moreWorkers'], 'more worker')}")
     for group in scene["bins"]:
@@ -82,12 +84,26 @@ def _labels(tokens: Sequence[Token], count: int) -> str:
     return " ".join(labels)
 
 
+def _running(pool: Pool) -> str:
+    """Return the tasks in a pool's slots, each with its progress: "3 (40%), 5 (10%)"."""
+    tasks = [
+        f"{token.label} ({slot['progress']:.0%})" for slot in pool["slots"] if (token := slot["current"])
+    ]
+    if len(tasks) > MAX_RUNNING:
+        tasks[MAX_RUNNING:] = [f"+{len(tasks) - MAX_RUNNING}"]
+    return ", ".join(tasks)
+
+
 def _work(worker: WorkerRow, final: bool) -> str:
     finished = f"{worker['finished']} {worker['word']}"
-    if final and worker["tray"] and not worker["waiting"] and worker["current"] is None:
+    pool = worker["pool"]
+    is_busy = pool["busy"] > 0 if pool else worker["current"] is not None
+    if final and worker["tray"] and not worker["waiting"] and not is_busy:
         return f"{finished}: {_labels(worker['tray'], worker['finished'])}"
     current = ""
-    if worker["current"] is not None:
+    if pool:
+        current = f"{pool['busy']} of {pool['size']} busy"
+    elif worker["current"] is not None:
         filled = round(BAR_LENGTH * worker["progress"])
         current = f"{worker['current'].label:>3} {_bar(filled)}"
     return f"{finished:<15} {current:<14} {_labels(worker['buffer'], worker['waiting'])}"

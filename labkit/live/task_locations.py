@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from labkit.ledger import Delivery, Kind, WorkerRecord
@@ -16,12 +17,17 @@ FIRST_REPORT_TIMEOUT = 0.7  # seconds for a program to print something about its
 
 
 class WorkerTasks(NamedTuple):
-    """What a worker has: the delivery in progress, those in its buffer, and the last of the finished ones."""
+    """What a worker has: the delivery in each slot, those in its buffer, and the last of the finished ones."""
 
-    current: Delivery | None
+    slots: list[Delivery | None]
     buffer: list[Delivery]
     finished: list[Delivery]
     finished_count: int
+
+    @property
+    def busy(self) -> int:
+        """The number of slots that are processing a task."""
+        return len(self.slots) - self.slots.count(None)
 
 
 class TaskLocations:
@@ -69,11 +75,13 @@ class TaskLocations:
 
     def _tasks_of(self, worker: WorkerRecord, log: WorkerLog) -> WorkerTasks:
         held = list(worker.held.values())
+        subscription = self._state.ledger.routing.subscriptions.get(worker.name)
+        size = max(len(worker.lanes), subscription.concurrency if subscription else 1)
         just_began = bool(log.expected) and self._now - log.expected[0].delivered < FIRST_REPORT_TIMEOUT
         may_report = just_began and worker.state == "connected" and not self._final and not log.overflowed
         if not log.reports_work and not may_report:
-            buffer = [delivery for delivery in held if delivery is not worker.current]
-            return WorkerTasks(worker.current, buffer, list(log.finished), log.finished_count)
+            slots = log.assign_slots(worker.running, size)
+            return WorkerTasks(slots, _waiting(held, slots), list(log.finished), log.finished_count)
         sightings = self.sightings
         finished = []
         for delivery in log.expected:
@@ -90,14 +98,25 @@ class TaskLocations:
                 self._refine(delivery, IN_FLIGHT)
             else:
                 self._refine(delivery, LOST)
-        current = log.in_progress if log.in_progress in held else None
-        if current is None and worker.current not in log.sent:
-            current = worker.current
-        buffer = [delivery for delivery in held if delivery is not current]
+        slots = log.assign_slots(_reported_running(worker, log, held, size), size)
         sightings.finished[worker.name] = len(finished)
-        return WorkerTasks(current, buffer, finished, len(finished))
+        return WorkerTasks(slots, _waiting(held, slots), finished, len(finished))
 
     def _refine(self, delivery: Delivery, place: int) -> None:
         """Set the place of a task of which the ledger only knows that it was handed over."""
         if delivery.end == Kind.HANDED_OVER and self._state.state[delivery.task] == HANDED_OVER:
             self.sightings.places.setdefault(delivery.task, place)
+
+
+def _reported_running(
+    worker: WorkerRecord, log: WorkerLog, held: Sequence[Delivery], size: int
+) -> list[Delivery]:
+    """Return the deliveries that a program with ``size`` slots says it is processing, or else the tap's estimate."""
+    latest = {log.in_progress} if size == 1 else set(log.started)
+    reported = [delivery for delivery in held if delivery in latest and delivery not in log.sent]
+    return reported[-size:] or [delivery for delivery in worker.running if delivery not in log.sent]
+
+
+def _waiting(held: Sequence[Delivery], slots: Sequence[Delivery | None]) -> list[Delivery]:
+    running = set(slots)
+    return [delivery for delivery in held if delivery not in running]

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from array import array
 from collections import deque
+from collections.abc import Sequence
+from itertools import count
 
 from labkit.ledger import Delivery, Kind
 from labkit.live.observations import Report
@@ -32,6 +34,7 @@ class WorkerLog:
         self.sent: dict[Delivery, float] = {}
         self._by_body: dict[str, list[Delivery]] = {}
         self.overflowed = False  # True if some deliveries or printed lines were left out
+        self._slot_numbers: dict[Delivery, int] = {}  # of the deliveries that were running last
 
     def close(self, delivery: Delivery) -> None:
         """Record a delivery that has left the worker."""
@@ -65,6 +68,19 @@ class WorkerLog:
         elif unsent:
             started = [delivery for delivery in unsent if delivery in self.started]
             self.sent[started[-1] if started else unsent[0]] = report.time
+
+    def assign_slots(self, running: Sequence[Delivery], size: int) -> list[Delivery | None]:
+        """Return what each of at least ``size`` slots is processing. A task keeps its slot from call to call."""
+        before = self._slot_numbers
+        numbers = {delivery: before[delivery] for delivery in running if delivery in before}
+        taken = set(numbers.values())
+        free = (number for number in count() if number not in taken)
+        for delivery in running:
+            if delivery not in numbers:
+                numbers[delivery] = next(free)
+        self._slot_numbers = numbers
+        by_number = {number: delivery for delivery, number in numbers.items()}
+        return [by_number.get(number) for number in range(max(size, max(by_number, default=0) + 1))]
 
     @property
     def finished_count(self) -> int:

@@ -29,6 +29,11 @@ def labels(tokens):
     return [token.label for token in tokens]
 
 
+def slots(worker):
+    """Return the slots of a worker's pool; none if it has no pool."""
+    return worker["pool"]["slots"] if worker["pool"] else []
+
+
 def bins(scene):
     """Return the labels of the tasks in each bin by its title."""
     return {group["title"]: labels(group["tokens"]) for group in scene["bins"]}
@@ -39,6 +44,7 @@ def looks(scene):
     tokens = [token for worker in scene["workers"] for token in worker["tray"]]
     for worker in scene["workers"]:
         tokens += [*worker["buffer"], *filter(None, [worker["current"]])]
+        tokens += [slot["current"] for slot in slots(worker) if slot["current"]]
     for place in (*scene["queues"], *scene["bins"]):
         tokens += place["tokens"]
     return {token.label: token.look for token in tokens}

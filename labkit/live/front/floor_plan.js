@@ -1,6 +1,7 @@
 // Decide where the producer, the queues, the workers and the bins go. The height depends only on the width, so the
 // picture never pushes the page around while it runs.
 import { clamp } from "./dom.js";
+import { hasPools } from "./slot_grid.js";
 
 export const NARROW_BELOW = 620;  // px; a narrow picture has the queue above the workers
 const WIDE_HEIGHT = 216;
@@ -61,7 +62,9 @@ export function middle(rectangles) {
 }
 
 // A card and a tray for each worker. Many workers get small cards in several columns, and no trays.
-function desks(count, area, cardShare) {
+// A card with a pool may be taller, for several rows of slots.
+function desks(scene, area, cardShare) {
+  const count = scene.workers.length;
   const rows = clamp(Math.floor(area.h / MIN_ROW_HEIGHT), 1, MAX_WORKER_ROWS);
   const columns = Math.ceil(count / rows);
   const perColumn = Math.ceil(count / columns);
@@ -76,7 +79,7 @@ function desks(count, area, cardShare) {
       const w = area.w / columns;
       return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 4, h }, tray: null };
     }
-    const cardHeight = Math.min(h, 64);
+    const cardHeight = Math.min(h, scene.workers[index].pool ? 88 : 64);
     const card = { x: area.x, y: y + Math.round((h - cardHeight) / 2), w: Math.round(area.w * cardShare), h: cardHeight };
     const trayHeight = (count === 1 ? area.y + area.h : y + h) - card.y;
     return { card, tray: { x: card.x + card.w + 12, y: card.y, w: area.w - card.w - 12, h: trayHeight } };
@@ -102,7 +105,7 @@ function widePlan(scene, width, smallCards) {
     producer: { x: 19, y: middle(queues) - 23, w: 46, h: 46 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene.workers.length, workerArea, smallCards ? 0.34 : 0.57),
+    desks: desks(scene, workerArea, smallCards ? 0.34 : hasPools(scene) ? 0.7 : 0.57),
     binArea: { x: 0, y: WIDE_HEIGHT - BIN_HEIGHT - 2, w: 112 + tubeWidth, h: BIN_HEIGHT },
     hint: single ? { x: 0, y: 2, w: left - 30, h: 34 } : null,
     wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
@@ -121,7 +124,7 @@ function narrowPlan(scene, width, smallCards, height) {
     producer: { x: 12, y: middle(queues) - 17, w: 34, h: 34 },
     queues,
     workerArea: queuesOnly(scene) ? null : workerArea,
-    desks: desks(scene.workers.length, workerArea, smallCards ? 0.38 : 0.63),
+    desks: desks(scene, workerArea, smallCards ? 0.38 : hasPools(scene) ? 0.74 : 0.63),
     binArea: { x: 0, y: bottom + 3, w: width, h: BIN_HEIGHT },
     hint: null,
     wire: (tube, entry) => [

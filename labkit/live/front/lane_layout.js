@@ -2,15 +2,17 @@
 // a stripe in the color of each task, so a lane shows what is waiting behind what even with hundreds of tasks.
 import { clamp } from "./dom.js";
 import { lanePlan } from "./lane_plan.js";
-import { Layout, centerOf, inset, stateOf, toToken } from "./layout.js";
+import { Layout, POOL_GAP, centerOf, inset, stateOf, toToken } from "./layout.js";
 import { lineUp, stack } from "./packing.js";
 
 const STRIPE_WIDTH = 5;      // px for a task in a strip, at most
 const MIN_TILE = 4;          // px for a finished task and the gap after it, in both directions
 const COUNT_WIDTH = 32;      // px for "✓99"
 const LETTER_WIDTH = 6.6;    // px
+const MAX_POOL_SLOT = 36;    // px of width
 const MIN_LABELED_HEIGHT = 11;
 const MIN_BUFFER_WIDTH = 40; // px that a note has to leave for waiting tasks
+const POOL_NEIGHBORS = 130;  // px for the name and the waiting tasks next to a pool
 
 // Return the CSS image of a strip. `letters` has "a" for a task without a group, "b" for the first group, and so on.
 function stripImage(letters, direction) {
@@ -121,20 +123,27 @@ export class LaneLayout extends Layout {
     if (room.w > 0) this.addTasks(stack(bin.tokens.map(toToken), room, this.widthOf.bind(this)), { zone: "bin", queue: null });
   }
 
+  // The slots leave room for the worker's name, and for some waiting tasks.
+  poolShare(card, tray) {
+    return tray ? clamp(1 - POOL_NEIGHBORS / card.w, 0.27, 0.5) : 0.5;
+  }
+
   addWorker(worker, { card, tray }) {
     const { name } = worker;
     const state = stateOf(worker) || (worker.status === "standby" ? "halted" : "");
-    const slotWidth = tray ? this.maxTaskWidth + 2 : clamp(card.w * 0.3, 12, this.maxTaskWidth);
+    const grid = worker.pool && this.gridOf(worker.pool, inset(card, 3, card.h > 18 ? 2 : 1), this.poolShare(card, tray), MAX_POOL_SLOT);
+    const slotWidth = grid ? grid.frame.w + 1 : tray ? this.maxTaskWidth + 2 : clamp(card.w * 0.3, 12, this.maxTaskWidth);
     const nameWidth = tray ? (this.plan.wide ? 72 : 64) : card.w - slotWidth - 3;
     const row = inset(card, 2, Math.max(card.h > 18 ? 2 : 1, (card.h - 26) / 2));
-    const slot = { ...row, x: row.x + row.w - slotWidth, w: slotWidth };
-    const buffer = inset({ ...row, x: card.x + nameWidth, w: slot.x - card.x - nameWidth - 2 }, 0, row.h > 14 ? 1 : 0);
+    const slot = grid ? grid.frame : { ...row, x: row.x + row.w - slotWidth, w: slotWidth };
+    const buffer = inset({ ...row, x: card.x + nameWidth, w: slot.x - card.x - nameWidth - (grid ? POOL_GAP : 2) }, 0, row.h > 14 ? 1 : 0);
 
     this.part(`worker ${name}`, `lk-worker ${state}`, card);
     const label = { x: card.x + 4, y: centerOf(card).y - 7.5, w: nameWidth - 4, h: 15 };
     if (tray) this.part(`name ${name}`, `lk-label name ${state}`, label, name);
     else this.part(`name ${name}`, `lk-label ${state}`, label, name.split(/[- ]/).at(-1), "", nameWidth < 44 ? "" : `✓${worker.finished}`);
-    this.addSlot(worker, slot, buffer);
+    if (grid) this.addPool(worker, grid, Boolean(tray));
+    else this.addSlot(worker, slot, buffer);
     // A short task can be over before it has traveled here, so the slot itself shows that the worker is busy.
     if (worker.current) this.parts.get(`slot ${name}`).look += " busy";
     if (tray) this.addBuffer(worker, buffer, state);

@@ -2,6 +2,7 @@
 // single picture, in a fraction of its room.
 import { clamp } from "./dom.js";
 import { curve, middle } from "./floor_plan.js";
+import { hasPools } from "./slot_grid.js";
 
 const LANE_LABEL_HEIGHT = 15;
 const WIDE_LANE = 600;        // px
@@ -10,6 +11,7 @@ const LANE_BIN_HEIGHT = 20;
 const RESTING_CARD_WIDTH = 106;  // px for a worker's name and its slot
 const MIN_LANE_ROW = 15;
 const MAX_LANE_ROW = 40;
+const MAX_POOL_ROW = 60;
 
 // Return the queues' rectangles, each with that of its `label`.
 function laneTubes(count, area, wide) {
@@ -28,10 +30,13 @@ function laneTubes(count, area, wide) {
 }
 
 // A card and a tray for each worker; with too many for one column, only small cards.
-function laneDesks(count, area, wide, atRest) {
+function laneDesks(lane, area, wide, atRest) {
+  const count = lane.workers.length;
+  const pooled = hasPools(lane);
+  const cardShare = wide ? (pooled ? 0.68 : 0.58) : pooled ? 0.75 : 0.72;
   const columns = Math.ceil(count / Math.max(1, Math.floor(area.h / MIN_LANE_ROW)));
   const perColumn = Math.ceil(count / columns);
-  const pitch = Math.min(MAX_LANE_ROW, area.h / perColumn);
+  const pitch = Math.min(pooled ? MAX_POOL_ROW : MAX_LANE_ROW, area.h / perColumn);
   const top = (area.h - pitch * perColumn) / 2;
   const gap = pitch >= 30 ? 5 : 2;
   return Array.from({ length: count }, (_, index) => {
@@ -41,7 +46,7 @@ function laneDesks(count, area, wide, atRest) {
       const w = area.w / columns;
       return { card: { x: area.x + Math.floor(index / perColumn) * w, y, w: w - 3, h }, tray: null };
     }
-    const w = atRest && !wide ? RESTING_CARD_WIDTH : Math.round(area.w * (wide ? 0.58 : 0.72));
+    const w = atRest && !wide ? RESTING_CARD_WIDTH : Math.round(area.w * cardShare);
     return { card: { x: area.x, y, w, h }, tray: { x: area.x + w + 4, y, w: area.w - w - 4, h } };
   });
 }
@@ -66,7 +71,7 @@ export function lanePlan(lane, width, height, atRest) {
     producer: { x: 0, y: middle(queues) - size / 2, w: size, h: size },
     queues,
     workerArea,
-    desks: laneDesks(lane.workers.length, workerArea, wide, atRest),
+    desks: laneDesks(lane, workerArea, wide, atRest),
     bins: lane.bins.map((_, index) => ({ x: index * binWidth, y: height - LANE_BIN_HEIGHT - 1, w: binWidth - 4, h: LANE_BIN_HEIGHT })),
     wire: (tube, entry) => curve({ x: tube.x + tube.w, y: tube.y + tube.h / 2 }, { x: left - 2, y: entry.y }),
   };

@@ -2,10 +2,13 @@
 import { clamp } from "./dom.js";
 import { curve, floorPlan } from "./floor_plan.js";
 import { MAX_TASK_WIDTH, lineUp, stack, taskWidth } from "./packing.js";
+import { fitsText, holdsLabel, slotGrid } from "./slot_grid.js";
 
 const ROOMY_CARD = 46;  // px of height from which a card has a line of its own for the worker's name
 const SLOT_WIDTH = 22;
 const BUFFER_LABEL_WIDTH = 44;
+export const POOL_GAP = 9;  // px between a pool and its buffer
+const POOL_SHARE = 0.62;  // of the room for tasks on a card, at most
 const TROUBLE = ["crashed", "connection lost", "disconnected", "reconnecting"];
 const HALTED = ["paused", "frozen", "stopped", "stopping", "restarting"];
 
@@ -15,6 +18,11 @@ export function toToken([task, label, cost, look, deliveries, row, group]) {
 
 export function stateOf(worker) {
   return TROUBLE.includes(worker.status) ? "trouble" : HALTED.includes(worker.status) ? "halted" : "";
+}
+
+// A pool that is running normally says how many of its slots are in use.
+function statusText({ status, pool }) {
+  return pool && status === "working" ? `${pool.busy} of ${pool.size} busy` : status;
 }
 
 function wireLook(worker) {
@@ -33,7 +41,7 @@ export function inset({ x, y, w, h }, dx, dy) {
 // At rest the workers' buffers are empty, so their room goes to the finished tasks if those need it for their numbers.
 export function layOut(scene, width, height = null) {
   const layout = new Layout(scene, width, floorPlan(scene, width, false, height));
-  const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.waiting);
+  const atRest = scene.final && scene.workers.every((worker) => !worker.current && !worker.pool?.busy && !worker.waiting);
   const cramped = [...layout.tasks.values()].some((task) => task.zone === "tray" && task.look.includes("sliver"));
   return atRest && cramped ? new Layout(scene, width, floorPlan(scene, width, true, height)) : layout;
 }
@@ -155,25 +163,27 @@ export class Layout {
     const { name } = worker;
     const roomy = card.h >= ROOMY_CARD && tray !== null;
     const state = stateOf(worker);
-    const nameWidth = tray ? 74 : card.w - clamp(card.w * 0.4, 20, 44) - 6;
+    const nameWidth = tray ? 74 : card.w - (worker.pool ? card.w * 0.5 : clamp(card.w * 0.4, 20, 44)) - 6;
     const lane = roomy
       ? { x: card.x + 6, y: card.y + 23, w: card.w - 12, h: card.h - 28 }
       : inset({ ...card, x: card.x + nameWidth, w: card.w - nameWidth }, 3, Math.max(1, (card.h - 26) / 2));
-    const slotWidth = Math.min(lane.w, MAX_TASK_WIDTH + 6);
-    const slot = { ...lane, x: lane.x + lane.w - slotWidth, w: slotWidth };
-    const buffer = inset({ ...lane, w: lane.w - slotWidth - 5 }, 0, lane.h > 26 ? (lane.h - 26) / 2 : 1);
+    const grid = worker.pool && this.gridOf(worker.pool, roomy ? lane : { ...lane, y: card.y + 2, h: card.h - 4 }, tray ? POOL_SHARE : 1, MAX_TASK_WIDTH + 6);
+    const slotWidth = grid ? grid.frame.w : Math.min(lane.w, MAX_TASK_WIDTH + 6);
+    const slot = grid ? grid.frame : { ...lane, x: lane.x + lane.w - slotWidth, w: slotWidth };
+    const buffer = inset({ ...lane, w: lane.w - slotWidth - (grid ? POOL_GAP : 5) }, 0, lane.h > 26 ? (lane.h - 26) / 2 : 1);
 
     this.part(`worker ${name}`, `lk-worker ${state}`, card);
     if (roomy) {
       const header = { x: card.x + 8, y: card.y + 3, w: card.w - 16, h: 18 };
-      this.part(`name ${name}`, `lk-label ${state} header${worker.status === "reconnecting" ? " recovering" : ""}`, header, name, worker.setting, worker.status);
+      this.part(`name ${name}`, `lk-label ${state} header${worker.status === "reconnecting" ? " recovering" : ""}`, header, name, worker.setting, statusText(worker));
     } else {
       const short = nameWidth < 60 && !tray ? name.split(/[- ]/).at(-1) : name;
       const count = tray || nameWidth < 60 ? "" : `✓${worker.finished}`;
       this.part(`name ${name}`, `lk-label ${state}`, { x: card.x + 5, y: centerOf(card).y - 9, w: nameWidth - 5, h: 18 }, short, "", count);
       if (state && tray && !worker.waiting) this.part(`status ${name}`, `lk-more ${state}`, buffer, worker.status);
     }
-    this.addSlot(worker, slot, buffer);
+    if (grid) this.addPool(worker, grid, Boolean(tray));
+    else this.addSlot(worker, slot, buffer);
     if (tray) this.addBuffer(worker, buffer, state, roomy);
 
     const wires = this.addWires(worker, card, centerOf(roomy ? lane : card));
@@ -191,6 +201,31 @@ export class Layout {
     this.addTasks([box], { zone: "work", worker: worker.name, progress: worker.progress, pace: worker.pace });
   }
 
+  // The slots of a pool take up to this `share` of the room's width.
+  gridOf(pool, room, share, maxWidth) {
+    const w = Math.floor(room.w * share);
+    return slotGrid(pool.slots.length, { ...room, x: room.x + room.w - w, w }, maxWidth);
+  }
+
+  // Each running task fills its slot. Slots that are too many to draw become one bar, which shows how many are busy.
+  addPool({ name, pool }, { frame, cells }, hasBuffer) {
+    if (hasBuffer) this.part(`divider ${name}`, "lk-divider", { ...frame, x: frame.x - (POOL_GAP + 1) / 2, w: 1 });
+    if (!cells.length) {
+      const image = `linear-gradient(to right,var(--lk-busy) ${Math.round((100 * pool.busy) / pool.size)}%,transparent 0)`;
+      const text = `${pool.busy}/${pool.size}`;
+      this.part(`pool ${name}`, "lk-slot working gauge", { ...frame, image }, fitsText(text, frame) ? text : String(pool.busy));
+    }
+    cells.forEach((cell, index) => {
+      const { current, progress, pace } = pool.slots[index];
+      this.part(`pool ${name} ${index}`, `lk-slot working pooled ${current ? "busy" : "free"}`, cell);
+      if (!current) return;
+      const token = toToken(current);
+      const fits = holdsLabel(cell) && fitsText(token.label, cell);
+      const box = { ...token, ...cell, look: fits ? token.look : `${token.look} sliver` };
+      this.addTasks([box], { zone: "work", worker: name, progress, pace });
+    });
+  }
+
   // Connect a worker to each of its queues, and return the wires by queue.
   addWires(worker, card, entry) {
     const wires = new Map(worker.queues.map((row) => [row, this.plan.wire(this.plan.queues[row], entry)]));
@@ -200,12 +235,12 @@ export class Layout {
     return wires;
   }
 
-  // The tasks that wait at a worker, and an empty slot for each further one that its prefetch count allows.
+  // The tasks that wait at a worker, and an empty box for each further one that its prefetch count allows.
   addBuffer(worker, room, state, roomy) {
     const { name } = worker;
     const line = this.addLine(name, worker.buffer, worker.waiting, room, { zone: "buffer", worker: name });
     if (line.hidden || state === "trouble") return;
-    const free = worker.prefetch - 1 - worker.waiting;
+    const free = worker.pool ? worker.pool.room : worker.prefetch - 1 - worker.waiting;
     const fitting = Math.floor((line.left - room.x + 3) / (SLOT_WIDTH + 3));
     const unused = line.left - room.x - Math.max(0, free) * (SLOT_WIDTH + 3);
     if (roomy && worker.prefetch !== 1 && unused > BUFFER_LABEL_WIDTH) {

@@ -126,6 +126,12 @@ function wayBack({ card, slot, roomy }, worker, wire) {
   return [start, { x: slot.x, y }, { x, y }, ...rest.toReversed()];
 }
 
+// The task that a worker was processing in the scene before; of a pool, one that has left its slot since.
+function answeredTask(earlier, worker) {
+  if (!earlier?.pool) return earlier?.current;
+  return earlier.pool.slots.find(({ current }, index) => current && current[0] !== worker.pool?.slots[index]?.current?.[0])?.current;
+}
+
 // The acks and nacks that workers sent since the scene before; one of a kind stands for all.
 function answersBetween(before, layout) {
   if (layout.plan.hidesAnswers) return [];
@@ -133,7 +139,7 @@ function answersBetween(before, layout) {
   return layout.scene.workers.flatMap((worker) => {
     const route = layout.routes.get(worker.name);
     const { roomy } = route;
-    const answered = earlier.get(worker.name)?.current;
+    const answered = answeredTask(earlier.get(worker.name), worker);
     const wire = route.wires.get(answered ? rowOf(toToken(answered), route) : route.queue);
     return ["ack", "nack"]
       .filter((kind) => worker[`${kind}s`] > (earlier.get(worker.name)?.[`${kind}s`] ?? Infinity))

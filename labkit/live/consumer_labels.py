@@ -1,0 +1,20 @@
+"""Describe a worker's consumer settings in a few words. Values that differ by queue are listed in the queues' order."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from labkit.ledger.routing import Subscription
+
+
+def prefetch_by_queue(subscription: Subscription, queues: Sequence[str]) -> str:
+    """Return "prefetch 1/10" for a worker whose prefetch count differs between these queues."""
+    counts = [subscription.prefetch_of(queue) for queue in queues]
+    return "prefetch " + "/".join(str(count or "unlimited") for count in counts)
+
+
+def priority_label(subscription: Subscription, queues: Sequence[str]) -> str:
+    """Return "priority 10", or "priority 10/0" if it differs between these queues; "" if the worker has none."""
+    if subscription.priorities:
+        return "priority " + "/".join(str(subscription.priority_of(queue) or 0) for queue in queues)
+    return "" if subscription.priority is None else f"priority {subscription.priority}"
