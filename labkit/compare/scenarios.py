@@ -1,4 +1,4 @@
-"""Define the eight scenarios: workloads, teams and faults that make different strategies win.
+"""Define the nine scenarios: workloads, teams and faults that make different strategies win.
 
 Their durations suit the load chart. The management API has no numbers for the first second or two of a run, and it can
 miss a load that lasts less than a second. So a strategy runs for at least 10 seconds unless it is several times as fast
@@ -118,6 +118,24 @@ def _backlog() -> list[Task]:
     return [_task(1.4, key=_account(number)) for number in range(40)]
 
 
+def _few_long() -> list[Task]:
+    # The gaps keep events at different workers well apart, so no race between two acks decides who gets a task.
+    workload = []
+    for number in range(16):
+        seconds, task_class = (8.0, LONG) if number in (0, 2, 4, 6) else (1.5, SHORT)
+        delay = 0.3 if number else 0.0
+        workload.append(_task(seconds, key=_account(number), task_class=task_class, delay=delay))
+    return workload
+
+
+def _celery(name: str, *, multiplier: int, acks_late: bool = False) -> Strategy:
+    """Return the strategy of ``celery worker --concurrency 2`` with this prefetch multiplier."""
+    slots = 2
+    return Strategy(
+        name=name, concurrency=slots, prefetch=multiplier * slots, ack_when="after" if acks_late else "before"
+    )
+
+
 def _strategies(*texts: str) -> tuple[Strategy, ...]:
     return tuple(map(Strategy.parse, texts))
 
@@ -200,6 +218,19 @@ SCENARIOS: dict[str, Scenario] = {
             _strategies("round-robin", "prefetch=12", "prefetch"),
             speeds=(1.0, 1.0, 1.0),
             faults=(Fault(JOIN, after=3.0),),
+        ),
+        Scenario(
+            "pool",
+            "Celery's worker pools",
+            "With Celery's defaults, one worker sits on tasks while another is idle. Which settings fix that?",
+            "2 workers share 16 tasks (four of 8 s, the rest 1.5 s), one every 0.3 s. A Celery worker has 2 slots.",
+            _few_long,
+            (
+                _celery("Celery defaults", multiplier=4),
+                _celery("multiplier 1", multiplier=1),
+                _celery("multiplier 1 with acks_late", multiplier=1, acks_late=True),
+            ),
+            speeds=(1.0, 1.0),
         ),
     )
 }

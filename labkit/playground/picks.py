@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import Field, dataclass, field, replace
+from dataclasses import Field, dataclass, field, fields, replace
 from typing import Any, NamedTuple
 
 from labkit import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.errors import UsageError
-from labkit.playground.settings import MAX_STRATEGIES
+from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 
 PREFETCH_SUMMARY = (
     "Each worker holds at most N unacknowledged tasks; the rest wait in the queue for a free worker."
@@ -20,10 +20,15 @@ HINTS = {
     "prefetch": "The number of unacknowledged tasks a worker may hold. Leave it empty for no limit.",
     "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” means that the worker"
     " never acks.",
+    "ack_when": "",
+    "concurrency": "The number of tasks a worker processes at the same time. Its slots share the prefetch count.",
     "queue_type": "",
     "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }
 PLACEHOLDERS = {"prefetch": "no limit"}
+LABELS = {"ack_when": "Ack before or after the work"}
+# The form offers these for every strategy, after the strategy's own controls.
+WORKER_CONTROLS = ("ack_when", "concurrency")
 
 
 class Option(NamedTuple):
@@ -47,14 +52,21 @@ class Pick:
 
     def strategy(self) -> Strategy:
         """Return the strategy with the typed settings. Raises UsageError if one of them is invalid."""
-        settings = {setting.name: setting for setting in self.original.options()}
+        settings = {setting.name: setting for setting in self._settings()}
         changes = {name: self._parse(settings[name], text.strip()) for name, text in self.typed.items()}
         try:
-            return replace(self.original, **changes)
+            strategy = replace(self.original, **changes)
         except UsageError as error:
             raise UsageError(
                 f"{title_of(self.original)}: {error.what}", do=error.do, field="strategies"
             ) from error
+        return strategy if strategy == self.original else without_scenario_name(strategy)
+
+    def _settings(self) -> list[Field[Any]]:
+        """Return the settings that have a control."""
+        own = self.original.options()
+        shared = [setting for setting in fields(self.original) if setting.name in WORKER_CONTROLS]
+        return own + [setting for setting in shared if setting not in own]
 
     def _parse(self, setting: Field[Any], text: str) -> Any:
         if not text:
@@ -79,15 +91,14 @@ class Pick:
     def options(self) -> list[Option]:
         """Return the controls for its settings."""
         options = []
-        for setting in self.original.options():
+        for setting in self._settings():
             name = setting.name
             text = self.typed.get(name, _as_text(getattr(self.original, name)))
             choices = ("no", "yes") if _parser(setting) is yes_or_no else setting.metadata.get("choices", ())
             hint = HINTS.get(name, _as_sentence(setting.metadata.get("explanation", "")))
             placeholder = PLACEHOLDERS.get(name, _as_text(setting.default))
-            options.append(
-                Option(name, name.replace("_", " ").capitalize(), text, choices, hint, placeholder)
-            )
+            label = LABELS.get(name, name.replace("_", " ").capitalize())
+            options.append(Option(name, label, text, choices, hint, placeholder))
         return options
 
 

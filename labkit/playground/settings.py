@@ -12,7 +12,7 @@ from labkit.compare.catalog import RoundRobin
 from labkit.compare.faults import never_ends
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
-from labkit.compare.scenarios import scenario_of
+from labkit.compare.scenarios import SCENARIOS, scenario_of
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
@@ -384,8 +384,15 @@ class Settings:
             raise SavedRunError(what, do="Choose another folder, or save the comparison again.") from error
 
 
+def without_scenario_name(strategy: Strategy) -> Strategy:
+    """Return a changed strategy without a name from a scenario, such as "Celery defaults", which is no longer true."""
+    names = {own.name for scenario in SCENARIOS.values() for own in scenario.strategies}
+    return replace(strategy, name="") if strategy.name in names else strategy
+
+
 def _as_command_runs_it(strategy: Strategy) -> Strategy:
     """Return the strategy without the settings that a command chooses itself, so that its label doesn't claim them."""
+    strategy = without_scenario_name(strategy)
     defaults = Strategy().team_settings()
     if type(strategy) not in (Strategy, RoundRobin):
         return replace(strategy, **{**defaults, "prefetch": strategy.usual_prefetch})

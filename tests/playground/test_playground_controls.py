@@ -135,6 +135,21 @@ def test_retyping_the_settings_of_a_strategy_leaves_it_unchanged(page, name):
     assert page.form.settings.strategies == (STRATEGIES[name],)
 
 
+def test_a_pool_has_controls_and_loses_the_scenario_s_name_when_it_is_changed(page):
+    enter(page, "scenario", "pool")
+    press(page, "tab", "strategies")
+    assert shown(page).find(attrs={"name": "setting.concurrency"})["value"] == "2"
+    assert shown(page).find(attrs={"name": "setting.ack_when"}).find(selected=True)["value"] == "before"
+    enter(page, "setting.concurrency", "2")
+    assert page.form.settings.strategies == SCENARIOS["pool"].strategies
+    press(page, "duplicate")
+    enter(page, "setting.concurrency", "0")
+    assert "concurrency can't be 0" in text(page, "[role=alert]")
+    enter(page, "setting.concurrency", "4")
+    assert page.form.settings.strategies[1] == Strategy(prefetch=8, ack_when="before", concurrency=4)
+    assert can_run(page)
+
+
 def test_a_strategy_keeps_settings_that_have_no_control():
     strategy = Strategy(prefetch=1, priorities=(5, 0), confirms=False, name="mine")
     assert Page(Playground(Settings(strategies=(strategy,)))).form.settings.strategies == (strategy,)

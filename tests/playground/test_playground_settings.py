@@ -136,6 +136,8 @@ def test_labels_do_not_claim_settings_that_a_command_ignores():
     settings = Settings(strategies=tuple(map(Strategy.parse, texts)), worker_kind="command", command="w")
     labels = [strategy.label for strategy in settings.plan().strategies]
     assert labels == ["one queue", "one queue, quorum", "priority queue"]
+    celery = replace(settings, strategies=SCENARIOS["pool"].strategies[:1])
+    assert [strategy.label for strategy in celery.plan().strategies] == ["one queue"]
 
 
 def test_what_the_broker_lacks_is_refused_once_it_is_known():
