@@ -18,6 +18,7 @@ from labkit.words import plural
 COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
 FROM_WORKERS = "the workers' own records"
 FROM_API = "RabbitMQ's management API"
+FROM_MODEL = "the lab's model of RabbitMQ"
 
 # All in inches
 TEXT_LINE = 0.22  # the least room for a line of text
@@ -66,6 +67,8 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, compa
         workloads = [f"{name} ({size}, {team})", f"{name} ({size})", name]
     else:
         workloads = [f"{size}, {team}"]
+    if comparison.simulated:
+        source = FROM_MODEL
     notes = [f"{workload} · Source: {source}" for workload in workloads]
     room = chart.get_figwidth() - FOOTNOTE_MARGIN
     chart.footnote(next((note for note in notes if width_of(note) <= room), notes[0]))

@@ -195,7 +195,7 @@ def _delivered(run: ChartInput, from_api: bool) -> dict[str, int | None]:
     if from_api:
         loads = loads_text.loads_of(run)
         return {load.worker: None if loads_text.is_unknown(run, load) else load.delivered for load in loads}
-    return {name: run.facts.records[name].delivered for name in run.in_order(run.facts.workers)}
+    return {name: run.facts.deliveries_per_worker[name] for name in run.in_order(run.facts.workers)}
 
 
 def _workers(runs: Sequence[ChartInput], names: Sequence[list[str]]) -> list[str]:

@@ -21,15 +21,19 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
 
     Returns:
         A dictionary with the keys "Verdict", "Timeline", "Worker load" and "Tasks per worker". Call a value to draw
-        that chart, as in ``comparison_charts(results)["Timeline"]()``.
+        that chart, as in ``comparison_charts(results)["Timeline"]()``. A simulated comparison has no "Worker
+        load", because that chart shows what the management API reported.
 
     Raises:
         UsageError: If ``results`` is anything else.
     """
     compared = as_comparison(results)
-    return {
+    drawings: dict[str, Callable[[], Chart]] = {
         "Verdict": partial(comparison, compared, compact=compact),
         "Timeline": partial(comparison_timeline, compared, compact=compact),
         "Worker load": partial(comparison_loads, compared, compact=compact),
         "Tasks per worker": partial(comparison_totals, compared, compact=compact),
     }
+    if compared.simulated:
+        del drawings["Worker load"]
+    return drawings

@@ -9,7 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
 from labkit.results.facts import RunFacts
-from labkit.results.phrases import MAX_SECONDS_SHOWN, speed_up_note
+from labkit.results.phrases import MAX_SECONDS_SHOWN, SIMULATED_NOTE, speed_up_note
 
 MAX_TICKS = 7
 MINUTE = 60  # seconds
@@ -40,12 +40,13 @@ class TimeScale:
 
     Attributes:
         factor: The workload's seconds per real second. It is 1 if the runs had different speed-ups.
-        note: A sentence that tells the reader about the speed-up, or "" if there was none.
+        note: What the reader must know about a speed-up or a simulation, or "" if there was neither.
         real_time: Words to put after a time that isn't converted, or "" if there was no speed-up.
     """
 
     def __init__(self, runs: Iterable[RunFacts]) -> None:
-        speed_ups = {facts.conditions.speed_up for facts in runs} or {1.0}
+        conditions = [facts.conditions for facts in runs]
+        speed_ups = {run.speed_up for run in conditions} or {1.0}
         self.factor = 1.0
         self.note = ""
         self.real_time = "" if speed_ups == {1} else " of real time"
@@ -54,6 +55,8 @@ class TimeScale:
         else:
             (self.factor,) = speed_ups
             self.note = speed_up_note(self.factor)
+        if any(run.simulated for run in conditions):
+            self.note = f"{SIMULATED_NOTE} {self.note}".rstrip()
 
     def set_ticks(self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "") -> None:
         """Put round ticks on an axis of ``end`` real seconds. ``zero`` replaces the first tick's label."""

@@ -1,10 +1,12 @@
 """Compare dispatch strategies by running them on the same tasks.
 
 Start with ``Lab.compare``. A ``Strategy`` decides how tasks reach workers, and a ``Scenario`` supplies the tasks, the
-workers and any faults. ``STRATEGIES`` and ``SCENARIOS`` hold the built-in ones by name.
+workers and any faults. ``STRATEGIES`` and ``SCENARIOS`` hold the built-in ones by name. ``simulate`` gives the
+same kind of result without a broker, for workloads that are too long to run.
 """
 
 # `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
+# `model` predicts a run, for the estimate in a plan and for `simulation`.
 # `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
@@ -16,6 +18,7 @@ from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import SCENARIOS, Scenario
+from labkit.compare.simulation import simulate
 from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
 from labkit.results.comparison import Comparison, Result
 
@@ -37,4 +40,5 @@ __all__ = [
     "measure",
     "plan_comparison",
     "save",
+    "simulate",
 ]

@@ -15,6 +15,7 @@ from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
 from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
 from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
+from labkit.results.phrases import quoted
 from labkit.tasks import Task
 from labkit.words import plural, some
 
@@ -87,7 +88,7 @@ class PriorityQueue(Strategy):
         layout = super().layout(tasks, workers, broker)
         if self.queue_type != "classic":
             return layout
-        highest = max(priority or 0 for _, priority in layout.destinations.values())
+        highest = max(priority or 0 for _, priority in layout.distinct_destinations)
         queues = {
             queue: {"x-max-priority": highest, **arguments} for queue, arguments in layout.queues.items()
         }
@@ -246,6 +247,15 @@ class QueuePerWorker(Strategy):
             )
         note = "The consistent-hash exchange isn't available here, so the producer hashed the keys."
         return replace(layout, notes=(note,))
+
+    def for_model(self) -> tuple[Strategy, tuple[str, ...]]:
+        if self.hashing != "auto":
+            return self, ()
+        note = (
+            f"For {quoted(self.label)}, the model hashes the keys in the producer. The consistent-hash exchange would"
+            " group them differently."
+        )
+        return replace(self, hashing="producer", name=self.label), (note,)
 
     def _own_label_parts(self) -> list[str]:
         return [] if self.hashing == "auto" else [f"hashed in the {self.hashing}"]

@@ -4,25 +4,47 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any
 
 from labkit import checks
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.layout import MAX_QUEUE_NAME, MAX_QUEUES, BrokerFeatures, Layout
+from labkit.compare.layout import (
+    MAX_QUEUE_NAME,
+    MAX_QUEUES,
+    MAX_SIMULATED_QUEUES,
+    BrokerFeatures,
+    Layout,
+    Role,
+)
 from labkit.compare.priorities import priority_notes
 from labkit.compare.strategy import Strategy
 from labkit.errors import LabError
+from labkit.results.phrases import quoted
 from labkit.tasks import Task
 from labkit.words import brief, some
 
 
 def checked_layout(
-    strategy: Strategy, tasks: Sequence[Task], speeds: Sequence[float], broker: BrokerFeatures
+    strategy: Strategy,
+    tasks: Sequence[Task],
+    speeds: Sequence[float],
+    broker: BrokerFeatures,
+    max_queues: int = MAX_QUEUES,
 ) -> Layout:
-    """Return the strategy's layout with all its notes. Raises UsageError, naming the strategy, if it is impossible."""
+    """Return the strategy's layout with its workers' settings and all its notes.
+
+    Raises:
+        UsageError: The strategy is impossible. The error names it.
+    """
     try:
         layout = strategy.layout(tasks, len(speeds), broker)
         own_settings = [strategy.settings_for(worker, speeds) for worker in range(len(speeds))]
+        for settings in own_settings:
+            checks.mapping(f"The result of {type(strategy).__name__}.settings_for()", settings)
+        shared = strategy.team_settings()
+        layout = replace(layout, worker_settings=tuple({**shared, **settings} for settings in own_settings))
+        _check_queues(strategy, layout, max_queues)
     except LabError:
         raise
     except Exception as error:  # the methods may be the user's
@@ -30,19 +52,27 @@ def checked_layout(
             f"failed with {type(error).__name__}: {checks.error_text(error)}",
             do=f"Check the methods of {type(strategy).__name__}.",
         ) from error
-    _check_queues(strategy, layout)
-    notes = priority_notes(strategy, layout, broker)
-    for settings in own_settings:
-        checks.mapping(f"The result of {type(strategy).__name__}.settings_for()", settings)
-        _check_worker(strategy, layout, {**strategy.team_settings(), **settings}, broker)
-    return replace(layout, notes=(*layout.notes, *notes))
+    notes = list(priority_notes(strategy, layout, broker))
+    single_active = any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values())
+    for role in layout.roles:
+        _check_worker(strategy, single_active, role.settings, broker)
+        for queue in role.settings.get("queue_settings") or ():
+            if queue not in layout.queues:
+                raise strategy.impossible(
+                    f"has queue_settings for the queue {brief(queue)}, which it doesn't declare",
+                    do=f"Its queues are {some([repr(name) for name in layout.queues])}.",
+                )
+        notes += _unused_slots(strategy, role)
+    return replace(layout, notes=(*layout.notes, *dict.fromkeys(notes)))
 
 
-def _check_queues(strategy: Strategy, layout: Layout) -> None:
-    if len(layout.queues) > MAX_QUEUES:
+def _check_queues(strategy: Strategy, layout: Layout, max_queues: int) -> None:
+    if len(layout.queues) > max_queues:
+        do = "Use fewer keys, or use the queue-per-worker strategy, which hashes the keys."
+        if len(layout.queues) <= MAX_SIMULATED_QUEUES:
+            do += " To simulate this strategy instead, use compare --simulate or labkit.compare.simulate."
         raise strategy.impossible(
-            f"needs {len(layout.queues):,} queues for these tasks, but the limit is {MAX_QUEUES}",
-            do="Use fewer keys, or use the queue-per-worker strategy, which hashes the keys.",
+            f"needs {len(layout.queues):,} queues for these tasks, but the limit is {max_queues:,}", do=do
         )
     for queue, arguments in layout.queues.items():
         if not isinstance(queue, str) or not 0 < len(checks.encodable(queue).encode()) <= MAX_QUEUE_NAME:
@@ -51,8 +81,8 @@ def _check_queues(strategy: Strategy, layout: Layout) -> None:
                 do=f"Use a string of 1 to {MAX_QUEUE_NAME} bytes.",
             )
         checks.mapping(f"The result of {type(strategy).__name__}.queue_arguments()", arguments)
-    published_to = dict.fromkeys(destination.queue for destination in layout.destinations.values())
-    consumed = dict.fromkeys(queue for queues in layout.subscriptions for queue in queues)
+    published_to = dict.fromkeys(destination.queue for destination in layout.distinct_destinations)
+    consumed = dict.fromkeys(chain.from_iterable(role.queues for role in layout.roles))
     for queue in [*published_to, *consumed]:
         if queue not in layout.queues:
             raise strategy.impossible(
@@ -68,11 +98,29 @@ def _check_queues(strategy: Strategy, layout: Layout) -> None:
             )
 
 
+def _unused_slots(strategy: Strategy, role: Role) -> list[str]:
+    """Return a sentence if the prefetch limit lets these workers hold fewer tasks than they have slots."""
+    settings = role.settings
+    own_settings = settings.get("queue_settings") or {}
+    counts_running_tasks = (settings["ack"], settings["ack_when"]) == ("manual", "after")
+    if settings["concurrency"] == 1 or not counts_running_tasks or not role.queues:
+        return []
+    consumers = [{**settings, **own_settings.get(queue, {})} for queue in role.queues]
+    if any(consumer["prefetch"] is None for consumer in consumers):
+        return []
+    held = sum(consumer["prefetch"] for consumer in consumers)
+    if held >= settings["concurrency"]:
+        return []
+    return [
+        f"With {quoted(strategy.label)}, the prefetch limit lets a worker use only {held:,} of its"
+        f" {settings['concurrency']:,} slots."
+    ]
+
+
 def _check_worker(
-    strategy: Strategy, layout: Layout, settings: Mapping[str, Any], broker: BrokerFeatures
+    strategy: Strategy, single_active: bool, settings: Mapping[str, Any], broker: BrokerFeatures
 ) -> None:
     has_priority = settings.get("priority") is not None
-    single_active = any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values())
     if settings.get("poll_interval") is not None:
         if settings["prefetch"] is not None:
             raise strategy.impossible(

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cached_property
+from itertools import groupby
 from typing import Any, NamedTuple
 
 DEFAULT_QUEUE = "tasks"
 MAX_QUEUES = 64
+MAX_SIMULATED_QUEUES = 10_000
 MAX_QUEUE_NAME = 200  # bytes; AMQP allows 255, and the lab adds a prefix
 MAX_PRIORITY = 255
 
@@ -38,6 +41,14 @@ class Destination(NamedTuple):
     priority: int | None = None
 
 
+class Role(NamedTuple):
+    """Workers that consume from the same queues with the same settings."""
+
+    workers: list[int]
+    queues: tuple[str, ...]
+    settings: Mapping[str, Any]
+
+
 @dataclass(frozen=True)
 class Layout:
     """A strategy's answers for one workload and one team of workers."""
@@ -47,3 +58,16 @@ class Layout:
     subscriptions: tuple[tuple[str, ...], ...]  # the queues of each worker
     uses_hash_exchange: bool = False  # the broker, not ``destinations``, then chooses each task's queue
     notes: tuple[str, ...] = ()  # sentences for the verdict
+    worker_settings: tuple[Mapping[str, Any], ...] = ()  # of each worker; ``checked_layout`` adds them
+
+    @cached_property
+    def distinct_destinations(self) -> list[Destination]:
+        """Each destination once, in order of first appearance."""
+        return list(dict.fromkeys(self.destinations.values()))
+
+    @cached_property
+    def roles(self) -> list[Role]:
+        """The workers in order, with neighbors combined if they have the same queues and settings."""
+        parts = list(zip(self.subscriptions, self.worker_settings, strict=True))
+        groups = groupby(range(len(parts)), key=parts.__getitem__)
+        return [Role(list(workers), queues, settings) for (queues, settings), workers in groups]

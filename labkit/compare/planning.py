@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -13,19 +13,25 @@ from labkit.compare import task_attributes, timers
 from labkit.compare.description import describe
 from labkit.compare.faults import JOIN, Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
-from labkit.compare.layout import BrokerFeatures, Layout
+from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
+from labkit.compare.model import refusals
+from labkit.compare.model.dispatch import BROKER_DELAY
+from labkit.compare.model.replay import replay
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
+from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
-from labkit.compare.time_estimate import layout_time
 from labkit.compare.turns import reason_for_turns
 from labkit.errors import UsageError
 from labkit.log import ignoring
+from labkit.results.simulated import Replayed, SimulatedWorkload
 from labkit.tasks import Task
 from labkit.words import duration, plural, some
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
+TOO_LONG_FROM = 600.0  # seconds: for a comparison that takes longer, the model is offered instead
 MIN_SPED_UP = 0.02  # seconds that the shortest task keeps with the suggested speed-up
 MIN_SUGGESTED_GAIN = 1.5  # a speed-up is suggested only if it makes the comparison this many times as fast
+MAX_SPED_UP_SECONDS = 3600.0  # a speed-up that leaves more than this isn't a way out
 MAX_LATENCY = 10.0  # seconds
 DEFAULT_WORKERS = 2
 DEFAULT_STRATEGIES = ("round-robin", "prefetch")
@@ -33,7 +39,7 @@ DEFAULT_STRATEGIES = ("round-robin", "prefetch")
 
 @dataclass(frozen=True)
 class Entry:
-    """One strategy in a comparison, with its queues, its workers, and its estimated time in ``seconds``.
+    """One strategy in a comparison, with its queues, its workers, and the model's ``prediction`` of its run.
 
     The timers in ``layout`` and ``worker_settings`` are sped up, while ``strategy`` keeps the user's own values.
     """
@@ -42,8 +48,13 @@ class Entry:
     layout: Layout
     speeds: tuple[float, ...]
     names: tuple[str, ...]
-    seconds: float
+    prediction: Replayed
     speed_up: float = 1.0
+
+    @property
+    def seconds(self) -> float:
+        """The estimated time of the run. It ignores faults, and any settings that the model can't simulate."""
+        return float(self.prediction.finished.max())
 
     def worker_settings(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
         """Return the settings that this worker runs with. Workers are numbered from 0."""
@@ -65,6 +76,7 @@ class ComparisonPlan:
         reason_for_turns: Why several strategies don't race, as a clause. Otherwise, it is empty.
         baseline: The index of the strategy that was chosen as the baseline, or None for the first one.
         max_speed_up: The highest speed-up that the timers of all the strategies can follow.
+        shortage: A sentence that says so if there are far too few workers to keep up. Otherwise, it is empty.
     """
 
     entries: tuple[Entry, ...]
@@ -82,6 +94,22 @@ class ComparisonPlan:
     reason_for_turns: str
     baseline: int | None = None
     max_speed_up: float = math.inf
+    shortage: str = ""
+
+    @property
+    def is_too_long(self) -> bool:
+        """True if the runs would take ten minutes or more, so that simulating them is the better choice."""
+        return self.seconds >= TOO_LONG_FROM
+
+    def check_model(self) -> None:
+        """Raise UsageError, which names the cause, if the model can't simulate this comparison."""
+        refusals.check_size(len(self.tasks))
+        refusals.check_workload(self.tasks, self.pace, self.faults)
+        for entry in self.entries:
+            # The variant for the model gets along without the exchange.
+            is_replaced = entry.strategy.for_model()[0] != entry.strategy
+            layout = replace(entry.layout, uses_hash_exchange=False) if is_replaced else entry.layout
+            refusals.check_strategy(entry.strategy, layout)
 
     @property
     def in_turn(self) -> str:
@@ -109,21 +137,27 @@ class ComparisonPlan:
         times = [entry.seconds for entry in self.entries]
         return self.repeat * (max(times) if self.races else sum(times))
 
-    def __str__(self) -> str:
-        """Return how long all runs take, and the speed-up that makes that short."""
+    @property
+    def suggested_speed_up(self) -> float | None:
+        """A speed-up that cuts the runs to less than an hour and keeps the tasks measurable, or None."""
         seconds = self.seconds
-        runs = plural(self.repeat * len(self.entries), "run")
-        sentence = f"This will take about {duration(seconds)} ({runs})."
         costs = [task.cost for task in self.tasks if task.cost]
         shortest = min(costs, default=0.0) * self.pace / max(max(entry.speeds) for entry in self.entries)
         wanted = self.speed_up * min(seconds / ANNOUNCED_FROM, shortest / MIN_SPED_UP or math.inf)
         suggested = min(float(f"{wanted:.1e}"), self.max_speed_up)
         factor = suggested / self.speed_up
-        if factor < MIN_SUGGESTED_GAIN:
+        if factor < MIN_SUGGESTED_GAIN or seconds / factor >= MAX_SPED_UP_SECONDS:
+            return None
+        return suggested
+
+    def __str__(self) -> str:
+        """Return how long all runs take, and the speed-up that makes that short, if there is one."""
+        runs = plural(self.repeat * len(self.entries), "run")
+        sentence = f"This will take about {duration(self.seconds)} ({runs})."
+        if (suggested := self.suggested_speed_up) is None:
             return sentence
-        return (
-            f"{sentence} With a speed-up of {suggested:g}, it would take about {duration(seconds / factor)}."
-        )
+        shortened = self.seconds * self.speed_up / suggested
+        return f"{sentence} With a speed-up of {suggested:g}, it would take about {duration(shortened)}."
 
 
 @checks.known_settings()
@@ -146,14 +180,16 @@ def plan_comparison(
     baseline: str | int | None = None,
     broker: BrokerFeatures | None = None,
     obstacle: str = "",
+    simulated: bool = False,
 ) -> ComparisonPlan:
     """Validate the settings of a comparison and return its plan, without using a broker.
 
-    The arguments are the same as for ``Lab.compare``, with two additions.
+    The arguments are the same as for ``Lab.compare``, with three additions.
 
     Args:
         broker: What the broker supports. Anything that depends on RabbitMQ's version is only checked if you pass this.
         obstacle: A reason why the caller can't run strategies at the same time.
+        simulated: Whether the plan is for the model, which can have many more queues than a race.
 
     Raises:
         UsageError: A setting is invalid, or a strategy can't be used here.
@@ -163,7 +199,12 @@ def plan_comparison(
         base = replace(base, speeds=(1.0,) * DEFAULT_WORKERS)
     else:
         base = scenario_of(scenario)
-    chosen = _strategies(base.strategies if strategies is None else strategies)
+    chosen = checked_strategies(base.strategies if strategies is None else strategies)
+    baseline_index = _baseline(baseline, chosen)
+    variants = [strategy.for_model() if simulated else (strategy, ()) for strategy in chosen]
+    chosen = [strategy for strategy, _ in variants]
+    if simulated and isinstance(workload, Sized):
+        refusals.check_size(len(workload))
     speed_up = checks.number("speed_up", speed_up, above=0)
     pace = (
         base.seconds_per_dot
@@ -172,6 +213,7 @@ def plan_comparison(
     )
     own_tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
     own_tasks, notes = task_attributes.complete(own_tasks, chosen)
+    notes += [note for _, differences in variants for note in differences]
     tasks = own_tasks
     if speed_up != 1:
         tasks = [replace(task, delay=task.delay / speed_up) for task in own_tasks]
@@ -180,12 +222,16 @@ def plan_comparison(
         "latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds"
     )
     broker = broker or BrokerFeatures()
+    own_workload = SimulatedWorkload(own_tasks, pace)
+    # The broker's own delay doesn't speed up, so it grows in the workload's time.
+    delay = latency + BROKER_DELAY * speed_up
     entries = []
     for strategy in chosen:
         own_team = tuple(strategy.team(team))
-        layout = checked_layout(strategy, tasks, own_team, broker)
-        seconds = layout_time(strategy, layout, tasks, own_team, pace / speed_up, latency / speed_up)
-        entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), seconds))
+        max_queues = MAX_SIMULATED_QUEUES if simulated else MAX_QUEUES
+        layout = checked_layout(strategy, tasks, own_team, broker, max_queues)
+        prediction = replay(strategy, layout, own_team, own_workload, delay).faster(speed_up)
+        entries.append(Entry(strategy, layout, own_team, _names(names, strategy, len(own_team)), prediction))
     teams = [(entry.strategy.label, entry.names) for entry in entries]
     scheduled = checked_schedule(base.faults if faults is None else faults, teams, speed_up)
     joins = sum(fault.what == JOIN for fault in scheduled)
@@ -218,8 +264,9 @@ def plan_comparison(
         notes=tuple(notes),
         races=len(entries) > 1 and not reason,
         reason_for_turns=reason,
-        baseline=_baseline(baseline, chosen),
+        baseline=baseline_index,
         max_speed_up=max_speed_up,
+        shortage=shortage(own_workload, [(entry.layout, entry.speeds) for entry in entries]),
     )
 
 
@@ -240,7 +287,8 @@ def _sped_up(entry: Entry, speed_up: float, notes: tuple[str, ...]) -> Entry:
     return replace(entry, layout=replace(layout, notes=(*layout.notes, *notes)), speed_up=speed_up)
 
 
-def _strategies(strategies: Any) -> list[Strategy]:
+def checked_strategies(strategies: Any) -> list[Strategy]:
+    """Return one strategy or several, given as objects or as text, as a list. UsageError for anything else."""
     if isinstance(strategies, str | Strategy):
         strategies = [strategies]
     given = list(strategies) if isinstance(strategies, Iterable) else []

@@ -47,7 +47,7 @@ def priority_notes(strategy: Strategy, layout: Layout, broker: BrokerFeatures) -
     """
     _check_supported(strategy, layout, broker)
     by_queue: dict[str, set[int | None]] = defaultdict(set)
-    for queue, priority in layout.destinations.values():
+    for queue, priority in layout.distinct_destinations:
         by_queue[queue].add(priority)
     # A priority matters only next to a different one in the same queue.
     ranked = [
@@ -75,7 +75,7 @@ def _check_supported(strategy: Strategy, layout: Layout, broker: BrokerFeatures)
         raise strategy.impossible(
             "sets x-max-priority, which quorum queues don't accept", do="Use a classic queue."
         )
-    for queue, priority in layout.destinations.values():
+    for queue, priority in layout.distinct_destinations:
         if priority is None:
             continue
         if not checks.is_whole(priority) or not 0 <= priority <= MAX_PRIORITY:

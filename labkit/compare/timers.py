@@ -49,7 +49,7 @@ class Timer:
     def max_speed_up(self) -> float:
         """The highest speed-up that the timer can follow, rounded down to two digits. It is at least 1."""
         # Without the first rounding, a quotient such as 28.999999999999996 would become 28.
-        return max(1.0, _round_down(round(self.seconds / self.min_seconds, 6)))
+        return max(1.0, round_down(round(self.seconds / self.min_seconds, 6)))
 
     def can_follow(self, speed_up: float) -> bool:
         """Return True if the timer is still long enough at this speed-up."""
@@ -66,7 +66,7 @@ def scaled_settings(settings: Mapping[str, Any], speed_up: float) -> dict[str, A
 
 
 def scaled_layout(layout: Layout, speed_up: float) -> Layout:
-    """Return the layout with the times in its queue arguments divided by the speed-up."""
+    """Return the layout with the times in its queue arguments and its workers' settings divided by the speed-up."""
     if speed_up == 1:
         return layout
     queues = {}
@@ -76,7 +76,8 @@ def scaled_layout(layout: Layout, speed_up: float) -> Layout:
             # Zero has a meaning of its own, so a timer must not be rounded to it.
             scaled[name] = max(1, round(min(milliseconds / speed_up, MAX_MILLISECONDS)))
         queues[queue] = scaled
-    return replace(layout, queues=queues)
+    settings = tuple(scaled_settings(settings, speed_up) for settings in layout.worker_settings)
+    return replace(layout, queues=queues, worker_settings=settings)
 
 
 class StrategyTimers:
@@ -180,5 +181,6 @@ def _timed_arguments(arguments: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
             yield name, int(value)
 
 
-def _round_down(value: float) -> float:
+def round_down(value: float) -> float:
+    """Round down to two significant digits."""
     return float(Context(prec=2, rounding=ROUND_DOWN).create_decimal(repr(float(value))))

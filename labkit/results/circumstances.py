@@ -128,7 +128,8 @@ def _caveats(verdict: Verdict) -> Iterator[str]:
         yield "The lab can't tell how long tasks waited at a worker that held several, so waits weren't compared."
     if verdict.doubt is None and all(result.facts.head_start > NOISE_SECONDS for result in results):
         yield "The times count from when the first worker connected, by which time tasks had already been arriving."
-    if short := max(result.too_short for result in results):
+    measured = [result for result in results if not result.facts.conditions.simulated]
+    if short := max((result.too_short for result in measured), default=0):
         yield (
             f"{short:,} of {plural(results[0].total, 'task')} ran for less than 10 ms, so these times say more about"
             " this machine than about the strategies."

@@ -97,6 +97,11 @@ class Comparison:
         return self.results[0].facts.conditions.speed_up if self.results else 1.0
 
     @property
+    def simulated(self) -> bool:
+        """True if the results come from the model of RabbitMQ's dispatch, and weren't measured on a broker."""
+        return any(result.facts.conditions.simulated for result in self.results)
+
+    @property
     def headline(self) -> str:
         """The main finding, without a final period, so that you can use it as a title."""
         return verdict_text.headline(self.verdict)
@@ -115,6 +120,10 @@ class Comparison:
     def rows(self) -> list[comparison_table.Row]:
         """The rows of the table, with the measures that decide the comparison near the top."""
         return comparison_table.rows(self.verdict)
+
+    @property
+    def _corner(self) -> str:
+        return "Strategy (simulated)" if self.simulated else "Strategy"
 
     def __iter__(self) -> Iterator[Result]:
         return iter(self.results)
@@ -140,7 +149,7 @@ class Comparison:
                 below it. Every table has at least one strategy, even if that makes it wider.
         """
         rows = self.rows
-        heads = ["Strategy", *(row.heading for row in rows)]
+        heads = [self._corner, *(row.heading for row in rows)]
         tables: list[str] = []
         columns: list[list[str]] = []  # of the last table
         for position, result in enumerate(self.results):
@@ -162,7 +171,7 @@ class Comparison:
     def _repr_html_(self) -> str:
         rows = [[f"<b>{html.escape(row.heading)}</b>", *map(html.escape, row.texts)] for row in self.rows]
         cell = "padding:.2em .6em; vertical-align:bottom; white-space:nowrap; text-align:"
-        heads, css = ["Strategy", *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
+        heads, css = [self._corner, *(one.name for one in self.results)], (f"{cell}left", f"{cell}right")
         table = html_table(rows, heads, css="font-size:1em; margin:.3em 0", cell_css=css)
         meanings = "".join(
             f"<div><b>{html.escape(head)}</b>: {html.escape(text)}</div>"
@@ -188,14 +197,16 @@ class Comparison:
         """
         path = Path(path)
         columns = comparison_table.csv_columns(self.verdict)
-        later_columns = comparison_table.LATER_CSV_COLUMNS
+        later_columns = dict(comparison_table.LATER_CSV_COLUMNS)
+        if self.simulated:
+            later_columns["simulated"] = lambda result: int(result.facts.conditions.simulated)
         with path.open("w", encoding="utf-8", newline="") as file:
             writer = csv.writer(file)
             writer.writerow(["strategy", *columns, "workload", *later_columns])
             for result in self.results:
                 numbers = _csv_numbers(columns.values(), result)
                 later_numbers = _csv_numbers(later_columns.values(), result)
-                writer.writerow([_csv_text(result.name), *numbers, _csv_text(self.title), *later_numbers])
+                writer.writerow([csv_text(result.name), *numbers, csv_text(self.title), *later_numbers])
         return path
 
 
@@ -204,7 +215,7 @@ def _csv_numbers(columns: Iterable[comparison_table.Column], result: Result) -> 
     return ["" if value is None else round(value, 6) for value in values]
 
 
-def _csv_text(text: str) -> str:
+def csv_text(text: str) -> str:
     """Return a user's text so that a spreadsheet won't evaluate it."""
     return f"'{text}" if text.startswith(FORMULA_STARTS) else text
 

@@ -92,6 +92,10 @@ class Conditions:
         """Return how many tasks this worker could process at the same time."""
         return self.slots.get(worker, 1)
 
+    def any_pool(self, workers: Iterable[str]) -> bool:
+        """Return True if any of these workers had more than one slot."""
+        return any(self.slots_of(worker) > 1 for worker in workers)
+
     def in_order(self, workers: Iterable[str]) -> list[str]:
         """Return the workers in the order in which they were set up, and then the others by name."""
         order = {name: number for number, name in enumerate(self.workers)}

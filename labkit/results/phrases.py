@@ -9,6 +9,9 @@ from labkit.words import called, duration, plain, seconds, some
 MAX_NAME_LENGTH = 60  # characters of a name in a sentence
 MAX_SECONDS_SHOWN = 600  # longer times are given in minutes, hours or days
 
+SIMULATED = "Simulated"
+SIMULATED_NOTE = "These numbers are simulated, not measured on a broker."
+
 
 def one_line(text: str) -> str:
     """Return a user's text without line breaks and control characters."""

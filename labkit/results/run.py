@@ -14,6 +14,7 @@ from labkit.ledger.events import Counts, Outcome
 from labkit.loads import Loads
 from labkit.results.explanation.sentences import explain
 from labkit.results.facts import RunFacts
+from labkit.results.phrases import SIMULATED
 from labkit.words import plain, plural
 
 MAX_PROBLEMS_SHOWN = 3
@@ -146,7 +147,7 @@ class Run:
         They name whatever the lab itself did, such as killing a worker, and give a cause only if the record shows it.
         Code, such as ``auto_ack=True``, is enclosed in single backticks.
         """
-        return explain(self.facts)
+        return self._labeled(explain(self.facts))
 
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""
@@ -159,7 +160,10 @@ class Run:
         summary = f"{', '.join(parts)}; {plural(len(self.workers), 'worker')}"
         if self.makespan or not counts.handed_over:
             summary += f", {self.makespan:.1f} s"
-        return f"{summary}. {warning(counts)}" if counts.problems else summary
+        return self._labeled(f"{summary}. {warning(counts)}" if counts.problems else summary)
+
+    def _labeled(self, text: str) -> str:
+        return f"{SIMULATED}: {text}" if self.facts.conditions.simulated else text
 
 
 def warning(counts: Counts) -> str:

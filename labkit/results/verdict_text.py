@@ -12,7 +12,7 @@ from labkit.results import circumstances, failure_causes, timing_causes
 from labkit.results.circumstances import names
 from labkit.results.doubts import Doubt
 from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measure
-from labkit.results.phrases import capitalized, quoted
+from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
 from labkit.words import listed, plural
@@ -23,7 +23,7 @@ NO_CAUSE = "The record doesn't show a single cause for the difference"
 
 def headline(verdict: Verdict) -> str:
     """Return the finding in one sentence, without a period, so that it can be a title."""
-    return next(_findings(verdict))
+    return _labeled(verdict, next(_findings(verdict)))
 
 
 def text(verdict: Verdict) -> str:
@@ -31,7 +31,15 @@ def text(verdict: Verdict) -> str:
     sentences = [f"{finding}." for finding in _findings(verdict) if finding]
     if any(result.total for result in verdict.results):
         sentences += circumstances.sentences(verdict)
-    return " ".join(sentences)
+    return _labeled(verdict, " ".join(sentences))
+
+
+def _labeled(verdict: Verdict, text: str) -> str:
+    """Start the text by saying so if it rests on the model, so that no title passes for a measurement."""
+    simulated = [result.facts.conditions.simulated for result in verdict.results]
+    if not any(simulated):
+        return text
+    return f"{SIMULATED if all(simulated) else 'Partly simulated'}: {text}"
 
 
 def _findings(verdict: Verdict) -> Iterator[str]:

@@ -30,14 +30,6 @@ class Schedule:
         self._durations = [seconds_per_dot * checks.number("A cost", one.cost, unit="dots") for one in tasks]
         self._releases = list(accumulate(one.delay for one in tasks))
 
-    def round_robin(self) -> float:
-        """Assign the tasks strictly in turn, also to busy workers, as RabbitMQ does without a prefetch limit."""
-        free = [0.0] * len(self._speeds)
-        for number, (duration, release) in enumerate(zip(self._durations, self._releases, strict=True)):
-            worker = number % len(free)
-            free[worker] = max(free[worker], release) + duration / self._speeds[worker]
-        return max(free)
-
     def greedy(self) -> float:
         """Assign each task to the worker that is free first, as ``prefetch_count=1`` approximates."""
         free = [(0.0, worker) for worker in range(len(self._speeds))]

@@ -22,7 +22,7 @@ ALMOST = 1 + 1e-9  # for the rounding of sums
 
 def test_the_first_free_worker_saves_time_that_strict_turns_waste():
     uneven = Schedule(tasks.alternating(10, heavy=5, light=1), 2, 0.1)
-    assert (uneven.round_robin(), uneven.greedy()) == (pytest.approx(2.5), pytest.approx(1.7))
+    assert uneven.greedy() == pytest.approx(1.7)
 
 
 @pytest.mark.parametrize(
@@ -42,7 +42,7 @@ def test_no_schedule_can_be_shorter(workload, workers, seconds):
 
 def test_tasks_of_a_burst_do_not_start_before_it_arrives():
     planned = Schedule(tasks.bursts(4, size=2, pause=10), 2)
-    assert planned.round_robin() == planned.greedy() == planned.lower_bound() == 11
+    assert planned.greedy() == planned.lower_bound() == 11
 
 
 @untimed
@@ -59,7 +59,7 @@ def test_greedy_is_within_grahams_factor_of_the_lower_bound(workload, workers):
 def test_no_schedule_beats_the_lower_bound_for_any_speeds_and_delays(workload, speeds, delays):
     items = [tasks.Task("x", b"", cost, delay=delay) for cost, delay in zip(workload, delays, strict=False)]
     planned = Schedule(items, speeds)
-    assert planned.lower_bound() <= min(planned.greedy(), planned.round_robin()) * ALMOST
+    assert planned.lower_bound() <= planned.greedy() * ALMOST
 
 
 def test_no_possible_assignment_beats_the_lower_bound():

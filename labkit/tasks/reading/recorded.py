@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -53,6 +54,11 @@ class RecordedWorkload(Sequence[Task]):
     caveats: tuple[Caveat, ...] = ()
     stand_in_share: float = 0.0
     waits: Seconds | None = None
+
+    def seconds_per_dot(self, preferred: float = SECONDS_PER_DOT) -> float:
+        """Return the ``preferred`` length of a dot, or a longer one if a task would cost more than ``MAX_COST`` dots."""
+        shortest = float(self.seconds.max()) / MAX_COST
+        return float(math.ceil(shortest)) if shortest > preferred else preferred
 
     def faster(self, factor: float) -> RecordedWorkload:
         """Return a copy that runs ``factor`` times as fast, with both the work and the pauses shortened.

@@ -1,0 +1,66 @@
+"""Replay a list of tasks with a strategy's layout, and measure the outcome like a real run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from labkit.compare.layout import Layout
+from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
+from labkit.compare.model.topology import Topology
+from labkit.compare.strategy import Strategy
+from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
+from labkit.results.strategy_result import Result
+
+
+def replay(
+    strategy: Strategy,
+    layout: Layout,
+    speeds: Sequence[float],
+    workload: SimulatedWorkload,
+    latency: float = BROKER_DELAY,
+) -> Replayed:
+    """Replay the workload. ``latency`` is how long a message takes between the broker and a worker."""
+    topology = Topology.of(layout, workload.ids, speeds, workload.pace, strategy.queue_type)
+    arrivals = workload.arrivals
+    if strategy.publish_first:
+        arrivals = np.full(len(arrivals), arrivals[-1])
+    return dispatch(
+        topology,
+        arrivals,
+        workload.seconds,
+        latency=latency,
+        subscribe_last=strategy.publish_first,
+    )
+
+
+def simulated_result(
+    strategy: Strategy,
+    layout: Layout,
+    speeds: Mapping[str, float],
+    workload: SimulatedWorkload,
+    replayed: Replayed,
+    about: Mapping[str, Any],
+) -> Result:
+    """Return a replay's result. ``speeds`` is by worker name, and ``about`` describes the comparison."""
+    roles = dict(zip(speeds, zip(layout.subscriptions, layout.worker_settings, strict=True), strict=True))
+    # As in a race, a worker without a queue isn't started.
+    team = {name: settings for name, (queues, settings) in roles.items() if queues}
+    conditions = {
+        **about,
+        "simulated": True,
+        "strategy": strategy.settings(),
+        "queue_arguments": {name: dict(arguments) for name, arguments in layout.queues.items()},
+        "seconds_per_dot": workload.pace,
+        "speeds": dict(speeds),
+        "slots": {name: settings.get("concurrency", 1) for name, settings in team.items()},
+        "poll_intervals": {
+            name: settings["poll_interval"]
+            for name, settings in team.items()
+            if settings.get("poll_interval")
+        },
+        "notes": [*about.get("notes", ()), *layout.notes],
+    }
+    return Result.from_run(SimulatedRun(strategy.label, conditions, workload, replayed, team))

@@ -1,0 +1,85 @@
+"""Compare strategies with the model instead of a broker."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from labkit import checks
+from labkit.compare.faults import Fault
+from labkit.compare.model.replay import simulated_result
+from labkit.compare.planning import ComparisonPlan, plan_comparison
+from labkit.compare.scenarios import Focus, Scenario
+from labkit.compare.strategy import Strategy
+from labkit.results.comparison import Comparison
+from labkit.results.simulated import SimulatedWorkload
+from labkit.tasks import Task
+
+
+@checks.known_settings()
+def simulate(
+    strategies: Iterable[Strategy | str] | None = None,
+    workload: Iterable[Task | float] | None = None,
+    workers: int | Sequence[float] | None = None,
+    *,
+    scenario: Scenario | str | None = None,
+    speeds: Sequence[float] | None = None,
+    names: Sequence[str] | None = None,
+    seconds_per_dot: float | None = None,
+    latency: float | None = None,
+    faults: Iterable[Fault] | None = None,
+    focus: Focus | None = None,
+    title: str | None = None,
+    baseline: str | int | None = None,
+) -> Comparison:
+    """Work out what a race would show, without a broker and without waiting for the tasks.
+
+    The arguments are the same as for ``Lab.compare``. The table, the verdict and the charts are the same too, and say
+    that they are simulated. To also find the fewest workers and get a recommendation, use ``labkit.plan.plan``.
+
+    Raises:
+        UsageError: A setting is invalid, or the model can't simulate it. That includes all faults.
+
+    Example:
+        >>> from labkit.compare import simulate
+        >>> comparison = simulate(["round-robin", "prefetch"], [3600, 60] * 4, workers=2, seconds_per_dot=1)
+        >>> [round(result.makespan / 3600, 1) for result in comparison]
+        [4.0, 2.0]
+    """
+    plan = plan_comparison(
+        strategies,
+        workload,
+        workers,
+        scenario=scenario,
+        speeds=speeds,
+        names=names,
+        seconds_per_dot=seconds_per_dot,
+        latency=latency,
+        faults=faults,
+        focus=focus,
+        title=title,
+        baseline=baseline,
+        simulated=True,
+    )
+    return predicted(plan)
+
+
+def predicted(plan: ComparisonPlan) -> Comparison:
+    """Return the model's results for a planned comparison. UsageError if the model can't simulate it."""
+    plan.check_model()
+    workload = SimulatedWorkload(plan.tasks, plan.pace)
+    results = []
+    for number, entry in enumerate(plan.entries):
+        about = {
+            "title": plan.title,
+            "description": plan.description,
+            "focus": plan.focus,
+            "speed_up": plan.speed_up,
+            "latency": plan.latency,
+            "baseline": plan.baseline == number,
+            "notes": [*plan.notes, *filter(None, [plan.shortage])],
+        }
+        speeds = dict(zip(entry.names, entry.speeds, strict=True))
+        results.append(
+            simulated_result(entry.strategy, entry.layout, speeds, workload, entry.prediction, about)
+        )
+    return Comparison(tuple(results))
