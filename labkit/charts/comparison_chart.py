@@ -35,7 +35,7 @@ from labkit.errors import UsageError
 from labkit.results.circumstances import fault_sentences
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import quoted, time_text
-from labkit.results.strategy_result import TIMING_ERROR
+from labkit.results.strategy_result import TIMING_ERROR, Result
 from labkit.words import plural
 
 IdealTimes: TypeAlias = float | Sequence[float | None] | Mapping[str, float]
@@ -79,12 +79,25 @@ def comparison(runs: ComparedRuns, ideal: IdealTimes | None = None, *, compact: 
     if not any(result.makespan or result.lost or result.stranded for result in results):
         return nothing_to_compare()
     columns = columns_of(results.verdict, ideals)
-    chart = framed(results, results.headline, _sentence(results, columns), FROM_WORKERS, compact)
+    sentence = f"{results.text} {describe_columns(results, columns)}"
+    chart = framed(results, results.headline, sentence, FROM_WORKERS, compact)
     if faults := " ".join(fault_sentences(results.results)):
         one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)
+    starred = results.winners if len(results.winners) < len(results) else []
+    return draw_columns(chart, results, columns, starred, results.baseline if len(results) > 1 else None)
+
+
+def draw_columns(
+    chart: Chart,
+    results: Comparison,
+    columns: Sequence[Column],
+    starred: Sequence[Result],
+    baseline: Result | None,
+) -> Chart:
+    """Fill a framed chart with a row for each strategy and these columns, and return it."""
     chart.key(_key(columns))
-    tall = len(results) <= MAX_TALL_ROWS[compact]
-    names = _marked_names(results, tall)
+    tall = len(results) <= MAX_TALL_ROWS[chart.compact]
+    names = _marked_names(results, tall, starred, baseline)
     name_width = max(width_of(line) for name in names for line in name.splitlines() or [""])
     room = chart.get_figwidth() - name_width - PANEL_MARGIN * (len(columns) + 1)
     widths, heading_lines = _column_widths(columns, room)
@@ -130,9 +143,9 @@ def _ideals(results: Comparison, ideal: IdealTimes | None) -> list[float | None]
     ]
 
 
-def _sentence(results: Comparison, columns: Sequence[Column]) -> str:
-    """Return the verdict, and then every number in the chart."""
-    sentences = [results.text]
+def describe_columns(results: Comparison, columns: Sequence[Column]) -> str:
+    """Return every number in these columns, as sentences."""
+    sentences = []
     for column in columns:
         values = [
             f"{f'{entry.label} {entry.note}'.strip()} with {quoted(result.name)}"
@@ -158,13 +171,15 @@ def _key(columns: Sequence[Column]) -> list[Style | Artist]:
     return entries
 
 
-def _marked_names(results: Comparison, tall: bool) -> list[str]:
-    """Return the strategies' names with the baseline marked, and the winners starred unless every strategy is one."""
+def _marked_names(
+    results: Comparison, tall: bool, starred: Sequence[Result], baseline: Result | None
+) -> list[str]:
+    """Return the strategies' names, with their stars and with the baseline marked."""
     names = []
     for name, result in zip(row_names(results, TWO_LINES if tall else MIN_ROW_HEIGHT), results, strict=True):
-        if result.is_among(results.winners) and len(results.winners) < len(results):
+        if result.is_among(starred):
             name = f"{WINNER} {name}"
-        if result is results.baseline and len(results) > 1:
+        if result is baseline:
             has_free_line = tall and "\n" not in name
             name += f"\n{BASELINE}" if has_free_line else f" {BASELINE}"
         names.append(name)

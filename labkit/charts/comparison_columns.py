@@ -22,7 +22,15 @@ from labkit.charts.colours import (
 )
 from labkit.ledger.evidence import Evidence
 from labkit.results.focus import Group
-from labkit.results.measures import DUPLICATES, OUT_OF_ORDER, TOTAL_TIME, Measure, task_measure
+from labkit.results.measures import (
+    DUPLICATES,
+    LONGEST_WAIT,
+    OUT_OF_ORDER,
+    TOTAL_TIME,
+    WAIT_95,
+    Measure,
+    task_measure,
+)
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 from labkit.words import natural
@@ -98,6 +106,11 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     weight = 1.0 if leading or timings or tie_breakers else 2.0
     columns = [*leading, _times(verdict, TOTAL_TIME, TIME, weight, ideals), *timings, *tie_breakers]
     return [*columns, _busy(results)] if len(columns) < MAX_COLUMNS else columns
+
+
+def wait_columns(verdict: Verdict) -> list[Column]:
+    """Return the 95th-percentile wait and the longest wait of all tasks."""
+    return [_times(verdict, WAIT_95, TIME), _times(verdict, LONGEST_WAIT, SECONDARY_TIME)]
 
 
 def _safety_columns(verdict: Verdict) -> list[Column]:
@@ -263,8 +276,8 @@ def _busy(results: Sequence[Result]) -> Column:
     holding = False
     for result in results:
         facts = result.facts
-        seen = [name for name in facts.busy_shares if facts.records[name].evidence is not Evidence.DELIVERIES]
-        holding = holding or any(facts.records[name].foreign for name in seen)
+        seen = [name for name in facts.busy_shares if facts.evidence[name] is not Evidence.DELIVERIES]
+        holding = holding or any(facts.evidence[name] is Evidence.ANSWERS for name in seen)
         if seen:
             shares = [facts.busy_shares[name] for name in sorted(seen, key=natural)]
             entries.append(ColumnEntry(value_range(shares, ".0%"), per_worker=shares))

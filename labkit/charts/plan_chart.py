@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from labkit.charts.chart import WIDTH, Chart, Panel, Style
 from labkit.charts.colours import BLUE, GREY, INK, ORANGE, SKY, VERMILLION
+from labkit.charts.strategy_plan_chart import PlannedStrategies, strategy_plan
 from labkit.words import duration, plural, prefetch_limit
 
 WEEK = 7 * 24  # hours
@@ -42,15 +43,19 @@ class Planned(Protocol):
     def by_hour(self, setting: Any) -> dict[int, float]: ...
 
 
-def plan(result: Planned) -> Chart:
+def plan(result: Planned | PlannedStrategies) -> Chart:
     """Draw how long tasks wait with each prefetch count and number of workers, with the recommendation as the title.
 
     If the workload spans several hours, a second panel shows the wait in each hour with the recommended setting. For
     a workload with dates that spans more than a day, that panel covers a week.
 
+    For a plan of strategies, the chart shows the fewest workers that each strategy needs, and its waits.
+
     Args:
-        result: A ``labkit.plan.Plan``.
+        result: A ``labkit.plan.Plan`` or a ``labkit.plan.StrategyPlan``.
     """
+    if isinstance(result, PlannedStrategies):
+        return strategy_plan(result)
     several, hours = len(result.numbers) > 1, result.by_hour(result.best)
     heights = [LINES_HEIGHT if several else ROW_HEIGHT * len(result.prefetches)]
     heights += [HOURS_HEIGHT] if result.knows_waits and len(hours) > 1 and any(hours.values()) else []

@@ -1,4 +1,4 @@
-"""Find the prefetch count and the number of workers that your workload needs.
+"""Find the prefetch count or strategy, and the number of workers, for your workload.
 
 FILE needs one row per task, with the task's arrival time and duration. It can be a CSV, Excel or JSON export from a
 database, a log store or a monitoring system, the response from Flower's /api/tasks, a Celery worker's log, or a run
@@ -6,6 +6,11 @@ saved by `labkit tap`. If the file has only durations, all tasks arrive at once.
 
 The command simulates how RabbitMQ would dispatch your tasks with each setting. It then checks the result by replaying
 the busiest part on your broker, with real workers.
+
+With --strategy, it compares dispatch strategies instead of prefetch counts, recommends one, and races the best two:
+
+  labkit plan jobs.csv --strategy all --wait "95% < 30s"
+  labkit plan jobs.csv --strategy prefetch --strategy my_file.py:VipLane --workers 8
 """
 
 from __future__ import annotations
@@ -14,8 +19,9 @@ import argparse
 import contextlib
 import json
 import sys
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
 from labkit.commands.reading_options import (
@@ -30,10 +36,12 @@ from labkit.setup import bootstrap
 from labkit.words import listed
 
 if TYPE_CHECKING:
-    from labkit.plan import Plan
+    from labkit.compare import Strategy
+    from labkit.plan import Plan, StrategyPlan
+    from labkit.tasks.reading.recorded import RecordedWorkload
 
-CHECK_SECONDS = 15.0
 SAVED_FILES = ("plan.csv", "plan.png", "plan.ipynb")  # that --save writes
+GROUPS_FILE = "waits.csv"  # which it also writes with --strategy
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -51,6 +59,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     add_speeds(question, "the speed of each of your workers")
     question.add_argument(
+        "--strategy",
+        action="append",
+        metavar="S",
+        help="a strategy to simulate, as for compare, or 'all'; repeat the option to add more",
+    )
+    question.add_argument(
+        "--focus",
+        metavar="F",
+        help="with --strategy: favor the urgent 'class' or the smaller customers ('key'), or keep each key's 'order'",
+    )
+    question.add_argument(
         "--prefetch",
         default="1,10,none",
         metavar="P,…",
@@ -64,7 +83,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     add_reading(parser)
     parser.add_argument(
-        "--save", type=Path, metavar="DIR", help=f"write {listed(SAVED_FILES)} to this folder"
+        "--save",
+        type=Path,
+        metavar="DIR",
+        help=f"write {listed(SAVED_FILES)} to this folder, and {GROUPS_FILE} with --strategy",
     )
     parser.add_argument("--json", action="store_true", help="print only the rows of plan.csv, as JSON")
     parser.add_argument("--no-check", action="store_true", help="don't check the result on a real broker")
@@ -74,95 +96,146 @@ def run(args: argparse.Namespace) -> int:
     """Read the file, print the plan, and check it on the broker."""
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
-    from labkit.plan import plan, report
+    from labkit.plan import Plan
 
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
-    reading = parse_reading(args)
+    strategies = _strategies(args.strategy or ())
     if args.save:
-        arguments.create_folder(args.save, SAVED_FILES)
+        arguments.create_folder(args.save, (*SAVED_FILES, GROUPS_FILE) if strategies else SAVED_FILES)
     workload = read_workload(args.file, args)
     say(workload.understood + ".")
-    result = plan(
-        workload,
-        _numbers(args.workers),
-        prefetch=[_prefetch(one) for one in args.prefetch.split(",")],
-        speeds=parse_speeds(args.speeds),
-        wait=args.wait,
-        redelivered=_share(args.redelivered),
-    )
+    result = _simulate(workload, strategies, args)
+    knows_waits = not isinstance(result, Plan) or result.knows_waits
     if args.json:
-        for caveat in workload.caveats:
-            say(caveat.text("command line"))
-        print(json.dumps(report.rows(result), indent=1))
+        _print_json(result, say)
     else:
         say("\n" + result.render("command line"))
-        if result.knows_waits and not (args.wait or args.workers or args.speeds):
+        if knows_waits and not (args.wait or args.workers or args.speeds):
+            if strategies:
+                say("")
             say(
                 'To set your own target, use --wait "95% < 30s". To try specific worker counts, use --workers.'
             )
     if args.save:
-        paths = save(result, args.save, args.file, reading)
+        paths = save(result, args)
         arguments.remember_files(paths)
         say("\n".join(f"  {path}" for path in paths))
-    if result.knows_waits and not (args.json or args.no_check):
+    if knows_waits and not (args.json or args.no_check):
         _check_on_broker(result)
     return 0
 
 
-def _check_on_broker(result: Plan) -> None:
+def _strategies(texts: Sequence[str]) -> list[Strategy | str]:
+    """Parse the values of ``--strategy``, and keep "all" for ``plan`` to expand."""
+    from labkit.commands.strategy_option import parse_strategies
+    from labkit.plan.strategy_plan import ALL
+
+    named = parse_strategies(text for text in texts if text != ALL)
+    return [*named, ALL] if ALL in texts else [*named]
+
+
+def _simulate(
+    workload: RecordedWorkload, strategies: list[Strategy | str], args: argparse.Namespace
+) -> Plan | StrategyPlan:
+    from labkit.plan import plan
+
+    settings: dict[str, Any] = {
+        "prefetch": [_prefetch(one) for one in args.prefetch.split(",")],
+        "speeds": parse_speeds(args.speeds),
+        "wait": args.wait,
+        "redelivered": _share(args.redelivered),
+        "strategies": strategies or None,
+        "focus": args.focus,
+    }
+    result: Plan | StrategyPlan = plan(workload, _numbers(args.workers), **settings)
+    return result
+
+
+def _print_json(result: Plan | StrategyPlan, say: Callable[[str], object]) -> None:
+    """Print the rows, and ``say`` what they leave out."""
+    from labkit.plan import Plan, advice, report, strategy_tables
+
+    if isinstance(result, Plan):
+        remarks = [caveat.text("command line") for caveat in result.workload.caveats]
+        rows: Sequence[object] = report.rows(result)
+    else:
+        remarks = [result.text, *result.assumptions, *advice.notes(result, "command line")]
+        rows = strategy_tables.rows(result)
+    for remark in remarks:
+        say(remark)
+    print(json.dumps(rows, indent=1))
+
+
+def _check_on_broker(result: Plan | StrategyPlan) -> None:
     """Print the waiting times of the model beside those on the broker, or why there is no check."""
     from labkit.lab import Lab
-    from labkit.plan import check
+    from labkit.plan import Plan, broker_check, check
 
     try:
         with (
             arguments.broker_meanwhile(install=False) as broker,
-            Lab("plan", broker=broker, progress=False, on_progress=bootstrap.say) as lab,
+            Lab(
+                "plan", broker=broker, progress=not isinstance(result, Plan), on_progress=bootstrap.say
+            ) as lab,
         ):
-            bootstrap.say(
-                f"\nChecking the result with real workers, which takes about {CHECK_SECONDS:.0f} s…"
-            )
-            bootstrap.say(str(check(result, lab, seconds=CHECK_SECONDS)))
+            if isinstance(result, Plan):
+                seconds = broker_check.PREFETCH_SECONDS
+                bootstrap.say(f"\nChecking the result with real workers, which takes about {seconds:.0f} s…")
+                bootstrap.say(str(check(result, lab)))
+            else:
+                seconds = broker_check.STRATEGY_SECONDS
+                bootstrap.say(
+                    f"\nChecking the result on your broker, which takes up to about {seconds:.0f} s…"
+                )
+                bootstrap.say(f"\n{check(result, lab)}")
     except LabError as error:
         bootstrap.say(f"Couldn't check the result on a broker. {error.what}")
 
 
-def save(result: Plan, directory: Path, source: Path, reading: dict[str, str]) -> list[Path]:
-    """Write the table, the chart and a notebook that reproduces both; return the files' paths."""
+def save(result: Plan | StrategyPlan, args: argparse.Namespace) -> list[Path]:
+    """Write the tables, the chart and a notebook that reproduces them; return the files' paths."""
     from labkit import charts
+    from labkit.commands.plan_notebook import notebook_text
+    from labkit.plan import StrategyPlan
 
-    table, picture, notebook = paths = [directory / name for name in SAVED_FILES]
-    target = result.target and f"{result.target.share * 100:g}% < {result.target.seconds:g}s"
-    settings = {"prefetch": list(result.prefetches), "speeds": list(result.speeds), "wait": target}
-    settings["redelivered"] = result.redelivered
-    arguments_of_read = "".join(f", {name}={value!r}" for name, value in reading.items())
-    arguments_of_plan = "".join(f", {name}={value!r}" for name, value in settings.items() if value)
-    code = f"""from labkit import charts, tasks
-from labkit.plan import plan
-
-workload = tasks.read({str(source.resolve())!r}{arguments_of_read})
-result = plan(workload, {result.numbers}{arguments_of_plan})
-result"""
-    shared: dict[str, object] = {"metadata": {}, "execution_count": None, "outputs": []}
-    cells = [
-        {"cell_type": "markdown", "id": "title", "metadata": {}, "source": f"# {result.title}"},
-        {"cell_type": "code", "id": "plan", "source": code, **shared},
-        {"cell_type": "code", "id": "chart", "source": "charts.plan(result)", **shared},
-    ]
-    content = {"cells": cells, "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
+    table, picture, notebook = paths = [args.save / name for name in SAVED_FILES]
     try:
         result.to_csv(table)
         charts.plan(result).savefig(picture)
-        notebook.write_text(json.dumps(content, indent=1), encoding="utf-8")
+        text = notebook_text(result, args.file, parse_reading(args), _notebook_settings(result, args))
+        notebook.write_text(text, encoding="utf-8")
+        if isinstance(result, StrategyPlan):
+            paths.append(result.groups_to_csv(args.save / GROUPS_FILE))
     except OSError as error:
-        what = f"Can't write to {directory}: {error.strerror}."
+        what = f"Can't write to {args.save}: {error.strerror}."
         raise UsageError(what, do="Choose another folder.") from error
     return paths
 
 
+def _notebook_settings(result: Plan | StrategyPlan, args: argparse.Namespace) -> dict[str, Any]:
+    """Return the arguments with which ``plan`` gives this result again."""
+    from labkit.plan import Plan
+
+    if isinstance(result, Plan):
+        return {
+            "workers": result.numbers,
+            "prefetch": list(result.prefetches),
+            "speeds": list(result.speeds),
+            "wait": result.target and f"{result.target.share * 100:g}% < {result.target.seconds:g}s",
+            "redelivered": result.redelivered,
+        }
+    return {
+        "workers": _numbers(args.workers),
+        "speeds": parse_speeds(args.speeds),
+        "wait": args.wait,
+        "focus": args.focus,
+        "strategies": args.strategy,
+    }
+
+
 def _numbers(text: str | None) -> list[int] | None:
     """Parse "2,4,8" or "2-10"; ``plan`` refuses numbers that are too large."""
-    from labkit.plan.dispatch import MAX_WORKERS
+    from labkit.compare.model.refusals import MAX_WORKERS
 
     if text is None:
         return None

@@ -27,9 +27,8 @@ def parse_strategies(texts: Iterable[str]) -> list[Strategy]:
     modules: dict[Path, ModuleType] = {}
     strategies = []
     for text in texts:
-        match = FROM_FILE.fullmatch(text.strip())
-        # In "prefetch=1,name=worker.py", the file name is only the value of a setting.
-        if match is None or re.match(r"(?:[\w-]+,)?\s*\w+\s*=", match["path"]):
+        match = _match_file(text)
+        if match is None:
             strategies.append(Strategy.parse(text))
             continue
         path = _absolute(match["path"])
@@ -38,6 +37,20 @@ def parse_strategies(texts: Iterable[str]) -> list[Strategy]:
         strategy = _find_strategy(modules[path], path, (match["name"] or "").strip())
         strategies.append(_with_settings(strategy, match["settings"] or ""))
     return strategies
+
+
+def with_absolute_path(text: str) -> str | None:
+    """Return the value with its file's absolute path, or None if it doesn't name a file."""
+    match = _match_file(text)
+    return None if match is None else f"{_absolute(match['path'])}{match.string[match.end('path') :]}"
+
+
+def _match_file(text: str) -> re.Match[str] | None:
+    match = FROM_FILE.fullmatch(text.strip())
+    # In "prefetch=1,name=worker.py", the file name is only the value of a setting.
+    if match is None or re.match(r"(?:[\w-]+,)?\s*\w+\s*=", match["path"]):
+        return None
+    return match
 
 
 def _absolute(name: str) -> Path:

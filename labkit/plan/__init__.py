@@ -1,4 +1,4 @@
-"""Find the prefetch count and the number of workers that a recorded workload needs.
+"""Find the prefetch count or the dispatch strategy, and the number of workers, that a recorded workload needs.
 
 ``plan`` simulates how RabbitMQ would dispatch the workload with each setting, so it doesn't need a broker. ``check``
 then verifies the result with real workers.
@@ -13,7 +13,21 @@ Example:
 
 from labkit.plan.broker_check import Checked, check, waited
 from labkit.plan.plan import Plan, plan
+from labkit.plan.strategy_check import StrategyCheck
+from labkit.plan.strategy_option import StrategyOption
+from labkit.plan.strategy_plan import StrategyPlan
 from labkit.plan.target import Target
 from labkit.plan.worker_counts import Setting
 
-__all__ = ["Checked", "Plan", "Setting", "Target", "check", "plan", "waited"]
+__all__ = [
+    "Checked",
+    "Plan",
+    "Setting",
+    "StrategyCheck",
+    "StrategyOption",
+    "StrategyPlan",
+    "Target",
+    "check",
+    "plan",
+    "waited",
+]

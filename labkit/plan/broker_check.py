@@ -6,16 +6,20 @@ import math
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Any, Protocol, overload
 
 import numpy as np
 
-from labkit.compare.compare import HasWorkers
+from labkit import checks
+from labkit.compare.labs import HasLanes, HasWorkers
+from labkit.compare.model.dispatch import dispatch
+from labkit.compare.model.topology import Topology
 from labkit.errors import UsageError
 from labkit.ledger import Kind
 from labkit.ledger.events import Span
-from labkit.plan.dispatch import dispatch
 from labkit.plan.plan import Plan
+from labkit.plan.strategy_check import StrategyCheck, check_strategies
+from labkit.plan.strategy_plan import StrategyPlan
 from labkit.plan.worker_counts import up_to
 from labkit.results.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
@@ -23,6 +27,8 @@ from labkit.words import duration, plural
 
 MIN_TASK_TIME = 0.02  # seconds of a sped-up task; for shorter ones the broker's own time matters
 SHORTER_SHARE = 0.05  # of the tasks that may be shorter than that
+PREFETCH_SECONDS = 15.0  # that the check of a prefetch count takes by default
+STRATEGY_SECONDS = 30.0  # the same for the race of two strategies
 MAX_WORKERS = 50  # threads in this process
 MAX_LONGER = 0.5  # the share by which tasks may take longer than planned: beyond that the run says nothing
 NOTICEABLY_LONGER = 0.1  # from here on it is mentioned
@@ -112,20 +118,39 @@ class Checked:
         return " ".join(sentences)
 
 
-def check(plan: Plan, lab: HasExperiments, *, seconds: float = 15.0) -> Checked:
+@overload
+def check(plan: Plan, lab: HasExperiments, *, seconds: float | None = None) -> Checked: ...
+
+
+@overload
+def check(plan: StrategyPlan, lab: HasLanes, *, seconds: float | None = None) -> StrategyCheck: ...
+
+
+def check(plan: Plan | StrategyPlan, lab: Any, *, seconds: float | None = None) -> Checked | StrategyCheck:
     """Verify a plan on a real broker, by replaying the busiest part of the workload with the best setting.
+
+    For a plan of strategies, the best two race on that part, and the result is a ``StrategyCheck``.
 
     Args:
         plan: The result of ``plan``.
-        lab: The ``Lab`` to run the workers in. Its current experiment is ended first.
-        seconds: Roughly how long the replay should take. The tasks are sped up to fit.
+        lab: The ``Lab`` to run the workers in. For a plan of prefetch counts, its experiment is ended first.
+        seconds: Roughly how long the replay should take. The tasks are sped up to fit. The default is 15, or 30
+            for a plan of strategies.
 
     Returns:
         The measured waiting times and the model's. Print the result to get a summary.
 
     Raises:
-        UsageError: If the best setting has more than 50 workers, which is too many for one process.
+        UsageError: If the best prefetch setting has more than 50 workers, which is too many for one process.
     """
+    if seconds is not None:
+        checks.number("seconds", seconds, above=0)
+    if isinstance(plan, StrategyPlan):
+        return check_strategies(plan, lab, seconds or STRATEGY_SECONDS)
+    return _check_prefetch(plan, lab, seconds or PREFETCH_SECONDS)
+
+
+def _check_prefetch(plan: Plan, lab: HasExperiments, seconds: float) -> Checked:
     best = plan.best
     if best.workers > MAX_WORKERS:
         raise UsageError(
@@ -139,8 +164,11 @@ def check(plan: Plan, lab: HasExperiments, *, seconds: float = 15.0) -> Checked:
     lab.publish(queue, list(part.tasks(lab.seconds_per_dot)), confirms=False, wait=False)
     run = lab.finish(name="plan", timeout=60 + 4 * seconds)
     arrivals, took, ways = as_measured(run, {one.name: one.speed for one in workers})
-    planned = dispatch(part.arrivals, part.seconds, speeds, best.prefetch).started - part.arrivals
-    model = dispatch(arrivals + ways, took, speeds, best.prefetch).started - arrivals
+    topology = Topology.one_queue(speeds, best.prefetch)
+    planned = dispatch(topology, part.arrivals, part.seconds, latency=0.0).started - part.arrivals
+    # A message can't overtake an earlier one.
+    delivered = np.maximum.accumulate(arrivals + ways)
+    model = dispatch(topology, delivered, took, latency=0.0).started - arrivals
     planned_median, planned_95 = _median_and_95(np.maximum(planned, 0.0) * part.speed_up)
     model_median, model_95 = _median_and_95(model * part.speed_up)
     broker_median, broker_95 = _median_and_95(np.array(waited(run)) * part.speed_up)

@@ -5,11 +5,14 @@ from __future__ import annotations
 import html
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from typing import overload
 
 from labkit import checks
+from labkit.compare.model.refusals import MAX_WORKERS
+from labkit.compare.scenarios import Focus
 from labkit.errors import UsageError
 from labkit.plan import report
-from labkit.plan.dispatch import MAX_WORKERS
+from labkit.plan.strategy_plan import Strategies, StrategyPlan, plan_strategies
 from labkit.plan.target import Target
 from labkit.plan.worker_counts import TriedSettings
 from labkit.tasks.reading.reading_error import Interface
@@ -18,6 +21,7 @@ from labkit.tasks.reading.recorded import RecordedWorkload
 PREFETCHES: tuple[int | None, ...] = (1, 10, None)
 MIN_TARGET = 0.001  # seconds: the broker's own time for a message
 BATCH_WORKERS = (1, 2, 4, 8, 16)  # tried by default if all tasks arrive at once
+BATCH_TEAM = 4  # the default if strategies are compared on such tasks
 
 
 class Plan(TriedSettings):
@@ -74,6 +78,7 @@ class Plan(TriedSettings):
         )
 
 
+@overload
 def plan(
     workload: RecordedWorkload,
     workers: int | Iterable[int] | None = None,
@@ -82,8 +87,35 @@ def plan(
     speeds: Sequence[float] | None = None,
     wait: str | Target | None = None,
     redelivered: float = 0.0,
-) -> Plan:
-    """Simulate a workload with different numbers of workers and prefetch counts, and find the best setting.
+) -> Plan: ...
+
+
+@overload
+def plan(
+    workload: RecordedWorkload,
+    workers: int | Iterable[int] | None = None,
+    *,
+    speeds: Sequence[float] | None = None,
+    wait: str | Target | None = None,
+    strategies: Strategies,
+    focus: Focus | None = None,
+    progress: bool = True,
+) -> StrategyPlan: ...
+
+
+def plan(
+    workload: RecordedWorkload,
+    workers: int | Iterable[int] | None = None,
+    *,
+    prefetch: Iterable[int | None] = PREFETCHES,
+    speeds: Sequence[float] | None = None,
+    wait: str | Target | None = None,
+    redelivered: float = 0.0,
+    strategies: Strategies | None = None,
+    focus: Focus | None = None,
+    progress: bool = True,
+) -> Plan | StrategyPlan:
+    """Simulate a workload with different numbers of workers, and find the best prefetch count or strategy.
 
     Args:
         workload: The result of ``labkit.tasks.read``.
@@ -95,13 +127,20 @@ def plan(
         wait: The target for waiting times, such as "95% < 30s". When ``plan`` searches without a target, 95% of the
             tasks must wait less than an average task takes.
         redelivered: The fraction of deliveries, from 0 to 0.99, that are repeated because a worker failed.
+        strategies: The strategies to compare instead of prefetch counts, as for ``Lab.compare``. "all" stands for
+            every registered strategy that suits the workload.
+        focus: With ``strategies``, what to recommend a strategy for: "class" favors the most urgent class, "key" the
+            smaller customers, and "order" keeps each key's tasks in order. By default, it's the target alone.
+        progress: With ``strategies``, whether to show a progress indicator.
 
     Returns:
         The results for all settings. The workload's ``caveats`` are reflected in its title and its notes. If the file
         has start times but no arrival times, its ``knows_waits`` is False, and it reports the load instead of waits.
+        With ``strategies``, the result is a ``StrategyPlan``.
 
     Raises:
-        UsageError: If an argument is invalid, or every task has a duration of 0.
+        UsageError: If an argument is invalid, or every task has a duration of 0. With ``strategies``, also if the file
+            has no arrival times or more than a million tasks, or if the model can't simulate a strategy.
 
     Example:
         >>> from labkit import tasks
@@ -110,6 +149,8 @@ def plan(
         1
         >>> [setting.burst_longest for setting in result.settings]
         [6.0, 10.0]
+        >>> plan(tasks.read([5, 1, 5, 1]), workers=2, strategies="all").recommended.strategy.label
+        'prefetch 1'
     """
     if not isinstance(workload, RecordedWorkload):
         raise checks.refused("workload", workload, "Pass the result of tasks.read(FILE).")
@@ -120,25 +161,74 @@ def plan(
             do="Use a column with the processing times, and make sure it's precise enough for short tasks.",
         )
     target = Target.parse(wait) if isinstance(wait, str) else wait
+    if strategies is not None:
+        _refuse_with_strategies(prefetch, redelivered)
+        return _plan_strategies(workload, workers, speeds, target, strategies, focus, progress)
+    if focus is not None:
+        raise UsageError(
+            "A focus applies only when strategies are compared.",
+            do='Add --strategy all or strategies="all", or leave out the focus.',
+        )
     if workers is None and speeds is None and target is None and not workload.arrivals[-1]:
         workers = [number for number in BATCH_WORKERS if number <= len(workload)]
     search = workers is None and (target is not None or speeds is None)
     if search and target is None:
-        target = Target(0.95, max(float(workload.seconds.mean()), MIN_TARGET))
+        target = _default_target(workload)
     prefetches = [checks.prefetch(one) for one in prefetch]
     result = Plan(workload, checks.workers(list(speeds or [1.0])), prefetches, target, redelivered)
     if search:
         result.numbers = _around_target(result)
         return result
-    numbers = (
-        [len(result.speeds)] if workers is None else [workers] if isinstance(workers, int) else list(workers)
-    )
+    result.numbers = _numbers(len(result.speeds) if workers is None else workers)
+    return result
+
+
+def _default_target(workload: RecordedWorkload) -> Target:
+    return Target(0.95, max(float(workload.seconds.mean()), MIN_TARGET))
+
+
+def _numbers(workers: int | Iterable[int]) -> list[int]:
+    """Return the numbers of workers to try, in ascending order."""
+    numbers = list(workers) if isinstance(workers, Iterable) else [workers]
     if not numbers:
         raise UsageError(
             "The list of worker counts is empty.", do="Pass a number, or a list such as [2, 4, 8]."
         )
-    result.numbers = sorted({checks.whole("The number of workers", one, 1, MAX_WORKERS) for one in numbers})
-    return result
+    return sorted({checks.whole("The number of workers", one, 1, MAX_WORKERS) for one in numbers})
+
+
+def _refuse_with_strategies(prefetch: Iterable[int | None], redelivered: float) -> None:
+    if tuple(prefetch) != PREFETCHES:
+        raise UsageError(
+            "A list of prefetch counts can't be combined with strategies, because each strategy has its own.",
+            do='Give a strategy its prefetch count, as in "prefetch=10" or "priority-queue,prefetch=5".',
+        )
+    if redelivered:
+        raise UsageError(
+            "The setting 'redelivered' can't be combined with strategies, which are simulated without failures.",
+            do="Leave out one of the two.",
+        )
+
+
+def _plan_strategies(
+    workload: RecordedWorkload,
+    workers: int | Iterable[int] | None,
+    speeds: Sequence[float] | None,
+    target: Target | None,
+    strategies: Strategies,
+    focus: Focus | None,
+    progress: bool,
+) -> StrategyPlan:
+    """Fill in the team and the target where they were left out, and compare the strategies."""
+    team = checks.workers(list(speeds or [1.0]))
+    if workers is None and speeds is not None and target is None:
+        workers = len(team)
+    if target is None and workload.arrivals[-1]:
+        target = _default_target(workload)
+    if workers is None and target is None:
+        workers = BATCH_TEAM
+    numbers = [] if workers is None else _numbers(workers)
+    return plan_strategies(workload, strategies, numbers, team, target, focus, progress)
 
 
 def _around_target(result: Plan) -> list[int]:

@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from labkit.plan.dispatch import ACK_TIMEOUT, MAX_WORKERS, SAFE_TO_HOLD
+from labkit.compare.model.refusals import MAX_WORKERS
+from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
+from labkit.plan.worker_counts import SAFE_TO_HOLD
 from labkit.words import duration, listed, plural, prefetch_limit
 
 if TYPE_CHECKING:
     from labkit.plan.worker_counts import Setting, TriedSettings
     from labkit.tasks.reading.reading_error import Interface
+    from labkit.tasks.reading.recorded import RecordedWorkload
 
 COLUMNS = ("workers", "prefetch", "waited_median", "waited_95", "waited_longest", "busy")
 UNKNOWN_WAITS = "Waiting times are unknown: the file has no arrival times"
@@ -34,12 +37,16 @@ def share(part: float) -> str:
 def title(tried: TriedSettings) -> str:
     """Return the decision, with whatever it assumes about the file."""
     text = _decision(tried) if tried.knows_waits else UNKNOWN_WAITS
-    assumptions = [caveat.assumption for caveat in tried.workload.caveats if caveat.assumption]
-    if tried.knows_waits and tried.workload.stand_in_share:
+    return assuming(text, tried.workload) if tried.knows_waits else text
+
+
+def assuming(text: str, workload: RecordedWorkload, *more: str) -> str:
+    """Return the text, followed by whatever had to be assumed about the file and by ``more`` assumptions."""
+    assumptions = [caveat.assumption for caveat in workload.caveats if caveat.assumption]
+    if workload.stand_in_share:
         assumptions.insert(0, "the tasks without an arrival time didn't wait")
-    if assumptions and tried.knows_waits:
-        return f"{text} (assuming {listed(assumptions)})"
-    return text
+    assumptions += more
+    return f"{text} (assuming {listed(assumptions)})" if assumptions else text
 
 
 def _decision(tried: TriedSettings) -> str:
@@ -183,7 +190,7 @@ def notes(tried: TriedSettings, interface: Interface = "python") -> list[str]:
     """Return what the table doesn't show: doubts about the file, RabbitMQ's time limit, and what wouldn't help."""
     lines = [caveat.text(interface) for caveat in tried.workload.caveats]
     if tried.knows_waits:
-        lines += _recorded_waits(tried)
+        lines += recorded_waits(tried.workload)
     else:
         lines.append("The table shows only the delay that each setting would add to the times in the file.")
     settings = [setting for setting in tried.settings if setting.workers == tried.best.workers]
@@ -196,9 +203,9 @@ def notes(tried: TriedSettings, interface: Interface = "python") -> list[str]:
     return lines
 
 
-def _recorded_waits(tried: TriedSettings) -> list[str]:
+def recorded_waits(workload: RecordedWorkload) -> list[str]:
     """Return how long the tasks really waited, for comparison, if the file has both arrivals and starts."""
-    waits = tried.workload.waits
+    waits = workload.waits
     if waits is None or not np.nanmax(waits) >= NOTICEABLE_WAIT:
         return []
     longest = duration(float(np.nanmax(waits)))
@@ -242,8 +249,8 @@ def _too_long_held(tried: TriedSettings, setting: Setting) -> str:
         advice = f"Set RabbitMQ's consumer_timeout to more than {duration(seconds.max() / slowest)}."
     return (
         f"With {prefetch_limit(setting.prefetch)}, a worker may hold a task for {duration(setting.held)}. If a task"
-        f" isn't acknowledged within {ACK_TIMEOUT / 60:g} minutes, RabbitMQ closes the worker's channel and redelivers"
-        f" its tasks. {advice}"
+        f" isn't acknowledged within {DEFAULT_CONSUMER_TIMEOUT / 60:g} minutes, RabbitMQ closes the worker's channel"
+        f" and redelivers its tasks. {advice}"
     )
 
 
@@ -293,7 +300,7 @@ def table(tried: TriedSettings, form: str = "simple") -> str:
     if tried.is_batch:
         head.append("Total time")
     if target:
-        head.append(f"{target.share * 100:g}% < {duration(target.seconds)}")
+        head.append(target.text)
     lines = []
     for setting in tried.settings:
         waits = map(duration, (setting.waited_median, setting.waited_95, setting.waited_longest))

@@ -6,6 +6,8 @@ import re
 from dataclasses import dataclass
 
 from labkit.errors import UsageError
+from labkit.tasks.reading.recorded import Seconds
+from labkit.words import duration
 
 UNITS = {"": 1.0, "ms": 0.001, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0}  # seconds
 
@@ -21,6 +23,15 @@ class Target:
 
     share: float
     seconds: float
+
+    @property
+    def text(self) -> str:
+        """The target in short, such as "95% < 30 s"."""
+        return f"{self.share * 100:g}% < {duration(self.seconds)}"
+
+    def share_on_time(self, waits: Seconds) -> float:
+        """Return the fraction of these waits that are short enough."""
+        return float((waits < self.seconds).mean())
 
     @classmethod
     def parse(cls, text: str) -> Target:

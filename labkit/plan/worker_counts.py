@@ -10,13 +10,19 @@ from dataclasses import dataclass
 import numpy as np
 import numpy.typing as npt
 
-from labkit.plan.dispatch import MAX_WORKERS, SAFE_TO_HOLD, Replayed, dispatch
+from labkit.compare.model.dispatch import dispatch
+from labkit.compare.model.refusals import MAX_WORKERS
+from labkit.compare.model.topology import Topology
+from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
+from labkit.plan.search import smallest
 from labkit.plan.target import Target
+from labkit.results.simulated import Replayed
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
 from labkit.tasks.workloads import find_bursts
 
 HOUR, HOURS_OF_WEEK = 3600.0, 7 * 24
 LONGER_THAN_ARRIVAL = 2  # times: a burst that takes longer than that depends on the workers
+SAFE_TO_HOLD = 0.8 * DEFAULT_CONSUMER_TIMEOUT  # so that a few tasks may take longer than usual
 MIN_BURST_SIZE = 3  # tasks
 MAX_STAND_INS = 0.5  # the share of tasks without a real arrival above which waiting times are unknown
 
@@ -151,8 +157,9 @@ class TriedSettings:
 
     def replay(self, workers: int, prefetch: int | None) -> Replayed:
         """Simulate one setting, and return when each task ``started`` and ``finished``, in seconds."""
-        work, speeds = self.workload, self.speeds_of(workers)
-        return dispatch(work.arrivals, work.seconds, speeds, prefetch, redelivered=self.redelivered)
+        work = self.workload
+        topology = Topology.one_queue(self.speeds_of(workers), prefetch)
+        return dispatch(topology, work.arrivals, work.seconds, latency=0.0, redelivered=self.redelivered)
 
     def setting(self, workers: int, prefetch: int | None) -> Setting:
         """Return the result for any number of workers and prefetch count. Results are cached."""
@@ -182,25 +189,15 @@ class TriedSettings:
             busy=min(1.0, work / (workers * (float(replayed.finished.max()) or 1.0))),
             burst_median=float(np.median(took)) if has_bursts else None,
             burst_longest=float(took.max()) if has_bursts else None,
-            on_time=self.target is None or float(np.mean(waited < self.target.seconds)) >= self.target.share,
+            on_time=self.target is None or self.target.share_on_time(waited) >= self.target.share,
             held=float(held / min(self.speeds) if prefetch else (replayed.finished - arrivals).max()),
         )
 
     def fewest(self, prefetch: int | None, minimum: int = 1) -> int | None:
         """Return the smallest number of workers, at least ``minimum``, that meets the target, or None if none does."""
-        most, work = min(MAX_WORKERS, len(self.workload)), self.workload
-        busy = float(
-            work.seconds.sum() / (work.arrivals[-1] or work.seconds.max() or 1.0) / np.mean(self.speeds)
-        )
-        low, high = minimum - 1, min(most, max(minimum, math.floor(busy)))
-        while not self.setting(high, prefetch).on_time:
-            if high == most:
-                return None
-            low, high = high, min(most, high * 2)
-        while high - low > 1:
-            middle = (low + high) // 2
-            low, high = (low, middle) if self.setting(middle, prefetch).on_time else (middle, high)
-        return high
+        most = min(MAX_WORKERS, len(self.workload))
+        first_try = min(most, max(minimum, math.floor(self.load)))
+        return smallest(lambda workers: self.setting(workers, prefetch).on_time, minimum - 1, first_try, most)
 
     def longest_queue(self, setting: Setting) -> int:
         """Return the largest number of tasks that wait at the same time, including those that workers prefetched."""
