@@ -27,7 +27,7 @@ from labkit.charts.comparison_frame import (
     time_scale,
 )
 from labkit.charts.text_metrics import names_in, shorten, width_of
-from labkit.charts.timeline_rows import GROUND, merge_neighbours
+from labkit.charts.timeline_rows import GROUND, lane_counts, merge_neighbours
 from labkit.charts.timeline_styles import CROSS, STYLES, style_of
 from labkit.charts.trouble_text import crash_word
 from labkit.ledger import Span
@@ -44,15 +44,19 @@ OVERTAKEN = Style("finished out of order", VERMILLION)
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
+POOL_MARGIN = 0.05  # the share of a pool's row that stays empty above and below its slots
 MAX_SINGLE_BARS = 3000  # of one style; beyond this, neighbors are drawn as one
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
+MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
 
 # All in inches
 ROW_HEIGHT = 0.42
+SLOT_HEIGHT = 0.3
 MIN_BAND_HEIGHT = 0.26
 MIN_BAR_WIDTH = 0.015
 MIN_OUTLINED_BAR = 0.05
+MIN_OUTLINED_SLOT = 0.04
 NUMBER_MARGIN = 0.03
 WORKER_NAME_WIDTH = 1.0
 KEY_LABEL_WIDTH = 1.6
@@ -65,12 +69,24 @@ class _Band(NamedTuple):
     result: Result
     history: RunHistory
     rows: int  # the same in every band, so that rows are equally tall
+    lanes: dict[str, int]  # of each worker that has a pool
 
     def edges(self, worker: str) -> tuple[float, float]:
         """Return the top and the bottom of a worker's bars."""
         step = BAND_FILL / self.rows
         middle = self.number - BAND_FILL / 2 + step * (self.history.workers.index(worker) + 0.5)
         return middle - step * ROW_FILL / 2, middle + step * ROW_FILL / 2
+
+    def bar_edges(self, worker: str, lane: int | None) -> tuple[float, float]:
+        """Return the top and the bottom of the bars in one lane. The slots of a pool share their worker's row."""
+        top, bottom = self.edges(worker)
+        if worker not in self.lanes:
+            return top, bottom
+        # The margin sets one worker's slots apart from the next worker's.
+        margin = (bottom - top) * POOL_MARGIN
+        step = (bottom - top - 2 * margin) / self.lanes[worker]
+        top += margin + step * (lane or 0)
+        return top, top + step
 
     @property
     def fault_lines(self) -> list[float]:
@@ -97,7 +113,10 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     if not any(history.spans for history in histories):
         return nothing_to_compare()
     rows = max(len(history.workers) for history in histories)
-    bands = [_Band(number, comparison[number], history, rows) for number, history in enumerate(histories)]
+    bands = [
+        _Band(number, comparison[number], history, rows, _pool_lanes(history))
+        for number, history in enumerate(histories)
+    ]
     palette = _palette(comparison)
     bars = [_by_style(band, comparison.focus, palette) for band in bands]
     sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
@@ -112,11 +131,18 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     # This tick reserves the line for the real ones, which depend on the panel's width.
     panel.set_xticks([0], ["0 s"])
     panel.tick_params(axis="x", pad=4)
-    chart.arrange(max(TWO_LINES, ROW_HEIGHT * rows) * len(bands), min_band * len(bands))
+    lanes = max((count for band in bands for count in band.lanes.values()), default=1)
+    row_height = max(ROW_HEIGHT, SLOT_HEIGHT * min(lanes, MAX_TALL_SLOTS))
+    chart.arrange(max(TWO_LINES, row_height * rows) * len(bands), min_band * len(bands))
     end = _draw(panel, bands, bars)
     time_scale(comparison).set_ticks(panel, end)
     chart.playable_runs = runs
     return chart
+
+
+def _pool_lanes(history: RunHistory) -> dict[str, int]:
+    conditions = history.facts.conditions
+    return {name: count for name, count in lane_counts(history).items() if conditions.any_pool([name])}
 
 
 def _palette(comparison: Comparison) -> dict[str, Style]:
@@ -162,7 +188,8 @@ def _by_style(band: _Band, focus: str, palette: dict[str, Style]) -> dict[Style,
 def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist]:
     entries: list[Style | Artist] = list(dict.fromkeys(styles))
     if entries == [STYLES["finished"]]:
-        entries = [Style("a task (one row per worker)", BLUE)]
+        row = "slot" if any(band.lanes for band in bands) else "worker"
+        entries = [Style(f"a task (one row per {row})", BLUE)]
     faults = [fault for band in bands for fault in band.result.facts.faults]
     crashes = [_crash_text(band.history, name, at) for band in bands for name, at in band.history.crashes]
     if crashes:
@@ -203,10 +230,11 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
     panel.spines["bottom"].set_bounds(0, end)
     for band, by_style in zip(bands, bars, strict=True):
         history = band.history
+        lane_height = row_height / max(band.lanes.values(), default=1)
         panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
         for style, spans in by_style.items():
-            _draw_bars(panel, band, style, spans, per_inch)
-            if has_text and band.result.total <= MAX_NUMBERED:
+            _draw_bars(panel, band, style, spans, per_inch, lane_height)
+            if lane_height >= TEXT_LINE and band.result.total <= MAX_NUMBERED:
                 _write_numbers(panel, band, style, spans, per_inch)
         _draw_faults(panel, band, row_height)
         _draw_end(panel, band)
@@ -229,18 +257,20 @@ def _draw_end(panel: Panel, band: _Band) -> None:
     panel.label(end, band.number, band.end_label, weight="bold", color=ALARM, bbox=GROUND)
 
 
-def _draw_bars(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:
+def _draw_bars(
+    panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float, lane_height: float
+) -> None:
     start = np.array([span.started for span in spans])
     stop = np.maximum([span.ended for span in spans], start + MIN_BAR_WIDTH * per_inch)
-    edges = {worker: band.edges(worker) for worker in band.history.workers}
-    top, bottom = np.array([edges[span.worker] for span in spans]).T
+    edges = {place: band.bar_edges(*place) for place in {(span.worker, span.lane) for span in spans}}
+    top, bottom = np.array([edges[span.worker, span.lane] for span in spans]).T
     typical_width = float(np.median(stop - start)) / per_inch
     if len(spans) > MAX_SINGLE_BARS:
         start, stop, first = merge_neighbours(start, stop, top, MIN_BAR_WIDTH * per_inch)
         top = top[first]
         bottom = bottom[first]
     look = style.patch_style()
-    if typical_width < MIN_OUTLINED_BAR:
+    if typical_width < MIN_OUTLINED_BAR or (band.lanes and lane_height < MIN_OUTLINED_SLOT):
         look.update(linewidth=0, hatch="")
     corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
     # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
@@ -256,8 +286,9 @@ def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span
         x = (span.started + span.ended) / 2
         reach = (width_of(label) / 2 + NUMBER_MARGIN) * per_inch
         is_clear = x + reach <= span.ended and all(abs(line - x) > reach for line in lines)
-        if is_clear and span.lane == 0 and span.how != "crashed":
-            y = sum(band.edges(span.worker)) / 2
+        has_own_place = span.lane == 0 or span.worker in band.lanes
+        if is_clear and has_own_place and span.how != "crashed":
+            y = sum(band.bar_edges(span.worker, span.lane)) / 2
             panel.write(x, y, label, ha="center", color=ink_on(style.colour), bbox=ground, zorder=4)
 
 

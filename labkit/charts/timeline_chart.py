@@ -14,7 +14,7 @@ from labkit.charts.colours import GREY
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import TimeScale
-from labkit.charts.timeline_rows import LOWEST_ROW, TimelineRows, worker_rows
+from labkit.charts.timeline_rows import LOWEST_ROW, MAX_TALL_SLOTS, TimelineRows, worker_rows
 from labkit.charts.timeline_styles import CROSS, STYLES, styles_in
 from labkit.charts.trouble_text import crash_label
 from labkit.ledger.evidence import Evidence
@@ -30,6 +30,7 @@ LEAST_SCALE = 0.19  # of a row's height
 LEGIBLE_SCALE = 0.5
 LEGIBLE_LANE_SCALE = 0.8
 MOST_HIGH_ROWS = 16  # workers; with more of them parallel tasks make no row higher
+MAX_TALL_POOL_LANES = 24  # of all pools together; the same applies beyond this
 SHORTEST_AXIS = 0.001  # seconds
 HISTORIES_IN_REAL_TIME = '<div style="margin-left:22px; font-size:14px">The histories show real time.</div>'
 
@@ -64,6 +65,7 @@ def timeline(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
     time_scale = TimeScale(run.facts for run in given)
     chart.caveat(time_scale.note)
     squeezed = sum(len(each.rows) for each in histories) > MOST_HIGH_ROWS
+    squeezed = squeezed or sum(map(_pool_lanes, histories)) > MAX_TALL_POOL_LANES
     rows, heights = zip(*(worker_rows(each, squeezed) for each in histories), strict=True)
     scale = min(1.0, max(LEAST_SCALE, ALL_ROWS / sum(heights)))
     end = max(SHORTEST_AXIS, *(each.end for each in histories)) * 1.02
@@ -107,6 +109,12 @@ def timeline(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
         chart.below += HISTORIES_IN_REAL_TIME
     chart.playable_runs = given
     return chart
+
+
+def _pool_lanes(history: RunHistory) -> int:
+    """Return how many lanes of full height the run's pools would take."""
+    slots = map(history.facts.conditions.slots_of, history.rows)
+    return sum(min(count, MAX_TALL_SLOTS) for count in slots if count > 1)
 
 
 def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> str:

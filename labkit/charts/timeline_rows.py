@@ -35,6 +35,11 @@ LOWEST_FOOTED_BAR = (
 )
 THINNEST_GAP = 0.006  # between two bars that are not drawn as one
 MOST_LANES = 5  # the last one shows everything that would lie in further lanes
+MAX_TALL_SLOTS = 8  # a larger pool shares the height of this many lanes
+MAX_EMPTY_SLOTS = 16  # of a larger pool, only the slots that were used are drawn
+LANE_GAP = 0.02  # inches above and below a bar in a lane
+MAX_GAP_SHARE = 0.1  # of a thin lane's height
+MIN_OUTLINED_LANE = 0.05  # inches; an outline would cover a lower bar
 MOST_SINGLE_BARS = 3000  # beyond, neighbours are drawn as one: they are thinner than a pixel
 MOST_LABELS = 1500  # numbers on bars; more of them are too small to read
 MOST_CLICKABLE = 1000  # bars
@@ -52,19 +57,32 @@ class WorkerRow(NamedTuple):
     crowded: bool  # it has more lanes than are drawn
 
 
-def worker_rows(history: RunHistory, squeezed: bool) -> tuple[dict[str, WorkerRow], float]:
-    """Return the place of each worker, and the height of all; parallel tasks make no row higher if ``squeezed``."""
-    counts, waits = dict.fromkeys(history.rows, 1), set()
+def lane_counts(history: RunHistory) -> dict[str, int]:
+    """Return how many lanes each row needs. The unused slots of a small pool get empty ones."""
+    counts = {}
+    for name in history.rows:
+        slots = history.facts.conditions.slots_of(name)
+        counts[name] = slots if slots <= MAX_EMPTY_SLOTS else 1
     for span in history.spans:
         counts[span.worker] = max(counts[span.worker], (span.lane or 0) + 1)
-        if waited(span):
-            waits.add(span.worker)
+    return counts
+
+
+def worker_rows(history: RunHistory, squeezed: bool) -> tuple[dict[str, WorkerRow], float]:
+    """Return the place of each worker, and the height of all; parallel tasks make no row higher if ``squeezed``."""
+    waits = {span.worker for span in history.spans if waited(span)}
     rows, top = {}, 0.0
-    for name, count in counts.items():
-        lanes, low = min(count, MOST_LANES), top + MARGIN
+    for name, count in lane_counts(history).items():
+        # Every task of a pool gets a bar, however thin.
+        lanes = count if history.facts.conditions.any_pool([name]) else min(count, MOST_LANES)
+        low = top + MARGIN
         wait, note = WAITING * (name in waits), NOTE * bool(early_ack_note(history, name) and not squeezed)
-        bars = lanes * LANE if lanes > 1 and not squeezed else ROW - 2 * MARGIN - wait * squeezed
-        gap = 0.02 if lanes > 1 else 0.0
+        bars = (
+            min(lanes, MAX_TALL_SLOTS) * LANE
+            if lanes > 1 and not squeezed
+            else ROW - 2 * MARGIN - wait * squeezed
+        )
+        gap = min(LANE_GAP, MAX_GAP_SHARE * bars / lanes) if lanes > 1 else 0.0
         edges = [(low + bars * at / lanes + gap, low + bars * (at + 1) / lanes - gap) for at in range(lanes)]
         below = low + bars + wait
         bottom = below + note + MARGIN
@@ -93,8 +111,9 @@ class TimelineRows:
         """Draw everything."""
         history, by_style = self.history, dict[str, list[Span]]()
         lines = [
-            [(max(start, 0), self.rows[name].middle), (stop, self.rows[name].middle)]
+            [(max(start, 0), y), (stop, y)]
             for name, start, stop in history.connected
+            for y in self._line_heights(name)
         ]
         self.panel.add_collection(LineCollection(lines, colors=PALE, linewidths=1.5, zorder=0.5))
         for start, stop in history.downtimes:
@@ -127,6 +146,13 @@ class TimelineRows:
         self._draw_incidents()
         for where, at, gap, texts, look in () if self.low else self._notes():
             self._write_beside(where, at, gap, texts, look)
+
+    def _line_heights(self, worker: str) -> list[float]:
+        """Return where the lines go that show a connected worker: one for each slot of a small pool, or else one."""
+        row = self.rows[worker]
+        if self.history.facts.conditions.any_pool([worker]) and len(row.lanes) <= MAX_EMPTY_SLOTS:
+            return [(top + bottom) / 2 for top, bottom in row.lanes]
+        return [row.middle]
 
     def spots(self) -> dict[str, list[Spot]]:
         """Return by task where its bars can be clicked on; none if there are too many."""
@@ -186,6 +212,8 @@ class TimelineRows:
             style["zorder"] = 2.5
         if name in ("finished", "acknowledged") and width < 0.06:
             style["linewidth"] = 0.0 if width < 0.02 else 0.3
+        if np.median(bottom - top) * self.scale < MIN_OUTLINED_LANE:
+            style["linewidth"] = 0.0
         if not style["hatch"]:
             self._boxes(start, stop, top, bottom, **style)
             return

@@ -267,6 +267,8 @@ def _idle(history: RunHistory) -> str:
     active = history.active_workers
     if unused := [called(name) for name in history.workers if name not in active]:
         return f"{some(unused, 3)} received no tasks"
+    if history.facts.conditions.any_pool(names):
+        return f"the slots of {some(idle, 3)} were {'empty' if history.any_foreign else 'idle'} {share:.0%} of the time"
     if history.any_foreign:
         return f"{some(idle, 3)} held no tasks {share:.0%} of the time"
     return f"{some(idle, 3)} {'was' if len(idle) == 1 else 'were'} idle {share:.0%} of the time"
@@ -318,6 +320,14 @@ def _group_work(history: RunHistory, evidence: Evidence, names: Sequence[str]) -
     was = "was" if len(names) == 1 else "were"
     if not any(counts) and not any(shares) and evidence is Evidence.WORK:
         return f"{who} {was} idle"
+    if history.facts.conditions.any_pool(names) and evidence is not Evidence.DELIVERIES:
+        verb, state = (
+            ("processed", "busy") if evidence is Evidence.WORK else ("acknowledged", "holding tasks")
+        )
+        if len(names) > 1:
+            return f"{who} {verb} {tasks}, and their slots were {state} {time}"
+        slots = plural(history.facts.conditions.slots_of(names[0]), "slot")
+        return f"{who} {verb} {tasks} in {slots}, which were {state} {time}"
     if evidence is Evidence.WORK:
         return f"{who} processed {tasks} and {was} busy {time}"
     if evidence is Evidence.ANSWERS:

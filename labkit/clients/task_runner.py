@@ -197,7 +197,11 @@ class TaskRunner(ConsumingClient):
 
     def _wind_down(self) -> None:
         """End the connection once the last task is over."""
-        if self._slots.taken:
+        # A pool has already stopped its intake, so it would close before a failed task's copy is confirmed.
+        is_republishing = (
+            self.concurrency > 1 and self.republishing and not (self._is_closed or self._crashed)
+        )
+        if self._slots.taken or is_republishing:
             # Otherwise each acknowledgement would bring a new task, which would wait for the slowest slot.
             if self.concurrency > 1 and not self._crashed:
                 self._stop_intake()
@@ -392,6 +396,8 @@ class TaskRunner(ConsumingClient):
         verdict = VERDICTS[kind or Kind.REQUEUED]
         # Not before the answer is sent: the listener may end this program.
         self._call_when_sent(lambda: self._notify("failed", delivery.body, error, verdict))
+        if self.leaving:
+            self._call_later(self._start_next)
 
     def _notify(self, method: str, *about: object) -> None:
         """Call a method of the listener. What it raises becomes the worker's ``error``; the work continues."""

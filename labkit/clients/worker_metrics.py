@@ -18,14 +18,16 @@ LOOPBACK = "127.0.0.1"  # not the network: the page has no password
 class WorkerMetrics(Listener):
     """Counts what the worker does, and passes every call on to ``listener``.
 
-    ``held()`` returns the number of tasks that it holds now. https://prometheus.io/docs/practices/naming has the rules
-    for the names.
+    ``held()`` returns the number of tasks that it holds now, and ``concurrency`` is its number of slots.
+    https://prometheus.io/docs/practices/naming has the rules for the names.
     """
 
-    def __init__(self, name: str, queue: str, listener: Listener, held: Callable[[], int]) -> None:
+    def __init__(
+        self, name: str, queue: str, listener: Listener, held: Callable[[], int], concurrency: int = 1
+    ) -> None:
         self._listener = listener
-        self._begun: float | None = None  # when the task of this body began
-        self._body = b""
+        self._concurrency = concurrency
+        self._running: list[tuple[bytes, float]] = []  # the body of each task in progress, and when it began
         self.registry = CollectorRegistry()
 
         def labelled(kind: Any, metric: str, what: str) -> Any:
@@ -50,8 +52,10 @@ class WorkerMetrics(Listener):
             ) from error
 
     def received(self, task: Task, redelivered: bool) -> None:
-        self._stop_clock()  # a task that has failed may be reported later, when its message is in another queue
-        self._body, self._begun = task.body, time.perf_counter()
+        # A task that has failed may be reported later, when its message is in another queue.
+        if self._concurrency == 1 and self._running:
+            self._stop_clock(0)
+        self._running.append((task.body, time.perf_counter()))
         self._listener.received(task, redelivered)
 
     def done(self, task: Task, result: object) -> None:
@@ -63,15 +67,16 @@ class WorkerMetrics(Listener):
         self._listener.failed(message, error, verdict)
 
     def reconnecting(self, error: LabError) -> None:
-        self._begun = None
+        self._running.clear()
         self._listener.reconnecting(error)
 
     def _end(self, counter: Counter, body: bytes) -> None:
         counter.inc()
-        if body is self._body:  # another task may have the same text
-            self._stop_clock()
+        for position, (running, _) in enumerate(self._running):
+            if running is body:  # another task may have the same text
+                self._stop_clock(position)
+                return
 
-    def _stop_clock(self) -> None:
-        if self._begun is not None:
-            self._busy.inc(time.perf_counter() - self._begun)
-            self._begun = None
+    def _stop_clock(self, position: int) -> None:
+        _, begun = self._running.pop(position)
+        self._busy.inc(time.perf_counter() - begun)

@@ -1,6 +1,6 @@
 """Run a worker in this terminal. Each dot in a message takes one second to process.
 
-Press Ctrl-C once to finish the current task and exit, or twice to requeue the task and exit immediately.
+Press Ctrl-C once to finish the tasks in progress and exit, or twice to requeue them and exit immediately.
 """
 
 from __future__ import annotations
@@ -103,7 +103,7 @@ def run(args: argparse.Namespace) -> int:
     lines = PrintedLines(
         broker, args.queue, auto_ack=args.ack == "automatic", dead_letter_queue=dead_letter_queue
     )
-    metrics = WorkerMetrics(args.name, args.queue, lines, lambda: worker.unacknowledged)
+    metrics = WorkerMetrics(args.name, args.queue, lines, lambda: worker.unacknowledged, args.concurrency)
     worker = Worker(
         parameters,
         args.queue,
@@ -132,11 +132,19 @@ def _wait(worker: Worker) -> None:
         time.sleep(POLL_INTERVAL)
 
 
+def _finishing(worker: Worker) -> str:
+    """Return what a worker that is asked to stop is waiting for, and what another Ctrl-C would do."""
+    count = len(worker.in_progress)
+    tasks, them = ("this task", "it") if count <= 1 else (f"{count:,} tasks", "them")
+    is_acknowledged = worker.ack == "automatic" or (worker.ack == "manual" and worker.ack_when == "before")
+    return f"Finishing {tasks}; press Ctrl-C again to {'abandon' if is_acknowledged else 'requeue'} {them}"
+
+
 def _leave(worker: Worker) -> int:
     """Stop the worker after its task, or immediately on another Ctrl-C."""
     try:
         if worker.state == "working":
-            say(" [*] Finishing this task; press Ctrl-C again to requeue it")
+            say(f" [*] {_finishing(worker)}")
         worker.stop(timeout=None)
         _wait(worker)
     except KeyboardInterrupt:

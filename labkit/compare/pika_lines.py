@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Protocol
 
 # Showing these would take more than a few lines.
 OMITTED_SETTINGS = ("on_error", "own_thread", "reconnect", "publish_first", "confirms")
+POOL_CALLBACK = "submit_to_pool"
 ROUTING_METHODS = ("queue_for", "priority_for", "queue_arguments", "queues_for")
 
 
@@ -21,6 +22,8 @@ class ShownStrategy(Protocol):
     def ack(self) -> str: ...
     @property
     def ack_when(self) -> str: ...
+    @property
+    def concurrency(self) -> int: ...
     @property
     def priorities(self) -> tuple[int, ...]: ...
 
@@ -76,7 +79,8 @@ def consume(queue: str, strategy: ShownStrategy, priority: str = "") -> str:
     if strategy.priorities:
         priority = "worker_priority"
     more = f', arguments={{"x-priority": {priority}}}' if priority else ""
-    return f"channel.basic_consume({queue}, {callback(strategy)}{auto_ack(strategy.ack)}{more})"
+    function = POOL_CALLBACK if strategy.concurrency > 1 else callback(strategy)
+    return f"channel.basic_consume({queue}, {function}{auto_ack(strategy.ack)}{more})"
 
 
 def _acknowledgement(strategy: ShownStrategy) -> list[str]:
@@ -93,14 +97,45 @@ def _acknowledgement(strategy: ShownStrategy) -> list[str]:
     ]
 
 
+def _pool(strategy: ShownStrategy) -> list[str]:
+    """Return the lines that process each message in a thread of a pool, and answer from the connection's thread."""
+    ack = "lambda: channel.basic_ack(method.delivery_tag)"
+    reject = "lambda: channel.basic_reject(method.delivery_tag, requeue=False)"
+    in_slot = ["try:", "    process(body)", "except Exception:", '    logging.exception("The task failed")']
+    if strategy.ack == "forgotten":
+        in_slot.append("# The bug: nothing ever calls basic_ack.")
+    elif _acks_first(strategy):
+        in_slot.insert(0, f"in_pika_thread({ack})")
+    elif strategy.ack == "manual":
+        in_slot += [f"    in_pika_thread({reject})", "else:", f"    in_pika_thread({ack})"]
+    setup = [f"pool = concurrent.futures.ThreadPoolExecutor({strategy.concurrency})"]
+    if strategy.ack == "manual":
+        setup.append("in_pika_thread = channel.connection.add_callback_threadsafe  # pika isn't thread-safe")
+    return [
+        *setup,
+        "",
+        "def run_in_slot(method, body):",
+        *(f"    {line}" for line in in_slot),
+        "",
+        f"def {POOL_CALLBACK}(channel, method, properties, body):",
+        "    pool.submit(run_in_slot, method, body)",
+        "",
+    ]
+
+
 def _acks_first(strategy: ShownStrategy) -> bool:
     return strategy.ack == "manual" and strategy.ack_when == "before"
 
 
 def program(strategy: ShownStrategy, producer: Sequence[str], worker: Sequence[str]) -> str:
     """Join the producer's and the worker's lines, and add a comment about anything that they leave out."""
-    lines = ["# Producer", *producer, "", "# Worker", *_acknowledgement(strategy), *worker]
-    if omitted := _omitted(strategy):
+    shows_pool = any(POOL_CALLBACK in line for line in worker)
+    callbacks = _pool(strategy) if shows_pool else _acknowledgement(strategy)
+    lines = ["# Producer", *producer, "", "# Worker", *callbacks, *worker]
+    omitted = _omitted(strategy)
+    if strategy.concurrency > 1 and not shows_pool:
+        omitted.insert(0, f"concurrency={strategy.concurrency}")
+    if omitted:
         lines += ["", f"# Not shown: {', '.join(omitted)}"]
     return "\n".join(lines) + "\n"
 

@@ -185,9 +185,9 @@ class Strategy(TeamSettings):
         """Return the speed of each worker, or ``default`` if the strategy doesn't specify its own workers."""
         return list(self.speeds or (self.workers and [1.0] * self.workers) or default)
 
-    def for_model(self) -> Strategy:
-        """Return the variant of this strategy to simulate, if it leaves a choice that the model can't follow."""
-        return self
+    def for_model(self) -> tuple[Strategy, tuple[str, ...]]:
+        """Return the variant of this strategy that the model simulates, with a sentence about any difference."""
+        return self, ()
 
     def impossible(self, reason: str, do: str) -> UsageError:
         """Return an error that says why this strategy can't be used.
@@ -248,7 +248,19 @@ class Strategy(TeamSettings):
 
     @property
     def summary(self) -> str:
-        """One sentence about how the strategy works. For a subclass, this is the first line of its docstring."""
+        """One sentence about how the strategy works. For a subclass, this is the first line of its docstring.
+
+        If the workers have a pool, a second sentence says so.
+        """
+        if self.concurrency == 1:
+            return self._summary_without_pool()
+        pool = f"Each worker has {plural(self.concurrency, 'slot')}"
+        if self.ack == "manual" and self.ack_when == "before":
+            pool += " and acknowledges a task when a slot starts it"
+        pool += "; tasks that run at the same time can finish in any order."
+        return f"{self._summary_without_pool()} {pool}".lstrip()
+
+    def _summary_without_pool(self) -> str:
         if type(self) is not Strategy:
             return (type(self).__doc__ or "").strip().partition("\n")[0]
         if self.prefetch is None or self.ack == "automatic":
@@ -256,13 +268,15 @@ class Strategy(TeamSettings):
                 "RabbitMQ delivers each task to the next worker in turn, no matter how busy that worker is."
             )
         held = plural(self.prefetch, "unacknowledged task")
+        if self.concurrency > 1:
+            return f"Each worker holds at most {held}, and the rest wait in the queue."
         return f"Each worker holds at most {held}, and the rest wait in the queue for the next free worker."
 
     def pika_code(self) -> str:
         """Return the few lines of plain pika that implement the strategy.
 
-        The code assumes that ``channel``, ``body`` and ``work`` are defined.
-        A comment names any setting that it leaves out.
+        The code assumes that ``channel``, ``body`` and ``work`` are defined. A pool calls ``process(body)`` instead of
+        ``work``, because its threads must not use the channel. A comment names any setting that it leaves out.
         """
         is_routed = type(self).queue_for is not Strategy.queue_for
         if is_routed:

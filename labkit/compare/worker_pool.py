@@ -10,7 +10,7 @@ from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
 from labkit.compare.fault_targets import PROCESS_ACTIONS
 from labkit.compare.labs import HasLanes
-from labkit.compare.planning import ComparisonPlan, Entry
+from labkit.compare.planning import ComparisonPlan
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
 from labkit.results.run import Run
@@ -156,25 +156,11 @@ def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
     return None
 
 
-def _check_queue_settings(entry: Entry) -> None:
-    """Raise UsageError if a worker has settings for a queue that the strategy doesn't declare."""
-    queues = entry.layout.queues
-    for worker in range(len(entry.speeds)):
-        for queue in entry.worker_settings(worker, entry.speeds).get("queue_settings", ()):
-            if queue not in queues:
-                raise entry.strategy.impossible(
-                    f"has queue_settings for {queue!r}, which isn't one of its queues",
-                    do=f"Use one of these: {', '.join(queues)}.",
-                )
-
-
 def check_plan(plan: ComparisonPlan, worker_kind: str) -> None:
     """Raise UsageError for the first strategy, fault or setting that this kind of worker doesn't support."""
     for fault in plan.faults:
         if (error := fault_refusal(fault.kind, worker_kind)) is not None:
             raise error
-    for entry in plan.entries:
-        _check_queue_settings(entry)
     if worker_kind == "threads":
         return
     if plan.latency:

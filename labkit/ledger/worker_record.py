@@ -255,7 +255,7 @@ def spans(
     """
     found = []
     unknown_parallel: defaultdict[int, list[Span]] = defaultdict(list)  # by worker
-    own: defaultdict[int, list[Span]] = defaultdict(list)  # by worker
+    own = []
     for one in deliveries:
         started, ended = one.started, one.ended
         if one.end == Kind.HANDED_OVER:
@@ -279,17 +279,24 @@ def spans(
             if one.mode.parallel is None:
                 unknown_parallel[one.worker].append(span)
         elif one.end != Kind.HANDED_OVER:
-            own[one.worker].append(span)
-    for attempts in own.values():
-        attempts.sort(key=attrgetter("started"))
-        if any(later.started < earlier.ended for earlier, later in pairwise(attempts)):
-            _assign_lanes(attempts)
+            own.append(span)
+    separate_lanes(own)
     for held in unknown_parallel.values():
         if _assign_lanes(held) > 1:
             for span in held:
                 if span.how not in ("back", "unanswered"):
                     span.how = "held"
     return sorted(found, key=lambda span: span.started)
+
+
+def separate_lanes(attempts: Iterable[Span]) -> None:
+    """Set the ``lane`` of these attempts, so that those that overlap at a worker with a pool have different ones."""
+    by_worker: defaultdict[str, list[Span]] = defaultdict(list)
+    for attempt in sorted(attempts, key=attrgetter("started")):
+        by_worker[attempt.worker].append(attempt)
+    for own in by_worker.values():
+        if any(later.started < earlier.ended for earlier, later in pairwise(own)):
+            _assign_lanes(own)
 
 
 def _assign_lanes(spans: Sequence[Span]) -> int:

@@ -320,7 +320,7 @@ class Channel:
         acknowledged: The total number of acknowledgements.
         redelivered: The total number of redeliveries.
         unacknowledged: The number of messages that have been delivered but not yet acknowledged.
-        prefetch: The prefetch count, where 0 means no limit.
+        prefetch: The prefetch count, where 0 means no limit. If the consumers differ, this is the most generous one.
         reported: Whether the channel has reported statistics since it subscribed or started polling. Until then,
             ``unacknowledged`` is 0.
     """
@@ -370,7 +370,7 @@ class Channel:
             tags=tuple(consumer.tag for consumer in consumers),
             automatic=automatic,
             # basic_qos sets the limit of a consumer; the channel's number is only the default for its next consumer.
-            prefetch=consumers[0].prefetch if consumers else integer_at(row, "prefetch_count"),
+            prefetch=_most_generous(consumers) if consumers else integer_at(row, "prefetch_count"),
             reported=reported,
             **counts,
         )
@@ -464,3 +464,9 @@ def _message_counts(row: Row) -> dict[str, int]:
         "redelivered": integer_at(row, "message_stats", "redeliver"),
         "unacknowledged": integer_at(row, "messages_unacknowledged"),
     }
+
+
+def _most_generous(consumers: Iterable[Consumer]) -> int:
+    """Return the highest prefetch count of these consumers, or 0 if one of them has no limit."""
+    counts = [consumer.prefetch for consumer in consumers]
+    return max(counts) if all(counts) else 0

@@ -134,6 +134,9 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         yield _times(longest, "the longest time from publishing a task until it finished")
     if len({result.workers for result in results}) > 1:
         yield _count("Workers", lambda result: result.workers)
+    has_pools = any(result.slots > result.workers for result in results)
+    if has_pools and len({result.slots for result in results}) > 1:
+        yield _count("Slots", lambda result: result.slots)
     yield _Metric(
         "Tasks per worker",
         lambda result: max(result.tasks_per_worker.values(), default=None),

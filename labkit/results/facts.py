@@ -12,6 +12,7 @@ from typing import Any, TypeVar, cast
 
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
+from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
@@ -45,7 +46,7 @@ class RunFacts:
 
     def __init__(self, ledger: Ledger, about: Mapping[str, Any]) -> None:
         self.ledger = ledger.before_cleanup()
-        self.conditions = Conditions.from_about(about)
+        self.conditions = _with_recorded_slots(Conditions.from_about(about), ledger)
         self.counts = self.ledger.counts()
         self.records = self.ledger.worker_records()
         self._about = about
@@ -288,22 +289,48 @@ class RunFacts:
         return {name: counts[name] for name in self.workers}
 
     @cached_property
+    def deliveries_per_worker(self) -> dict[str, int]:
+        """How many deliveries each worker received, including redeliveries."""
+        return {name: self.records[name].delivered for name in self.workers}
+
+    @cached_property
+    def evidence(self) -> dict[str, Evidence]:
+        """How much the lab could see of each worker in the record, even of one that left before the first task."""
+        return {name: record.evidence for name, record in self.records.items()}
+
+    @cached_property
     def busy_seconds(self) -> dict[str, float]:
-        """How long each worker was working, or holding tasks if the lab can't see its work."""
+        """How long each worker was working, or holding tasks if the lab can't see its work.
+
+        For a worker with a pool, this is the sum over its slots.
+        """
         now = self.ledger.now()
-        return {name: self.records[name].busy_seconds(now) for name in self.workers}
+        busy = {name: self.records[name].busy_seconds(now) for name in self.workers}
+        # The record of a foreign worker only says for how long it held any task at all.
+        pools = {name for name in busy if self.records[name].foreign and self.conditions.slots_of(name) > 1}
+        if pools:
+            busy.update(dict.fromkeys(pools, 0.0))
+            for attempt in self.attempts:
+                if attempt.worker in pools and attempt.lane is not None:
+                    busy[attempt.worker] += attempt.ended - attempt.started
+        return busy
+
+    @cached_property
+    def busy_per_slot(self) -> dict[str, float]:
+        """How long each worker's average slot was busy. Without a pool, this equals ``busy_seconds``."""
+        return {name: busy / self.conditions.slots_of(name) for name, busy in self.busy_seconds.items()}
 
     @cached_property
     def busy_shares(self) -> dict[str, float]:
-        """The share of the total time in which each worker was busy. It is empty if no task finished."""
+        """The share of the total time in which each worker's slots were busy. It is empty if no task finished."""
         if not self.times.total:
             return {}
-        return {name: min(1.0, busy / self.times.total) for name, busy in self.busy_seconds.items()}
+        return {name: min(1.0, busy / self.times.total) for name, busy in self.busy_per_slot.items()}
 
     @property
     def spread(self) -> float:
-        """Jain's fairness index of the workers' busy time."""
-        return jain(list(self.busy_seconds.values())) if self.workers else 1.0
+        """Jain's fairness index of the workers' busy time per slot."""
+        return jain(list(self.busy_per_slot.values())) if self.workers else 1.0
 
     # --- disturbances ------------------------------------------------------------------------
 
@@ -336,11 +363,16 @@ class RunFacts:
         return self.ledger.downtime()
 
     @cached_property
+    def disruptions(self) -> list[float]:
+        """When workers connected, left, paused or resumed after the start, in order."""
+        times = (event.time - self.start for event in self.ledger.events(LIFECYCLE))
+        return [time for time in times if time > 0]
+
+    @cached_property
     def plan(self) -> Plan:
         """How long everything would have taken if the computer and the broker needed no time of their own."""
         conditions = self.conditions
         changed_speed = {fault.worker for fault in self.faults if fault.kind in SPEED_FAULTS}
-        disruptions = [event.time - self.start for event in self.ledger.events(LIFECYCLE)]
         follows_schedule = conditions.seconds_per_dot and not self.outages
         return Plan(
             arrivals=self.arrivals if follows_schedule else self.times.ready,
@@ -353,14 +385,17 @@ class RunFacts:
             speeds={name: speed for name, speed in conditions.speeds.items() if name not in changed_speed},
             pauses={
                 name: 2 * conditions.latency + conditions.poll_intervals.get(name, 0.0)
-                for name in self.records
+                for name in self.evidence
             },
-            disruptions=[time for time in disruptions if time > 0],
+            disruptions=self.disruptions,
+            pools={name for name, count in conditions.slots.items() if count > 1},
         )
 
     @cached_property
     def times_without_overhead(self) -> TaskTimes:
         """What ``times`` would be if each worker had processed the same tasks, but nothing had ever been late."""
+        if self.conditions.simulated:
+            return self.times
         return without_overhead(self.times, self.attempts, self.plan)
 
     @cached_property
@@ -380,6 +415,13 @@ class RunFacts:
     def is_distorted(self) -> bool:
         """True if overhead weighs more than it normally would, because of a busy computer or a speed-up."""
         return self.conditions.speed_up > 1 or self.was_busy
+
+
+def _with_recorded_slots(conditions: Conditions, ledger: Ledger) -> Conditions:
+    """Add the pools that only the ledger knows of, as in a run that is still going on."""
+    subscriptions = ledger.routing.subscriptions.copy()
+    pools = {name: own.concurrency for name, own in subscriptions.items() if own.concurrency > 1}
+    return replace(conditions, slots={**pools, **conditions.slots})
 
 
 def _task_ids(facts: RunFacts, label_of: Callable[[Task], str], labels: frozenset[str]) -> frozenset[str]:

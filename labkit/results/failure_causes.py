@@ -98,6 +98,11 @@ def of_duplicates(result: Result) -> str:
     return f"With {quoted(result.name)}, {', and '.join(clauses)}, so RabbitMQ redelivered {them}"
 
 
+def _overlap(facts: RunFacts, task_id: str, rival_id: str) -> bool:
+    """Return True if a task had already started when the rival that overtook it finished."""
+    return facts.times.started[task_id] < facts.times.finished[rival_id]
+
+
 def of_disorder(result: Result) -> str:
     """Return how the first task that finished out of order was overtaken, without a period."""
     facts = result.facts
@@ -113,6 +118,10 @@ def of_disorder(result: Result) -> str:
         cause = (
             f"tasks with the same key went to different workers, so {worker_names([workers[rival_id]])} could finish"
             f" {rival} before {worker} had finished {task}"
+        )
+    elif facts.conditions.any_pool([workers[task_id]]) and _overlap(facts, task_id, rival_id):
+        cause = (
+            f"{worker} processed tasks with the same key at the same time, and finished {rival} before {task}"
         )
     else:
         cause = f"{worker} finished {rival} before {task}, although they have the same key"

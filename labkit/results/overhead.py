@@ -7,10 +7,11 @@ that a message needs to reach a free worker.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from labkit.ledger import Span
+from labkit.results.slot_use import SlotFinder
 from labkit.results.task_measures import TaskTimes
 
 COMPLETED = ("finished", "acknowledged")  # how an attempt ends if it finishes its task
@@ -26,6 +27,7 @@ class Plan:
         speeds: The speed of each worker, by name, if it is known and never changed.
         pauses: How long each worker may need to fetch a task, because of network latency or polling.
         disruptions: When workers connected, left, paused or resumed, in order.
+        pools: The names of the workers that have more than one slot.
     """
 
     arrivals: Mapping[str, float]
@@ -33,6 +35,7 @@ class Plan:
     speeds: Mapping[str, float]
     pauses: Mapping[str, float]
     disruptions: Sequence[float]
+    pools: Collection[str] = ()
 
     def duration(self, attempt: Span) -> float | None:
         """Return how long an attempt should have taken, or None if that is unknown."""
@@ -56,9 +59,12 @@ def without_overhead(times: TaskTimes, attempts: Sequence[Span], plan: Plan) -> 
     total = 0.0
     # When each slot of each worker became free: in the run, and in the replay
     free: dict[tuple[str, int | None], tuple[float, float]] = {}
+    finders = {name: SlotFinder() for name in plan.pools}
     for attempt in attempts:
         task_id = attempt.task_id
         slot = (attempt.worker, attempt.lane)
+        if attempt.worker in finders and attempt.lane is not None:
+            slot = (attempt.worker, finders[attempt.worker].slot_of(attempt))
         free_in_run, free_in_replay = free.get(slot, (0.0, 0.0))
         could_start = max(free_in_run, times.ready[task_id])
         start = max(free_in_replay, ready[task_id])

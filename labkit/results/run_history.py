@@ -249,8 +249,8 @@ class RunHistory:
 
     @cached_property
     def busy_shares(self) -> dict[str, float]:
-        """The share of the time until ``end`` in which each worker was busy."""
-        busy = self.facts.busy_seconds
+        """The share of the time until ``end`` in which each worker's slots were busy."""
+        busy = self.facts.busy_per_slot
         return {name: min(1.0, busy.get(name, 0.0) / max(self.end, 1e-9)) for name in self.workers}
 
     def is_foreign(self, worker: str) -> bool:

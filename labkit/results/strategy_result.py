@@ -30,12 +30,12 @@ class Result:
         settings: The strategy's settings, in the form that ``Strategy(**settings)`` accepts.
         run: The run that these measurements come from.
         makespan: The total time, until the last task finished.
-        greedy: The calculated total time if each task went to the first free worker.
+        greedy: The calculated total time if each task went to the first free worker, or the first free slot.
         bound: A calculated lower bound on the total time, which no schedule can beat.
         waiting_median: The median wait, from when a task was published until a worker started it.
         waiting_95: The 95th percentile of that wait.
-        spread: Jain's fairness index of the workers' busy time. It is 1 if the work was spread evenly, and 1/n if one
-            of n workers did all of it.
+        spread: Jain's fairness index of the workers' busy time per slot. It is 1 if the work was spread evenly, and 1/n
+            if one of n workers did all of it.
         throughput: The number of tasks finished per second.
         published: The number of tasks that were published.
         done: The number of tasks that were finished.
@@ -102,7 +102,8 @@ class Result:
         if not facts.conditions.speeds:
             return result
         speeds = list(facts.conditions.speeds.values())
-        return with_ideal(result, facts.tasks, speeds, facts.conditions.seconds_per_dot)
+        slots = [facts.conditions.slots_of(name) for name in facts.conditions.speeds]
+        return with_ideal(result, facts.tasks, speeds, facts.conditions.seconds_per_dot, slots)
 
     def is_among(self, results: Iterable[Result]) -> bool:
         """Return True if this exact object is in ``results``, even if others have the same name and numbers."""
@@ -112,6 +113,13 @@ class Result:
     def total(self) -> int:
         """The number of tasks, including those that were never published."""
         return self.published + self.unpublished
+
+    @property
+    def slots(self) -> int:
+        """The number of tasks that all workers together could process at the same time."""
+        conditions = self.facts.conditions
+        names = conditions.speeds or self.facts.workers
+        return self.workers + sum(conditions.slots_of(name) - 1 for name in names)
 
     @property
     def missing(self) -> int:
@@ -188,14 +196,31 @@ class Result:
         return max(1.0, self.makespan / self.bound)
 
 
+def _slots_of_team(facts: RunFacts, size: int) -> list[int]:
+    """Return the slots of the run's first ``size`` workers. Any further workers are taken to be like the last."""
+    slots = [facts.conditions.slots_of(name) for name in facts.conditions.in_order(facts.workers)] or [1]
+    return (slots + slots[-1:] * size)[:size]
+
+
 def with_ideal(
-    result: Result, tasks: Sequence[Task], speeds: Sequence[float], seconds_per_dot: float
+    result: Result,
+    tasks: Sequence[Task],
+    speeds: Sequence[float],
+    seconds_per_dot: float,
+    slots: Sequence[int] = (),
 ) -> Result:
-    """Return the result with what can be calculated for this workload and team, if the tasks' durations are known."""
+    """Return the result with what can be calculated for this workload and team, if the tasks' durations are known.
+
+    ``slots`` has the number of slots of each worker. By default, the run's own workers are assumed.
+    """
     result = replace(result, workers=len(speeds), arrives=any(task.delay for task in tasks))
     if not seconds_per_dot:
         return replace(result, greedy=0.0, bound=0.0, too_short=0)
-    ideal = Schedule(tasks, speeds, seconds_per_dot)
+    slots = slots or _slots_of_team(result.facts, len(speeds))
+    # A slot counts as a worker of its own. The order is that in which RabbitMQ fills them: one per worker in turn.
+    team = list(zip(speeds, slots, strict=True))
+    slot_speeds = [speed for turn in range(max(slots)) for speed, count in team if turn < count]
+    ideal = Schedule(tasks, slot_speeds, seconds_per_dot)
     # Tasks without any work aren't meant to be timed, and neither is work that the network's latency dwarfs.
     limit = 0.0 if result.facts.conditions.latency else MIN_MEASURABLE * max(speeds)
     too_short = sum(0 < task.cost * seconds_per_dot < limit for task in tasks)

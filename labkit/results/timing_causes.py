@@ -27,10 +27,18 @@ def of_difference(measure: Measure, better: Result, worse: Result) -> str:
     is_total = measure.quantity == "total"
     if cause := _longer_run(better, worse) if is_total else _later_task(measure, better, worse):
         return f"With {quoted(worse.name)}, {cause}"
-    if worse.workers < better.workers:
-        team = plural(worse.workers, "worker")
-        return f"{quoted(worse.name)} had only {team}, while {quoted(better.name)} had {better.workers:,}"
+    if worse.slots < better.slots:
+        return _smaller_team(better, worse)
     return ""
+
+
+def _smaller_team(better: Result, worse: Result) -> str:
+    team = plural(worse.slots, "worker")
+    if any(result.slots > result.workers for result in (better, worse)):
+        team = plural(worse.slots, "slot")
+        if worse.workers > 1:
+            team += " in total"
+    return f"{quoted(worse.name)} had only {team}, while {quoted(better.name)} had {better.slots:,}"
 
 
 def of_tie(results: Sequence[Result]) -> str:
@@ -70,20 +78,43 @@ def _longer_run(better: Result, worse: Result) -> str:
     facts = worse.facts
     last = activity.last_attempt(facts)
     enough = MAJORITY * (worse.makespan - better.makespan)
-    fetches = activity.fetch_times(facts, last.worker)
-    better_fetches = activity.fetch_times(better.facts, activity.last_attempt(better.facts).worker)
-    if sum(fetches) - sum(better_fetches) > enough:
+    better_fetching = activity.fetching_per_slot(better.facts, activity.last_attempt(better.facts).worker)
+    if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
+        fetches = activity.fetch_times(facts, last.worker)
         how = (
             "polling for"
             if last.worker in facts.conditions.poll_intervals
             else "waiting for RabbitMQ to deliver"
         )
         return f"{worker_names([last.worker])} spent an average of {facts.time_text(fmean(fetches))} {how} each task"
-    if worse.workers < better.workers:
+    if worse.slots < better.slots:
         return ""
-    if facts.busy_seconds[last.worker] - max(better.facts.busy_seconds.values()) > enough:
+    if facts.conditions.any_pool([last.worker]) and (cause := _unused_slots(facts, last.task_id, enough)):
+        return cause
+    if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
         return _uneven_work(better, worse, last.worker)
     return _wait(facts, activity.task_wait(facts, last.task_id), None)
+
+
+def _unused_slots(facts: RunFacts, task_id: str, enough: float) -> str:
+    """Return the cause if a task sat in a pool's buffer while another worker had room for over ``enough`` seconds."""
+    wait = activity.task_wait(facts, task_id)
+    holder = wait.attempt.worker
+    others = {
+        name: seconds for name, seconds in wait.idle_seconds.items() if name != holder and seconds > enough
+    }
+    if not others or not wait.was_prefetched or wait.was_paused:
+        return ""
+    if wait.idle_workers:
+        return _wait(facts, wait, None)
+    idlest = max(others, key=others.__getitem__)
+    state = "had free slots" if facts.conditions.any_pool([idlest]) else "was idle"
+    task = next(task for task in facts.tasks if task.id == task_id)
+    return (
+        f"task {one_line(task.label)} waited {facts.time_text(wait.seconds)} in the prefetch buffer of"
+        f" {worker_names([holder])}, while {worker_names([idlest])} {state} for {facts.time_text(others[idlest])}"
+        " of that time"
+    )
 
 
 def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
@@ -100,15 +131,15 @@ def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
     spared = [name for name in others if name not in holders]
     if spared and busiest in holders and len(long_tasks) > len(holders):
         return (
-            f"the {len(long_tasks):,} longest tasks all went to {worker_names(holders)}, so {_were(spared)} idle"
+            f"the {len(long_tasks):,} longest tasks all went to {worker_names(holders)}, so {_were(facts, spared)} idle"
             f" {activity.idle_share(facts, spared):.0%} of the time"
         )
-    idlest = min(others, key=facts.busy_seconds.__getitem__)
+    idlest = min(others, key=facts.busy_per_slot.__getitem__)
     if activity.idle_share(facts, [idlest]) < MIN_IDLE_SHARE:
         return ""
     return (
         f"{worker_names([busiest])} got {facts.time_text(facts.busy_seconds[busiest])} of work, while"
-        f" {_were([idlest])} idle {activity.idle_share(facts, [idlest]):.0%} of the time"
+        f" {_were(facts, [idlest])} idle {activity.idle_share(facts, [idlest]):.0%} of the time"
     )
 
 
@@ -139,7 +170,7 @@ def _later_task(measure: Measure, better: Result, worse: Result) -> str:
         cause = _slow_workers(better, worse, slower)
         if cause:
             return cause
-    if not mostly_waited or worse.workers < better.workers:
+    if not mostly_waited or worse.slots < better.slots:
         return ""
     return _wait(facts, wait, measure.group)
 
@@ -181,17 +212,23 @@ def _wait(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
 
 
 def _idle_workers(facts: RunFacts, wait: TaskWait) -> str:
-    """Return why a task waited although some worker wasn't processing anything."""
+    """Return why a task waited although some worker wasn't processing anything, or had a free slot."""
     name = wait.attempt.worker
     worker = worker_names([name])
     if wait.was_paused:
         return f"for {worker}, which was paused"
     if name not in wait.idle_workers:
         where = f"in the prefetch buffer of {worker}" if wait.was_prefetched else f"in the queue for {worker}"
-        return f"{where}, while {_were(wait.idle_workers)} mostly idle"
+        if facts.conditions.any_pool(wait.idle_workers):
+            return f"{where}, while {worker_names(wait.idle_workers)} had free slots most of that time"
+        return f"{where}, while {_were(facts, wait.idle_workers)} mostly idle"
+    slots = facts.conditions.slots_of(name)
+    free = f"although {worker} had a free slot" if slots > 1 else f"although {worker} was free"
     if interval := facts.conditions.poll_intervals.get(name):
-        return f"although {worker} was free, because it polled only every {facts.time_text(interval)}"
-    return f"although {worker} was free, because of the network's latency" if facts.conditions.latency else ""
+        return f"{free}, because it polled only every {facts.time_text(interval)}"
+    if slots > 1 and (used := activity.slots_used(facts, name)) < slots and wait.work:
+        return f"while {worker} never used more than {used:,} of its {slots:,} slots"
+    return f"{free}, because of the network's latency" if facts.conditions.latency else ""
 
 
 def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
@@ -216,5 +253,7 @@ def _described(group: Group, tasks: Sequence[Task], noun: str) -> str:
     return f"{noun} from {some([label or 'no customer' for label in labels], 3)}"
 
 
-def _were(workers: Sequence[str]) -> str:
+def _were(facts: RunFacts, workers: Sequence[str]) -> str:
+    if facts.conditions.any_pool(workers):
+        return f"the slots of {worker_names(workers)} were"
     return f"{worker_names(workers)} {'was' if len(workers) == 1 else 'were'}"

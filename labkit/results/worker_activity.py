@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from labkit.ledger import Span
 from labkit.results.facts import RunFacts
+from labkit.results.slot_use import Period, SlotFinder, most_in_use, seconds_full
 
 MAJORITY = 0.5  # the share of a time that something must take up to count as its cause
 FAULT_TIME_ROUNDING = 0.05  # seconds
@@ -28,9 +29,10 @@ class TaskWait(NamedTuple):
         seconds: How long the task waited.
         was_prefetched: True if the task spent most of that time at its worker, and not in the queue.
         was_paused: True if its worker was paused for most of that time.
-        idle_workers: The workers that were connected but idle for most of that time.
+        idle_workers: The workers that were connected but idle, or had a free slot, for most of that time.
         work: How many seconds of that time the workers spent on each other task, by task ID.
         started_first: The IDs of the tasks that were started during that time.
+        idle_seconds: How many seconds of that time each worker was idle or had a free slot, by name.
     """
 
     attempt: Span
@@ -40,6 +42,7 @@ class TaskWait(NamedTuple):
     idle_workers: list[str]
     work: dict[str, float]
     started_first: list[str]
+    idle_seconds: dict[str, float]
 
 
 def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
@@ -52,11 +55,12 @@ def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
         return sum(max(0.0, min(end, attempt.started) - max(start, begin)) for start, end in periods)
 
     work: dict[str, float] = {}
-    busy = dict.fromkeys(facts.records, 0.0)
+    periods: dict[str, list[Period]] = {name: [] for name in facts.evidence}
     for other in facts.attempts:
         if shared := overlap([(other.started, other.ended)]):
             work[other.task_id] = work.get(other.task_id, 0.0) + shared
-            busy[other.worker] += shared
+            periods[other.worker].append((max(other.started, begin), min(other.ended, attempt.started)))
+    busy = {name: seconds_full(own, facts.conditions.slots_of(name)) for name, own in periods.items()}
     paused = {name: overlap(times.paused) for name, times in facts.connections.items()}
     idle = {
         name: overlap(times.connected) - paused[name] - busy[name]
@@ -72,6 +76,7 @@ def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
         started_first=[
             other for other, time in facts.times.started.items() if begin <= time < attempt.started
         ],
+        idle_seconds=idle,
     )
 
 
@@ -97,7 +102,7 @@ def undisturbed_workers(facts: RunFacts) -> list[str]:
 
 
 def idle_share(facts: RunFacts, workers: Iterable[str]) -> float:
-    """Return the share of the total time in which these workers were idle, on average."""
+    """Return the share of the total time in which these workers' slots were idle, on average."""
     shares = [facts.busy_shares[name] for name in workers]
     return 1 - sum(shares) / len(shares)
 
@@ -108,16 +113,32 @@ def last_attempt(facts: RunFacts) -> Span:
 
 
 def fetch_times(facts: RunFacts, worker: str) -> list[float]:
-    """Return how long a worker was idle before each task although that task had already been published."""
+    """Return how long a worker's slot was idle before each task although that task had already been published."""
     times = []
-    free = 0.0
+    finder = SlotFinder() if facts.conditions.slots_of(worker) > 1 else None
+    free: dict[int, float] = {}  # since when, by slot
     for attempt in facts.attempts:
         if attempt.worker == worker:
-            could_start = max(free, facts.times.ready[attempt.task_id])
+            slot = 0 if finder is None else finder.slot_of(attempt)
+            could_start = max(free.get(slot, 0.0), facts.times.ready[attempt.task_id])
             if not facts.plan.is_disrupted(could_start, attempt.started):
                 times.append(max(0.0, attempt.started - could_start))
-            free = max(free, attempt.ended)
+            free[slot] = max(free.get(slot, 0.0), attempt.ended)
     return times
+
+
+def slots_used(facts: RunFacts, worker: str) -> int:
+    """Return the largest number of tasks that a worker processed at the same time, but at least 1."""
+    attempts = (attempt for attempt in facts.attempts if attempt.worker == worker)
+    return max(1, most_in_use((attempt.started, attempt.ended) for attempt in attempts))
+
+
+def fetching_per_slot(facts: RunFacts, worker: str) -> float:
+    """Return the sum of ``fetch_times`` for the average slot that the worker used."""
+    seconds = sum(fetch_times(facts, worker))
+    if facts.conditions.slots_of(worker) == 1:
+        return seconds
+    return seconds / slots_used(facts, worker)
 
 
 def slower_workers(facts: RunFacts) -> list[str]:

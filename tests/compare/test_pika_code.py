@@ -1,6 +1,9 @@
 """The lines of plain pika that each strategy shows, run on the real broker."""
 
+import concurrent.futures
 import contextlib
+import logging
+import threading
 import zlib
 from dataclasses import fields
 from types import SimpleNamespace
@@ -8,7 +11,7 @@ from unittest.mock import Mock
 
 import pika
 import pytest
-from support.waiting import until
+from support.waiting import PATIENCE, until
 
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.catalog import Polling
@@ -130,3 +133,37 @@ def test_the_code_of_a_subclass_shows_or_names_its_methods():
     assert declared.kwargs["arguments"] == {"x-queue-type": "quorum", "x-message-ttl": 5000}
     assert Mine().pika_code().endswith("# Not shown: settings_for()\n")
     assert MyPolling().pika_code().endswith("# Not shown: queue_arguments()\n")
+
+
+@pytest.mark.parametrize(("ack_when", "requeued"), [("after", 3), ("before", 1)])
+def test_the_code_of_a_pool_processes_tasks_at_the_same_time(lab, ack_when, requeued):
+    """Two slots meet in the first two tasks and are stuck in the next two, so the fifth never starts."""
+    meeting = threading.Barrier(2, timeout=PATIENCE)
+    over = threading.Event()
+    started = []
+
+    def process(body):
+        started.append(body)
+        meeting.wait()
+        if body == b"stuck":
+            over.wait(PATIENCE)
+
+    code = Strategy(prefetch=2, concurrency=2, ack_when=ack_when).pika_code()
+    variables = {"concurrent": concurrent, "logging": logging, "process": process, "body": b"quick"}
+    with lab.channel() as channel:
+        exec(code, variables | {"channel": channel})
+        for body in (b"quick", b"stuck", b"stuck", b"last"):
+            channel.basic_publish("", "tasks", body)
+        until(
+            lambda: channel.connection.process_data_events(0.02) or len(started) == 4, "four tasks to start"
+        )
+        channel.connection.process_data_events(0)
+        channel.queue_declare("tasks", passive=True)
+    until(lambda: lab.depth("tasks") == (requeued, 0), "the unacknowledged tasks to be requeued")
+    over.set()
+
+
+def test_the_code_of_a_polling_pool_says_that_it_leaves_out_the_pool():
+    strategy = Strategy.parse("polling,concurrency=4")
+    assert strategy.pika_code().endswith("# Not shown: concurrency=4\n")
+    assert strategy.label == "polling, 4 slots"

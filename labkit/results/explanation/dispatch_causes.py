@@ -129,18 +129,22 @@ def idleness(facts: RunFacts) -> Iterator[str]:
         or not all(sharing.received[worker] for worker in workers)
     ):
         return
-    busy = facts.busy_seconds
+    busy = facts.busy_per_slot
     busiest = max(workers, key=busy.__getitem__)
     idlest = min(workers, key=busy.__getitem__)
     if busy[busiest] < MIN_BUSY_SECONDS:
         return
     most = facts.time_text(busy[busiest])
     least = facts.time_text(busy[idlest])
+    has_pools = facts.conditions.any_pool(workers)
     if history_of(facts).idlest() is None:
         span = most if most == least else f"between {least} and {most}"
         slowest = _slowest(facts, sharing)
         remark = f"; the lab ran {name(slowest)} at a lower speed" if slowest else ""
-        yield f"Each worker was busy for {span}{remark}"
+        if has_pools:
+            yield f"Each worker's slots were busy for {span} on average{remark}"
+        else:
+            yield f"Each worker was busy for {span}{remark}"
         return
     reasons = []
     if busiest in sharing.with_long_tasks and idlest not in sharing.with_long_tasks:
@@ -148,7 +152,10 @@ def idleness(facts: RunFacts) -> Iterator[str]:
     if _slowest(facts, sharing) == busiest:
         reasons.append(f"the lab ran {name(busiest)} at a lower speed")
     because = f", because {listed(reasons)}" if reasons else ""
-    yield f"{name(busiest)} was busy for {most} and {name(idlest)} for only {least}{because}"
+    if has_pools:
+        yield f"{name(busiest)} was busy for {most} per slot and {name(idlest)} for only {least}{because}"
+    else:
+        yield f"{name(busiest)} was busy for {most} and {name(idlest)} for only {least}{because}"
 
 
 def _slowest(facts: RunFacts, sharing: Sharing) -> str:

@@ -144,6 +144,9 @@ def _moment(facts: RunFacts, departure: Departure) -> str:
     started = [delivery for delivery in earlier if delivery.started is not None]
     if not started:
         return f" before {own.they} had started any tasks"
+    running = sum(delivery.started is not None and not delivery.result for delivery in departure.held)
+    if running and facts.conditions.any_pool([departure.worker]):
+        return f" while {own.they} was processing {plural(running, 'task')}"
     when = "during" if not started[-1].result and started[-1] in departure.held else "after"
     noun = "task" if len({delivery.task for delivery in started}) == len(started) else "attempt"
     return f" {when} {own.their} {ordinal(len(started))} {noun}"

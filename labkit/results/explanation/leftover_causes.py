@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.routing import Subscription
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.trails import Trail, receivers, trails_of
@@ -56,18 +57,29 @@ def backlog(facts: RunFacts) -> Iterator[str]:
         yield f"No worker subscribed to the queue, so RabbitMQ kept {tasks}"
     elif not present:
         yield f"No worker was left to receive {tasks}"
-    elif _are_all_full(facts, present):
+    elif _are_all_full(facts, present, queues):
         yield f"RabbitMQ held back {tasks} because {names(present)} had reached the prefetch limit"
 
 
-def _are_all_full(facts: RunFacts, workers: list[str]) -> bool:
+def _are_all_full(facts: RunFacts, workers: list[str], queues: set[str | None]) -> bool:
+    """Return True if none of the workers had room for another task from these queues."""
     subscriptions = facts.ledger.routing.subscriptions
     all_workers = facts.ledger.workers
-    last_deliveries = (trail.deliveries[-1] for trail in _with_outcome(facts, Outcome.IN_FLIGHT))
-    held = Counter(all_workers[last.worker] for last in last_deliveries if not last.acked_early)
+    held: defaultdict[str, Counter[str | None]] = defaultdict(Counter)  # by worker and queue
+    for trail in _with_outcome(facts, Outcome.IN_FLIGHT):
+        if not (last := trail.deliveries[-1]).acked_early:
+            held[all_workers[last.worker]][trail.queue] += 1
     return all(
-        worker in subscriptions and 0 < subscriptions[worker].prefetch <= held[worker] for worker in workers
+        worker in subscriptions and _is_full(subscriptions[worker], held[worker], queues)
+        for worker in workers
     )
+
+
+def _is_full(subscription: Subscription, held: Counter[str | None], queues: set[str | None]) -> bool:
+    if not subscription.prefetches:
+        return 0 < subscription.prefetch <= held.total()
+    relevant = [queue for queue in subscription.queues if queue in queues or None in queues]
+    return all(0 < subscription.prefetch_of(queue) <= held[queue] for queue in relevant)
 
 
 def unseen_work(facts: RunFacts) -> Iterator[str]:
