@@ -21,12 +21,12 @@ HINTS = {
     "ack": "“automatic” means auto_ack=True, which ignores the prefetch count. “forgotten” means that the worker"
     " never acks.",
     "ack_when": "",
-    "concurrency": "The number of tasks a worker processes at the same time. Its slots share the prefetch count.",
+    "concurrency": "How many tasks a worker runs at the same time.",
     "queue_type": "",
     "priorities": "One priority per worker, such as 10/0. Leave it empty to prefer the fastest workers.",
 }
 PLACEHOLDERS = {"prefetch": "no limit"}
-LABELS = {"ack_when": "Ack before or after the work"}
+LABELS = {"ack_when": "When to ack"}
 # The form offers these for every strategy, after the strategy's own controls.
 WORKER_CONTROLS = ("ack_when", "concurrency")
 
