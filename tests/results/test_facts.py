@@ -236,6 +236,7 @@ def test_conditions_are_read_from_the_runs_description():
     numbers = {"speed_up": 0.5, "latency": 0.25, "seconds_per_dot": 0.1}
     mappings = {"strategy": {"prefetch": 1}, "speeds": {"Ada": 0.5}, "poll_intervals": {"Ada": 2}}
     about = {**texts, **numbers, **mappings, "notes": ["One", 2, " "], "baseline": True, "busy": True}
+    about["slots"] = {"Ada": 4, "Zoe": 0.5, "Ben": 10**9, "Cleo": "many"}
     about["queue_arguments"] = {"first": {"a": 1}, "second": {"b": 2}}
     about["workers"] = [{"name": "Zoe", "speed": 2, "crash_in": None}, {"name": "Ada", "crash_in": 3}]
     assert Conditions.from_about(about).in_order(["w10", "Ada", "w9", "Zoe"]) == ["Zoe", "Ada", "w9", "w10"]
@@ -243,6 +244,8 @@ def test_conditions_are_read_from_the_runs_description():
         "workers": ("Zoe", "Ada"),
         "final_speeds": {"Zoe": 2},
         "planned_crashes": {"Ada": 3},
+        "slots": {"Ada": 4},
+        "simulated": False,
         **texts,
         **numbers,
         **mappings,

@@ -134,3 +134,11 @@ def test_no_bar_of_a_timeline_covers_another(as_comparison):
     assert len(bars) == 8
     assert all(min(a.y1, b.y1) - max(a.y0, b.y0) < 1e-9 for a, b in combinations(bars, 2))
     assert "8 tasks in 8 slots, which were busy 100% of the time" in chart.sentence
+
+
+@pytest.mark.parametrize(("waiting_in", "is_full"), [("bulk", True), ("urgent", False)])
+def test_a_backlog_is_put_down_to_the_prefetch_limit_of_its_own_queue(waiting_in, is_full):
+    ledger = scripted("held", workload(1, 1), [(1, "Ada", 0, 0, 1, [Kind.FINISHED])]).run.ledger
+    ledger.routing.subscriptions["Ada"] = Subscription.of_consumers(["bulk", "urgent"], [1, 10], [None, None])
+    ledger.routing.add_tasks({"t-1": "bulk", "t-2": waiting_in}, True, {})
+    assert ("reached the prefetch limit" in Run("held", ledger).explain()) == is_full
