@@ -6,6 +6,7 @@ examples:
   labkit compare --scenario uneven --strategy prefetch=2 --strategy polling
   labkit compare --workload "5,1,5,1" --fault crash:worker-1@0.3
   labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
+  labkit compare --workload jobs.csv --workers 40 --simulate
   labkit compare --code priority-queue
 
 To choose a strategy, give a name from --list, some settings, or both, as in
@@ -22,10 +23,8 @@ in alternating:count=20,heavy=8.
 from __future__ import annotations
 
 import argparse
-import math
 import re
 import shutil
-import sys
 import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -33,7 +32,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labkit.commands import arguments
+from labkit.commands import arguments, long_comparison
 from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.commands.reading_options import (
     add_reading,
@@ -44,15 +43,15 @@ from labkit.commands.reading_options import (
 from labkit.errors import UsageError
 from labkit.log import ignoring
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
-from labkit.setup.streams import ask
+from labkit.setup.progress import say, waiting
 from labkit.words import called, listed
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan, Strategy
+    from labkit.compare.rough_plan import RoughPlan
 
 DEFAULT_WORKLOAD = "alternating"
-ASKED_FROM = 600.0  # seconds: a comparison that takes longer does not start without a question
+MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged by a sample
 MAX_TITLE_LENGTH = 40  # characters
 
 
@@ -113,6 +112,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     how.add_argument("--yes", action="store_true", help="don't ask for confirmation before a long comparison")
 
     instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
+    instead.add_argument(
+        "--simulate",
+        action="store_true",
+        help="work out the results with a model of RabbitMQ, for a workload that is too long to race",
+    )
     instead.add_argument("--list", action="store_true", help="list the strategies and scenarios")
     instead.add_argument(
         "--code",
@@ -134,30 +138,103 @@ def run(args: argparse.Namespace) -> int:
         with blaming_arguments():
             _print_code(args)
         return 0
-    from labkit.compare import file_names, plan_comparison, save
-    from labkit.lab import Lab
+    with blaming_arguments():
+        if args.simulate:
+            long_comparison.refuse_race_options(args)
+        settings = _settings(args)
+    if args.simulate or _prefers_model(args, settings):
+        _simulate(args, settings)
+    else:
+        _race(args, settings)
+    return 0
+
+
+def _prefers_model(args: argparse.Namespace, settings: Mapping[str, Any]) -> bool:
+    """Check and describe the race. Return True if it is so long that the user would rather simulate it."""
+    from labkit.compare import ComparisonPlan, file_names
+    from labkit.compare.planning import ANNOUNCED_FROM
 
     with blaming_arguments():
-        settings = _settings(args)
-        plan = plan_comparison(**settings)
+        plan = _plan(settings)
         if args.save is not None:  # before a long run, not after it
             arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
-    _print_plan(plan)
-    if plan.seconds >= ASKED_FROM and not args.yes:
-        _ask(str(plan))
+    if isinstance(plan, ComparisonPlan):
+        _print_plan(plan)
+    if plan.shortage:
+        _say_wrapped(plan.shortage)
+    if plan.is_too_long and not args.yes:
+        return long_comparison.prefers_model(plan, args, is_file=_has_file(args))
+    if plan.seconds >= ANNOUNCED_FROM:
+        _say_wrapped(str(plan))
+    return False
+
+
+def _plan(settings: Mapping[str, Any]) -> ComparisonPlan | RoughPlan:
+    """Return the plan for the race; only a rough one if that is enough to rule out a large file."""
+    from labkit.compare import plan_comparison
+    from labkit.compare.rough_plan import rough_plan
+    from labkit.tasks.reading.recorded import RecordedWorkload
+
+    workload = settings.get("workload")
+    if isinstance(workload, RecordedWorkload) and len(workload) > MAX_REPLAYED_TASKS:
+        rough = rough_plan(**settings)
+        if rough is not None and rough.is_too_long:
+            return rough
+    with waiting("Estimating how long the comparison takes"):
+        return plan_comparison(**settings)
+
+
+def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+    from labkit.lab import Lab
+
     with (
         arguments.broker_meanwhile(install=False) as broker,
         Lab("compare", broker=broker, on_progress=say) as lab,
         # Some arguments can be refused only once RabbitMQ's version and plugins are known.
         blaming_arguments(),
     ):
-        comparison = lab.compare(**settings, on_progress=say)
+        # The estimate and any shortage of workers have already been printed.
+        comparison = lab.compare(**settings, on_progress=lambda _: None)
     _print_results(comparison)
-    if args.save is not None:
-        paths = save(comparison, args.save)
-        arguments.remember_files(paths)
-        say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
-    return 0
+    _save(comparison, args.save)
+
+
+def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
+    from labkit.compare import file_names, plan_comparison
+    from labkit.compare.simulation import predicted
+
+    # These can only be left over from a race that the user has decided against.
+    shared = {
+        name: value for name, value in settings.items() if name not in ("in_turn", "speed_up", "repeat")
+    }
+    with blaming_arguments(), waiting("Simulating"):
+        plan = plan_comparison(**shared, simulated=True)
+        if plan.faults:
+            raise UsageError(
+                f"The model can't simulate faults, such as {plan.faults[0].what!r}.",
+                do="Use --fault none, or leave out --simulate to race on the broker.",
+            )
+        comparison = predicted(plan)
+        if args.save is not None:
+            labels = [strategy.label for strategy in plan.strategies]
+            arguments.create_folder(args.save, file_names(labels, simulated=True))
+    if args.simulate:
+        _say_wrapped(f"{plan.title}: {plan.description}")
+    _print_results(comparison)
+    _save(comparison, args.save)
+    if _has_file(args):
+        say(f"\n{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
+
+
+def _save(comparison: Comparison, folder: Path | None) -> None:
+    from labkit.compare import save
+
+    if folder is None:
+        return
+    with waiting("Saving"):
+        paths = save(comparison, folder)
+    arguments.remember_files(paths)
+    say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
 
 
 def _settings(args: argparse.Namespace) -> dict[str, Any]:
@@ -213,7 +290,7 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     from labkit.tasks.typed_costs import looks_like_costs
 
     text = args.workload
-    if text is not None and _is_file_name(text):
+    if _has_file(args):
         return _file_settings(args)
     if args.key or args.task_class or args.priority:
         raise UsageError(
@@ -229,6 +306,10 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     return {"workload": tasks.from_text(text), "title": title}
 
 
+def _has_file(args: argparse.Namespace) -> bool:
+    return args.workload is not None and _is_file_name(args.workload)
+
+
 def _is_file_name(text: str) -> bool:
     """Return True for an existing file, and for text that looks like a file name rather than costs or a workload."""
     # A long list of costs is too long for a file name.
@@ -239,7 +320,7 @@ def _is_file_name(text: str) -> bool:
 
 
 def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
-    from labkit.tasks import MAX_COST
+    from labkit.compare.scenarios import scenario_of
     from labkit.tasks.reading.recorded import SECONDS_PER_DOT
 
     workload = read_workload(args.workload, args)
@@ -247,10 +328,9 @@ def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
     for caveat in workload.caveats:
         _say_wrapped(caveat.text("command line"))
     settings: dict[str, Any] = {"workload": workload, "title": Path(args.workload).name}
+    usual_dot = SECONDS_PER_DOT if args.scenario is None else scenario_of(args.scenario).seconds_per_dot
     # A file has seconds, so any length of a dot will do, provided that its longest task isn't too many dots.
-    shortest_dot = float(workload.seconds.max()) / MAX_COST
-    if shortest_dot > (args.seconds_per_dot or SECONDS_PER_DOT):
-        settings["seconds_per_dot"] = math.ceil(shortest_dot)
+    settings["seconds_per_dot"] = workload.seconds_per_dot(args.seconds_per_dot or usual_dot)
     return settings
 
 
@@ -262,15 +342,6 @@ def _workers(text: str | None) -> int | None:
             f"--workers must be a whole number, not {text!r}.",
             do="To set each worker's speed, use --speeds 1,1,2.",
         ) from error
-
-
-def _ask(estimate: str) -> None:
-    """Ask whether to start something that takes long. UsageError if the answer is no, or if nobody can answer."""
-    do = "Add --yes to run the comparison anyway, or shorten it with --speed-up."
-    if not sys.stdin.isatty():
-        raise UsageError(estimate, do=do)
-    if ask(f"{estimate} Start it? [y/N] ") not in ("y", "yes"):
-        raise UsageError("The comparison wasn't started.", do=do)
 
 
 def _print_plan(plan: ComparisonPlan) -> None:

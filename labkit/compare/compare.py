@@ -10,14 +10,16 @@ from labkit.compare.faults import Fault
 from labkit.compare.labs import HasLanes, HasWorkers
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
-from labkit.compare.planning import ANNOUNCED_FROM, plan_comparison
+from labkit.compare.planning import ANNOUNCED_FROM, ComparisonPlan, plan_comparison
 from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
+from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
+from labkit.tasks.reading.recorded import RecordedWorkload
 
 __all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
 
@@ -60,6 +62,9 @@ def compare(
     pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, worker_kind, command)
     if seconds_per_dot is None and (scenario is None or pool.kind == "command"):
         seconds_per_dot = pool.seconds_per_dot
+        # A file has seconds, so its longest task needn't fail for being too many dots.
+        if seconds_per_dot and isinstance(workload, RecordedWorkload):
+            seconds_per_dot = workload.seconds_per_dot(seconds_per_dot)
     if timeout is not None:
         checks.seconds("timeout", timeout)
     plan = plan_comparison(
@@ -85,10 +90,26 @@ def compare(
     for fault in plan.faults:
         check_broker_fault(pool.lab, fault.kind)
     all_observers = [*observers, *pool.lab.race_observers]
-    if plan.seconds >= ANNOUNCED_FROM:
+    if plan.shortage:
+        on_progress(plan.shortage)
+    if plan.is_too_long and pool.kind != "command":
+        on_progress(f"{plan} {_model_offer(plan)}")
+    elif plan.seconds >= ANNOUNCED_FROM:
         on_progress(str(plan))
     rounds = [Race(pool, plan, all_observers, loads=loads, timeout=timeout).run() for _ in range(plan.repeat)]
     return Comparison(tuple(max(results, key=_rank) for results in zip(*rounds, strict=True)))
+
+
+def _model_offer(plan: ComparisonPlan) -> str:
+    """Return how to simulate a long comparison from Python, or why that isn't possible."""
+    try:
+        plan.check_model()
+    except UsageError as error:
+        return f"Simulating it isn't an option. {error.what}"
+    return (
+        "To simulate it instead, interrupt it and call labkit.compare.simulate(strategies, workload, workers)."
+        ' To find out how many workers each strategy needs, call labkit.plan.plan(workload, strategies="all").'
+    )
 
 
 def _obstacle(pool: WorkerPool) -> str:

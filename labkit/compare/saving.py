@@ -16,6 +16,7 @@ CHART_FILES = {
     "Worker load": "worker-load",
     "Tasks per worker": "tasks-per-worker",
 }
+BROKER_CHART = "Worker load"  # shows what RabbitMQ counted, so a simulation doesn't have it
 CHART_FORMATS = ("png", "svg")
 MAX_NAME_LENGTH = 80  # characters of a strategy's name in a file name
 
@@ -26,7 +27,8 @@ def save(comparison: Comparison, directory: str | Path) -> list[Path]:
 
     directory = Path(directory)
     directory.mkdir(parents=True, exist_ok=True)
-    files = [directory / name for name in file_names(result.name for result in comparison)]
+    labels = [result.name for result in comparison]
+    files = [directory / name for name in file_names(labels, simulated=comparison.simulated)]
     for result, path in zip(comparison, files, strict=False):
         result.run.save(path)
     comparison.to_csv(directory / TABLE_FILE)
@@ -37,9 +39,10 @@ def save(comparison: Comparison, directory: str | Path) -> list[Path]:
     return files
 
 
-def file_names(labels: Iterable[str]) -> list[str]:
+def file_names(labels: Iterable[str], *, simulated: bool = False) -> list[str]:
     """Return the names of the files that ``save`` writes for strategies with these labels."""
     stems = [re.sub(r"[^a-z0-9]+", "-", label.lower())[:MAX_NAME_LENGTH].strip("-") for label in labels]
     runs = [f"{number}-{stem or 'run'}.jsonl" for number, stem in enumerate(stems, start=1)]
-    pictures = [f"{stem}.{extension}" for stem in CHART_FILES.values() for extension in CHART_FORMATS]
+    charts = [stem for title, stem in CHART_FILES.items() if not (simulated and title == BROKER_CHART)]
+    pictures = [f"{stem}.{extension}" for stem in charts for extension in CHART_FORMATS]
     return [*runs, TABLE_FILE, *pictures]

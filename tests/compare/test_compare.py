@@ -327,12 +327,30 @@ def announcement(workload, **settings):
 def test_a_long_comparison_is_announced_with_the_speed_up_that_makes_it_short():
     hours = tasks.bursts(800, size=100, pause=3600.0, cost=20)
     (said,) = announcement(hours)
-    assert (
-        said == "This will take about 14.1 h (2 runs). With a speed-up of 100, it would take about 8.4 min."
+    assert said.startswith(
+        "This will take about 14.1 h (2 runs). With a speed-up of 100, it would take about 8.4 min."
     )
     (shorter,) = announcement(hours, speed_up=100)
     assert "8.4 min" in shorter and "speed-up" not in shorter, "tasks stay long enough to be measured"
     assert announcement(tasks.equal(10)) == []
+
+
+def test_a_speed_up_that_still_leaves_hours_is_not_suggested():
+    (said,) = announcement([tasks.timed(20, delay=86_400)] * 10, in_turn=True)
+    assert "18.0 days" in said and "speed-up" not in said
+
+
+def test_a_file_with_a_task_of_days_gets_an_estimate_instead_of_an_error():
+    (said,) = announcement(tasks.read([{"duration_h": 72}]), in_turn=True)
+    assert "6.0 days" in said and "simulate(" in said
+
+
+def test_a_long_comparison_reports_too_few_workers_and_offers_the_model_if_it_can():
+    day = [tasks.timed(600, delay=6)] * 101
+    shortage, estimate = announcement(day)
+    assert "about 11 workers" in shortage and "labkit.compare.simulate(" in estimate
+    (estimate,) = announcement(day, workers=11, seconds_per_dot=0)
+    assert "seconds_per_dot is 0" in estimate and "simulate(" not in estimate
 
 
 def test_tasks_that_are_too_short_are_counted_and_those_without_work_are_not():

@@ -87,7 +87,9 @@ def test_a_timer_that_would_be_too_short_is_refused_with_a_speed_up_that_works(s
     assert repr(strategy.label) in caught.value.what
     assert speed_up_in(caught.value.do) == limit
     assert plan_comparison(strategies, LONG_DAY, speed_up=limit, **options).speed_up == limit
-    assert speed_up_in(str(plan_comparison(strategies, LONG_DAY, **options))) == limit
+    # A speed-up is only suggested if it leaves less than an hour.
+    hours = LONG_DAY[: limit // 2]
+    assert speed_up_in(str(plan_comparison(strategies, hours, **options))) == limit
 
 
 @pytest.mark.parametrize(
@@ -99,14 +101,14 @@ def test_a_timer_that_would_be_too_short_is_refused_with_a_speed_up_that_works(s
     ],
 )
 def test_a_timer_that_cannot_be_scaled_runs_only_at_normal_speed(strategy):
-    assert "speed-up" not in str(plan_comparison([strategy], LONG_DAY))
+    assert "speed-up" not in str(plan_comparison([strategy], LONG_DAY[:1]))
     with pytest.raises(UsageError, match=strategy.label):
         plan_comparison([strategy], LONG_DAY, speed_up=2)
 
 
 def test_a_speed_up_that_is_suggested_without_a_broker_works_on_every_broker():
     strategy = with_arguments({"x-consumer-timeout": 600_000})
-    suggested = speed_up_in(str(plan_comparison([strategy], LONG_DAY)))
+    suggested = speed_up_in(str(plan_comparison([strategy], LONG_DAY[:5])))
     for broker in (V4_2, V4_3):
         assert plan_comparison([strategy], LONG_DAY, speed_up=suggested, broker=broker).speed_up == 10
 
