@@ -16,20 +16,28 @@ OWN_QUESTION = "Which strategy handles this workload best?"
 
 
 class Banner(NamedTuple):
-    """A ``headline``, a line about the ``workload``, and a ``note``, which is an error if ``is_problem``."""
+    """A ``headline``, a line about the ``workload``, and a ``note``, which is an error if ``is_problem``.
+
+    ``shortage`` says so if there are far too few workers.
+    """
 
     headline: str
     workload: str = ""
     note: str = ""
     is_problem: bool = False
+    shortage: str = ""
 
 
 def for_settings(form: Form) -> Banner:
     """Return the question and the workload that the controls are set to, or what is wrong with them."""
     headline = _question(Workload(form.workload, {}, "", ""))
+    if (offer := form.offer) is not None:
+        return Banner(headline, offer.description, offer.note, offer.settings is None, offer.shortage)
     if form.settings is None or form.plan is None:
         return Banner(headline, note=str(form.problem), is_problem=True)
-    return Banner(headline, _workload(form.settings, form.plan), form.plan.in_turn)
+    return Banner(
+        headline, _workload(form.settings, form.plan), form.plan.in_turn, shortage=form.plan.shortage
+    )
 
 
 def for_results(playground: Playground) -> Banner:

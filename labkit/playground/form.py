@@ -12,9 +12,11 @@ from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.faults import JOIN, WORKER_FAULTS
 from labkit.log import ignoring, logger
+from labkit.playground.limits import MAX_WORKERS
+from labkit.playground.model_offer import ModelOffer, offer_for
 from labkit.playground.picks import Picks
 from labkit.playground.scheduled_fault import ScheduledFault
-from labkit.playground.settings import MAX_WORKERS, Settings
+from labkit.playground.settings import MAX_SIMULATED_WORKERS, Settings
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, keep_upload
 from labkit.tasks import WORKLOADS
 
@@ -46,13 +48,18 @@ class FaultRow:
 
 
 class Form:
-    """The page's controls. After ``review``, there are either ``settings`` with their ``plan``, or a ``problem``."""
+    """The page's controls.
+
+    After ``review``, there is the ``plan`` for a race, an ``offer`` for a race that is too large, or a ``problem``.
+    ``settings`` are those of the race or of the simulation on offer, and None if nothing can run.
+    """
 
     def __init__(self, settings: Settings, own_strategies: Iterable[Strategy] = ()) -> None:
         self.picks = Picks(own_strategies)
         self.scenario = ""  # the latest one; its tasks stay on offer when another workload is chosen
         self.settings: Settings | None = None
         self.plan: ComparisonPlan | None = None
+        self.offer: ModelOffer | None = None
         self.problem: UsageError | None = None
         self.put(settings)
 
@@ -132,16 +139,26 @@ class Form:
         """Check the controls, against the ``broker`` if it is known."""
         self.settings = None
         self.plan = None
+        self.offer = None
         self.problem = None
         try:
-            settings = self._settings()
-            self.plan = settings.plan(broker)
-            self.settings = settings
+            self._plan_or_offer(self._settings(), broker)
         except UsageError as error:
             self.problem = error
         except Exception as error:  # a user's own strategy can raise anything
             logger.debug("Could not plan the comparison", exc_info=True)
             self.problem = UsageError(f"A strategy failed with {error!r}.", field="strategies")
+
+    def _plan_or_offer(self, settings: Settings, broker: BrokerFeatures | None) -> None:
+        try:
+            self.plan = settings.plan(broker)
+        except UsageError as refusal:
+            self.offer = offer_for(settings, refusal)
+            if self.offer is None:
+                raise
+            self.settings = self.offer.settings
+        else:
+            self.settings = settings
 
     def _settings(self) -> Settings:
         latency = _number(self.texts["latency"] or "0")
@@ -166,7 +183,7 @@ class Form:
         """Return the workers' speeds: "3" is three normal workers, "1, 0.5" is two, and "0.5" is one."""
         numbers = tuple(map(_number, self.texts["speeds"].replace(",", " ").split()))
         if len(numbers) == 1 and isinstance(numbers[0], int):
-            return (1.0,) * max(0, min(numbers[0], MAX_WORKERS + 1))
+            return (1.0,) * max(0, min(numbers[0], MAX_SIMULATED_WORKERS + 1))
         return numbers
 
     # --- what the menus offer ----------------------------------------------------------------
@@ -179,7 +196,7 @@ class Form:
 
     def worker_names(self, row: FaultRow) -> list[str]:
         """Return the workers that a scheduled fault can hit, and the one that it is set to."""
-        count = len(self._speeds()) + sum(other.what == JOIN for other in self.faults)
+        count = min(len(self._speeds()), MAX_WORKERS) + sum(other.what == JOIN for other in self.faults)
         names = [f"worker-{number}" for number in range(1, count + 1)]
         return names if row.worker in names else [*names, row.worker]
 

@@ -240,7 +240,8 @@ class Page:
             )
             self.tab = "results"
             self.result_tab = RACE
-            self._in_background(partial(self._load_replay, results))
+            if not results.simulated:
+                self._in_background(partial(self._load_replay, results))
         self.gallery = ChartGallery(results)
         for title in self.gallery.titles:
             self._in_background(partial(self._draw, self.gallery, title))
@@ -265,12 +266,22 @@ class Page:
         has_content = self.playground.results is not None or self.playground.last_settings is not None
         return has_content and (self._ran is None or self._ran != self.form.settings)
 
+    @property
+    def shows_simulation(self) -> bool:
+        """True if the Results tab has a simulation, which may still be in progress. It has no race to watch."""
+        playground = self.playground
+        if playground.results is not None:
+            return playground.results.simulated
+        return playground.last_settings is not None and playground.last_settings.simulated
+
     def _display(self) -> None:
         playground = self.playground
         gallery = self.gallery
         result_tabs = [RACE, *gallery.titles, TABLE] if gallery else [RACE]
+        if gallery and gallery.results.simulated:
+            result_tabs.remove(RACE)
         if self.result_tab not in result_tabs:
-            self.result_tab = RACE
+            self.result_tab = result_tabs[0]
         workers = playground.workers
         if self.target not in workers and workers:
             self.target = workers[0]

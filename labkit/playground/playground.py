@@ -13,6 +13,7 @@ from typing import Any
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
 from labkit.compare.layout import BrokerFeatures
+from labkit.compare.simulation import predicted
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab
@@ -119,7 +120,7 @@ class Playground:
         self.last_settings = self.settings
         self.running = True
         self._stopping.clear()
-        self._say("Preparing RabbitMQ…")
+        self._say("Simulating…" if self.settings.simulated else "Preparing RabbitMQ…")
         self._thread = threading.Thread(
             target=self._run, args=[self.last_settings], name="playground", daemon=True
         )
@@ -142,11 +143,10 @@ class Playground:
 
     def _run(self, settings: Settings) -> None:
         try:
-            pace = settings.seconds_per_dot
-            with Lab(
-                "playground", broker=self._broker, seconds_per_dot=pace, progress=False, on_progress=self._say
-            ) as lab:
-                self._compare(lab, settings)
+            if settings.simulated:
+                self._simulate(settings)
+            else:
+                self._race(settings)
             self.message = self.results.text if self.results else ""
         except CancelledError:
             self.message = STOPPED
@@ -163,6 +163,20 @@ class Playground:
                 self.message = str(self.problem)
             self.running = False
             self.on_change()
+
+    def _simulate(self, settings: Settings) -> None:
+        results = predicted(settings.plan())
+        # The model can't be interrupted, so Stop only discards its results.
+        if self._stopping.is_set():
+            raise CancelledError(STOPPED)
+        self.results = results
+
+    def _race(self, settings: Settings) -> None:
+        pace = settings.seconds_per_dot
+        with Lab(
+            "playground", broker=self._broker, seconds_per_dot=pace, progress=False, on_progress=self._say
+        ) as lab:
+            self._compare(lab, settings)
 
     def _compare(self, lab: Lab, settings: Settings) -> None:
         session = Session(lab, settings, self._follow_session)

@@ -25,17 +25,8 @@ def program(
     ``scheduled_faults`` are injected with ``happen``.
     """
     lines = [*_imports(workload, arguments, scheduled_faults), "", 'lab = Lab("playground")']
-    expressions = [strategy.code() for strategy in strategies]
-    own_classes = [
-        code.partition("(")[0] for code in expressions if not code.startswith(("Strategy(", "Strategy."))
-    ]
-    lines += [f"# Define or import {name} here." for name in dict.fromkeys(own_classes)]
-    lines += ["strategies = [", *(f"{INDENT}{code}," for code in expressions), "]"]
-    passed = ["strategies"]
-    if workload:
-        lines.append(f"workload = {workload}")
-        passed.append("workload")
-    passed += [f"{name}={_value(name, value)}" for name, value in arguments.items()]
+    lines += _definitions(strategies, workload)
+    passed = _passed(workload, arguments)
     contexts = ["live.watch(lab)", *(fault.code() for fault in scheduled_faults)]
     if scheduled_faults:
         lines += ["with (", *(f"{INDENT}{context}," for context in contexts), "):"]
@@ -43,6 +34,33 @@ def program(
         lines.append(f"with {', '.join(contexts)}:")
     lines += [f"{INDENT}results = lab.compare(", *(f"{2 * INDENT}{code}," for code in passed), f"{INDENT})"]
     return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
+
+
+def simulating_program(strategies: Sequence[Strategy], workload: str, arguments: Mapping[str, Any]) -> str:
+    """Return the source code of a program that uses the model. The arguments are the same as for ``program``."""
+    names = "Strategy, charts, tasks" if workload else "Strategy, charts"
+    lines = [f"from labkit import {names}", "from labkit.compare import simulate", ""]
+    lines += _definitions(strategies, workload)
+    lines += ["results = simulate(", *(f"{INDENT}{code}," for code in _passed(workload, arguments)), ")"]
+    return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
+
+
+def _definitions(strategies: Sequence[Strategy], workload: str) -> list[str]:
+    """Return the lines that define ``strategies`` and, unless a scenario supplies it, ``workload``."""
+    expressions = [strategy.code() for strategy in strategies]
+    own_classes = [
+        code.partition("(")[0] for code in expressions if not code.startswith(("Strategy(", "Strategy."))
+    ]
+    lines = [f"# Define or import {name} here." for name in dict.fromkeys(own_classes)]
+    lines += ["strategies = [", *(f"{INDENT}{code}," for code in expressions), "]"]
+    if workload:
+        lines.append(f"workload = {workload}")
+    return lines
+
+
+def _passed(workload: str, arguments: Mapping[str, Any]) -> list[str]:
+    positional = ["strategies", "workload"] if workload else ["strategies"]
+    return [*positional, *(f"{name}={_value(name, value)}" for name, value in arguments.items())]
 
 
 def _imports(

@@ -8,8 +8,9 @@ from collections.abc import Callable, Sequence
 from labkit.compare import Comparison, Fault, Lane, Race, RaceObserver
 from labkit.errors import UsageError
 from labkit.lab import Lab
+from labkit.playground.limits import MAX_RUN_SECONDS
 from labkit.playground.scheduled_fault import ScheduledFault, happen
-from labkit.playground.settings import MAX_RUN_SECONDS, Settings
+from labkit.playground.settings import Settings
 
 RUN_TIMEOUT = 2 * MAX_RUN_SECONDS  # generous, because a worker may be paused by hand
 FIRST_TASK_DELAY = 0.1  # seconds in which the first tasks reach the workers

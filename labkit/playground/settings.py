@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import contextlib
+from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
@@ -12,24 +13,27 @@ from labkit.compare.catalog import RoundRobin
 from labkit.compare.faults import never_ends
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
+from labkit.compare.rough_plan import RoughPlan, rough_plan
 from labkit.compare.scenarios import SCENARIOS, scenario_of
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
 from labkit.lab.program_launcher import MAX_PROGRAMS
-from labkit.playground.program import program
+from labkit.playground.limits import (
+    MAX_REPLAYED_TASKS,
+    MAX_RUN_SECONDS,
+    MAX_WORKERS,
+    TooLargeError,
+    check_length,
+)
+from labkit.playground.program import program, simulating_program
 from labkit.playground.scheduled_fault import ScheduledFault
-from labkit.playground.workload import COSTS, FILE, SPEED_UP, Workload
+from labkit.playground.workload import FILE, Workload
 from labkit.tasks import WORKLOADS, Task
-from labkit.tasks.workloads import SECONDS
-from labkit.words import duration, listed
 
-MAX_WORKERS = 64
+MAX_SIMULATED_WORKERS = checks.MOST_WORKERS
 MAX_STRATEGIES = 4
 MAX_SPEED = 1000.0
-MAX_RUN_SECONDS = 600.0  # estimated, for one strategy
-SUGGESTED_RUN_SECONDS = 60.0  # what a run that is too long takes with the suggested settings
-MIN_DOT = 0.001  # seconds; shorter tasks mostly measure the speed of this machine
 MAX_DOT = 60.0  # seconds
 # The fields whose keys in settings.json differ from their names
 SAVED_KEYS = {"scheduled_faults": "happenings", "worker_kind": "crew"}
@@ -55,6 +59,8 @@ class Settings:
         costs: The tasks' costs in dots, such as ``"5, 1, 12x0.5"``, if ``workload`` is ``"costs"``.
         latency: The one-way latency between the workers and the broker, in seconds.
         in_turn: If True, run the strategies one after another even if they could race side by side.
+        simulated: If True, work out the results with the model instead of a broker. This allows any length of run
+            and up to 1,000 workers, but no faults. A file's ``speed_up`` is ignored.
 
     Example:
         >>> settings = Settings.for_scenario("uneven", speeds=(1, 0.5))
@@ -76,6 +82,7 @@ class Settings:
     costs: str = ""
     latency: float = 0.0
     in_turn: bool = False
+    simulated: bool = False
 
     @classmethod
     def for_scenario(cls, name: str, **changes: Any) -> Settings:
@@ -99,7 +106,8 @@ class Settings:
     @property
     def source(self) -> Workload:
         """The source of the tasks."""
-        return Workload(self.workload, self.options, self.costs, self.file)
+        options = {} if self.simulated and self.workload == FILE else self.options
+        return Workload(self.workload, options, self.costs, self.file)
 
     @property
     def faults(self) -> list[ScheduledFault]:
@@ -118,7 +126,13 @@ class Settings:
         Raises:
             UsageError: If the workload or its options are invalid.
         """
-        return self.source.tasks(self.seconds_per_dot)
+        return self.source.tasks(self._dot())
+
+    def _dot(self) -> float:
+        """Return the seconds per dot. Tasks that take days can be simulated, but only with a longer dot."""
+        if self.simulated and self.workload == FILE and self.seconds_per_dot:
+            return self.source.recorded().seconds_per_dot(self.seconds_per_dot)
+        return self.seconds_per_dot
 
     def estimate(self) -> list[float]:
         """Return each strategy's estimated duration, in seconds."""
@@ -160,7 +174,7 @@ class Settings:
             else:
                 arguments["speeds"] = list(self.speeds)
         if scenario is None or self.seconds_per_dot != scenario.seconds_per_dot:
-            arguments["seconds_per_dot"] = self.seconds_per_dot
+            arguments["seconds_per_dot"] = self._dot()
         if self.latency != (scenario.latency if scenario else 0):
             arguments["latency"] = self.latency
         if tuple(faults) != (scenario.faults if scenario else ()):
@@ -171,7 +185,7 @@ class Settings:
             arguments = {"scenario": scenario.name, **arguments, "title": f"{scenario.title}, modified"}
         else:
             arguments["scenario"] = scenario.name
-        if self.in_turn:
+        if self.in_turn and not self.simulated:
             arguments["in_turn"] = True
         return arguments
 
@@ -184,6 +198,8 @@ class Settings:
         if self.source.scenario:
             return None
         factor = self._speed_up()
+        if factor == 1:
+            return self.tasks()
         return [replace(task, delay=task.delay * factor) for task in self.tasks()]
 
     def _sped_up_arguments(self) -> dict[str, Any]:
@@ -211,6 +227,8 @@ class Settings:
 
     def code(self, injected_faults: tuple[ScheduledFault, ...] = ()) -> str:
         """Return a Python program that runs this comparison, with the ``injected_faults`` added to its faults."""
+        if self.simulated:
+            return simulating_program(self.strategies, self.source.code(), self.arguments())
         settings = replace(self, scheduled_faults=(*self.scheduled_faults, *injected_faults))
         return program(
             self.runnable_strategies(),
@@ -230,28 +248,62 @@ class Settings:
         Raises:
             UsageError: If a setting is invalid. The error's ``field`` names the setting or workload option to fix.
         """
+        self._check_controls()
+        with self._naming_the_setting():
+            if not self.simulated and (rough := self._rough_plan(broker)) is not None:
+                check_length(rough, self.source)
+            plan = self._plan(broker)
+        if self.simulated:
+            self._check_model(plan)
+        else:
+            check_plan(plan, self.worker_kind)
+            check_length(plan, self.source)
+        return plan
+
+    def outline(self) -> ComparisonPlan | RoughPlan:
+        """Return the plan, or only a rough one for a large file. It may be too long to race.
+
+        Raises:
+            UsageError: If a setting is invalid.
+        """
+        self._check_controls()
+        with self._naming_the_setting():
+            return self._rough_plan(None) or self._plan(None)
+
+    def _check_controls(self) -> None:
         self._check_workers()
         self._check_strategies()
         for fault in self.faults:
             if problem := fault.problem():
                 raise UsageError("A scheduled fault is invalid.", do=problem, field="scheduled_faults")
             self._check_fault(fault)
+
+    def _check_model(self, plan: ComparisonPlan | RoughPlan) -> None:
+        if self.faults:
+            raise UsageError("The model can't simulate faults.", do="Remove them.", field="scheduled_faults")
+        with self._naming_the_setting():
+            plan.check_model()
+
+    @contextlib.contextmanager
+    def _naming_the_setting(self) -> Iterator[None]:
+        """Give an error about an argument of ``compare`` the name of the setting or option behind it."""
         try:
-            plan = self._plan(broker)
+            yield
+        except TooLargeError:
+            raise
         except UsageError as error:
             name = {"faults": "scheduled_faults"}.get(error.field, error.field)
             if name not in (*vars(self), *self.options):
                 name = "workload"
             raise UsageError(error.what, do=error.do, field=name) from error
-        check_plan(plan, self.worker_kind)
-        if (seconds := max(entry.seconds for entry in plan.entries)) > MAX_RUN_SECONDS:
-            raise self._too_long(seconds)
-        return plan
 
     def problems(self) -> dict[str, str]:
         """Return the first problem as ``{name: message}``, or an empty dict if the settings are valid."""
         try:
-            self.plan()
+            if self.simulated:
+                self._check_model(self.outline())
+            else:
+                self.plan()
         except UsageError as error:
             return {error.field: f"{error.what} {error.do}".rstrip()}
         return {}
@@ -271,15 +323,41 @@ class Settings:
             obstacle = "a worker is scheduled to pause until you resume it"
         tasks = self._compare_tasks()
         return plan_comparison(
-            self.runnable_strategies(), tasks, **self._sped_up_arguments(), broker=broker, obstacle=obstacle
+            self.runnable_strategies(),
+            tasks,
+            **self._sped_up_arguments(),
+            broker=broker,
+            obstacle=obstacle,
+            simulated=self.simulated,
         )
+
+    def _rough_plan(self, broker: BrokerFeatures | None) -> RoughPlan | None:
+        """Return a rough plan for a file with too many tasks, or too long a task, to plan a race right away."""
+        if self.workload != FILE or not self.seconds_per_dot:
+            return None
+        workload = self.source.recorded().faster(1 / self._speed_up())
+        arguments = self._sped_up_arguments()
+        dot = workload.seconds_per_dot(arguments["seconds_per_dot"])
+        if len(workload) <= MAX_REPLAYED_TASKS and dot == arguments["seconds_per_dot"]:
+            return None
+        arguments |= {"seconds_per_dot": dot, "broker": broker, "simulated": self.simulated}
+        return rough_plan(workload, strategies=self.runnable_strategies(), **arguments)
+
+    def _max_workers(self) -> int:
+        if self.simulated:
+            return MAX_SIMULATED_WORKERS
+        return MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
 
     def _check_workers(self) -> None:
         check_kind(self.worker_kind, self.command)
-        limit = MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
+        if self.simulated and self.worker_kind != "threads":
+            raise UsageError("The model simulates only worker threads.", do=USE_THREADS, field="worker_kind")
+        limit = self._max_workers()
         noun = "workers" if self.worker_kind == "threads" else "worker processes"
+        if len(self.speeds) > limit and not self.simulated:
+            raise TooLargeError(f"A race can have at most {limit} {noun}.", field="speeds")
         if not 1 <= len(self.speeds) <= limit:
-            raise UsageError(f"Use 1 to {limit} {noun}.", field="speeds")
+            raise UsageError(f"Use 1 to {limit:,} {noun}.", field="speeds")
         if not all(checks.is_number(speed) and 0 < speed <= MAX_SPEED for speed in self.speeds):
             do = f"Each speed must be greater than 0 and at most {MAX_SPEED:g}; normal speed is 1."
             raise UsageError("Enter the number of workers, or one speed per worker.", do=do, field="speeds")
@@ -301,12 +379,14 @@ class Settings:
     def _check_strategies(self) -> None:
         if not 1 <= len(self.strategies) <= MAX_STRATEGIES:
             raise UsageError(f"Pick 1 to {MAX_STRATEGIES} strategies.", field="strategies")
-        limit = MAX_WORKERS if self.worker_kind == "threads" else MAX_PROGRAMS
+        limit = self._max_workers()
         by_label: dict[str, Strategy] = {}
         for strategy, runnable in zip(self.strategies, self.runnable_strategies(), strict=True):
             team = strategy.team(self.speeds)
             if len(team) > limit:
-                raise strategy.impossible(f"has {len(team):,} workers", do=f"Use at most {limit}.")
+                do = f"Use at most {limit:,}." if self.simulated else f"A race can have at most {limit}."
+                error = strategy.impossible(f"has {len(team):,} workers", do=do)
+                raise TooLargeError(error.what, do=error.do, field=error.field)
             if self.worker_kind == "command" and set(team) != {1}:
                 raise strategy.impossible(
                     "sets the workers' speeds, which isn't possible with your own command", do=USE_THREADS
@@ -335,32 +415,14 @@ class Settings:
             what = f"A fault is scheduled for {fault.worker}, but the last worker is {workers[-1]}."
             raise UsageError(what, field="scheduled_faults")
 
-    def _too_long(self, seconds: float) -> UsageError:
-        """Return the error for a run that would take too long, with settings that would make it short."""
-        what = f"A run would take {duration(seconds)}, and the limit is {duration(MAX_RUN_SECONDS)}."
-        factor = seconds / SUGGESTED_RUN_SECONDS
-        takes = f"it would take about {duration(SUGGESTED_RUN_SECONDS)}."
-        if self.workload == FILE:
-            speed_up = float(f"{factor * self.options.get(SPEED_UP, 1.0):.2g}")
-            return UsageError(what, do=f"With a speedup of {speed_up:g}, {takes}", field=SPEED_UP)
-        shorter = {name: value / factor for name, value in self.options.items() if name in SECONDS and value}
-        if self.seconds_per_dot:
-            shorter = {"1 dot": self.seconds_per_dot / factor, **shorter}
-        name = (
-            "count" if self.workload in WORKLOADS else COSTS if self.workload == COSTS else "seconds_per_dot"
-        )
-        if self.latency > self.seconds_per_dot:
-            return UsageError(what, do="Reduce the latency or the number of tasks.", field="latency")
-        if min(shorter.values(), default=0.0) < MIN_DOT:
-            return UsageError(what, do="Use fewer tasks or faster workers.", field=name)
-        scale = listed([f"{name} = {value:.2g} s" for name, value in shorter.items()])
-        return UsageError(what, do=f"With {scale}, {takes}", field=name)
-
     # --- as a file ---------------------------------------------------------------------------
 
     def to_dict(self) -> dict[str, Any]:
         """Return the settings as a dict that can be saved as JSON."""
         saved = {SAVED_KEYS.get(name, name): value for name, value in asdict(self).items()}
+        # Without this key, earlier releases can still open a saved race.
+        if not self.simulated:
+            del saved["simulated"]
         return {**saved, "strategies": [strategy.settings() for strategy in self.strategies]}
 
     @classmethod

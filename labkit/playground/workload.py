@@ -109,7 +109,7 @@ class Workload:
 def _too_many(field: str) -> UsageError:
     return UsageError(
         f"The playground runs at most {MAX_TASKS:,} tasks.",
-        do="Use fewer tasks, or try `labkit plan`, which handles millions.",
+        do="Use fewer tasks. To simulate up to a million, run python3 -m labkit plan FILE --strategy all.",
         field=field,
     )
 

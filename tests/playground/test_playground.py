@@ -403,6 +403,14 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.get_by_role("columnheader", name="prefetch 1").wait_for(timeout=RUN)
     until(lambda: not left_behind(broker), "nothing is left")
 
+    # Of several quick keystrokes, the last one counts. That many workers can only be simulated.
+    open_tab(page, "Workload & faults")
+    page.get_by_role("textbox", name="Workers").fill("")
+    page.keyboard.type("120")
+    wait_for_banner(page, "120 workers")
+    page.locator(".lkp-run", has_text="Simulate").wait_for(timeout=RUN)
+    wait_until_everything_fits(page)
+
 
 @pytest.mark.timeout(600)
 def test_every_click_in_the_hands_on_tab_shows_and_leaving_it_cleans_up(page, broker):

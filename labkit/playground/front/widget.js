@@ -64,6 +64,7 @@ function render({ model, el }) {
   const view = Math.random().toString(36).slice(2);
   let sent = 0;
   let shownChart = null;
+  let heldBack = null; // the latest keystroke, while the kernel is busy with an earlier message
   // A form keeps these radio buttons apart from those of another playground on the same page.
   const page = document.createElement("form");
   page.className = "lkp-page";
@@ -71,8 +72,26 @@ function render({ model, el }) {
   el.append(page);
 
   function send(message, buffers = []) {
+    sendHeldBack();
     sent += 1;
     model.send({ ...message, view, number: sent }, undefined, buffers);
+  }
+
+  function sendHeldBack() {
+    const message = heldBack;
+    heldBack = null;
+    if (message) send(message);
+  }
+
+  function isKernelBusy() {
+    return (JSON.parse(model.get("state")).handled[view] ?? 0) < sent;
+  }
+
+  /** Checking a large workload takes a moment, so of several quick keystrokes, the kernel gets only the last. */
+  function sendTyped(message) {
+    if (heldBack?.name !== message.name) sendHeldBack();
+    heldBack = message;
+    if (!isKernelBusy()) sendHeldBack();
   }
 
   function showChart() {
@@ -84,9 +103,10 @@ function render({ model, el }) {
   }
 
   function show() {
-    const { markup, handled } = JSON.parse(model.get("state"));
+    if (!isKernelBusy()) sendHeldBack();
     // A page that was rendered before the latest keystroke would undo that keystroke.
-    if ((handled[view] ?? 0) < sent) return;
+    if (isKernelBusy()) return;
+    const { markup } = JSON.parse(model.get("state"));
     const hadFocus = page.contains(document.activeElement);
     const template = document.createElement("template");
     template.innerHTML = markup;
@@ -109,6 +129,8 @@ function render({ model, el }) {
   page.addEventListener("input", ({ target }) => {
     if (target.type === "file") {
       upload(target);
+    } else if (target.type === "text") {
+      sendTyped({ action: "set", name: target.name, value: target.value });
     } else if (target.name) {
       send({ action: "set", name: target.name, value: target.type === "checkbox" ? target.checked : target.value });
     }
