@@ -11,6 +11,7 @@ from support.exercise_answers import accepted, refused, variant
 from support.lessons import FOLDER
 from support.waiting import until
 
+from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES
 from labkit.exercises import lesson_05b
 from labkit.exercises.shared import recorded_runs
@@ -77,6 +78,16 @@ def test_the_scenarios_have_the_tasks_that_the_text_describes():
     accounts = count("order", "key")
     assert (accounts.total(), len(accounts), max(accounts.values())) == (120, 12, 40)
     assert count("latency", "cost") == {0.2: 560}
+
+
+def test_the_example_day_has_the_tasks_that_the_text_describes(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    day = tasks.read(lesson_05b.write_example_day())
+    reports = day.classes == "report"
+    assert (len(day), reports.sum(), len(set(day.keys)), day.caveats) == (5200, 200, 5, ())
+    assert set(day.keys[reports]) == {"Megastore"}
+    assert day.seconds[reports].mean() == pytest.approx(40, rel=0.1)
+    assert list(tasks.read(lesson_05b.write_example_day()).seconds) == list(day.seconds)
 
 
 def test_the_incident_shows_one_overloaded_worker():

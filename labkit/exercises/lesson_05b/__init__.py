@@ -10,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
+from labkit.exercises.lesson_05b.example_day import write_example_day as write_example_day
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, Trial
 from labkit.exercises.shared.texts import Texts

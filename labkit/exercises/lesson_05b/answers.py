@@ -10,10 +10,11 @@ from labkit.exercises import lesson_05b
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
+from labkit.plan import StrategyPlan
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
-from labkit.words import listed, seconds
+from labkit.words import listed, plural, seconds
 
 
 def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
@@ -296,3 +297,38 @@ def check_own(lab: Lab, comparison: Comparison) -> None:
     """Check the results for “Define your own strategy”."""
     overtaking = lesson_05b.overtaking(comparison.runs[-1], "key", "Megastore")
     lesson.claims(lab, {"the small customers' tasks jumped ahead of the backlog": Timed(overtaking > 0)})
+
+
+def reveal_history(lab: Lab, prediction: Prediction, result: StrategyPlan) -> None:
+    """Show the outcome for “Which strategy suits my workload?”"""
+    needed = {option.strategy.label: option.fewest_workers for option in result.options}
+    fair = needed.get("prefetch 1")
+    prioritized = needed.get("priority queue")
+    if fair is None or prioritized is None:
+        outcome = "they can't be compared"
+        measured = ""
+    else:
+        outcome = "just as many"
+        if prioritized != fair:
+            outcome = "fewer" if prioritized < fair else "more"
+        measured = (
+            f"In the simulation, “priority queue” needs {plural(prioritized, 'worker')} to meet the target, and"
+            f" “prefetch 1” needs {fair:,}."
+        )
+    prediction.reveal(
+        outcome,
+        "In a plain queue, emails get stuck behind each batch of reports, unless there are enough workers to"
+        " clear the batch quickly. Those workers are idle for most of the day. With priorities, an email only"
+        " waits for the next free worker. The reports wait longer, but they make up less than 5% of the tasks, so"
+        " the target allows that.",
+        measured=measured,
+        restated=None,
+        explanation=result.text,
+    )
+    lesson.claims(
+        lab,
+        {
+            "the priority queue needs fewer workers than prefetch 1": (outcome, "fewer"),
+            "the priority queue is recommended": (result.recommended.strategy.label, "priority queue"),
+        },
+    )
