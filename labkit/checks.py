@@ -10,6 +10,7 @@ from __future__ import annotations
 import difflib
 import functools
 import inspect
+import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from numbers import Integral, Real
 from typing import Any, TypeVar, cast
@@ -74,6 +75,9 @@ def number(
 ) -> float:
     """Check a finite number: at least 0, or more than ``above``; and at most ``most``."""
     least = 0 if above is None else above
+    # The checks below are slow, and this runs for every task of a workload.
+    if type(value) is float and least < value < (math.inf if most is None else most):
+        return value
     good = is_number(value) and (value > least if above is not None else value >= least)
     if not good or (most is not None and value > most):
         limits = _describe_range(above, most)

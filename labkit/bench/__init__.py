@@ -8,6 +8,8 @@
 ``counter``        counts and times a consumer's messages
 ``dispatch``       prefetch 1 compared with the greedy schedule
 ``race``           racing strategies compared with running them in turn
+``model``          the speed of the dispatch model
+``model_accuracy`` the dispatch model compared with the broker
 ``live_view``      throughput with and without the live view
 ``picture``        how smoothly a browser draws the live view
 ``hands_on``       how quickly a click shows in the hands-on panel

@@ -270,7 +270,7 @@ def _draw_bars(
         top = top[first]
         bottom = bottom[first]
     look = style.patch_style()
-    if typical_width < MIN_OUTLINED_BAR or (band.lanes and lane_height < MIN_OUTLINED_SLOT):
+    if typical_width < MIN_OUTLINED_BAR or lane_height < MIN_OUTLINED_SLOT:
         look.update(linewidth=0, hatch="")
     corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
     # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.

@@ -87,9 +87,10 @@ def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
 
 
 def held_peak(run: ChartInput, series: LoadSeries) -> Peak:
-    """Return the most tasks that one worker held. With automatic acknowledgement, the API knows no upper limit."""
+    """Return the most tasks that one worker held. The API can't see the ones that are already acknowledged."""
     peak = series.real_worker_peak
-    return Peak(peak.at_least) if total(run.loads.final.values()).automatic else peak
+    acks_early = run.facts.conditions.strategy.get("ack_when") == "before"
+    return Peak(peak.at_least) if acks_early or total(run.loads.final.values()).automatic else peak
 
 
 def heading(name: str, series: LoadSeries) -> str:

@@ -25,6 +25,7 @@ from labkit.errors import UsageError
 from labkit.log import ignoring
 from labkit.results.simulated import Replayed, SimulatedWorkload
 from labkit.tasks import Task
+from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.words import duration, plural, some
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
@@ -211,6 +212,8 @@ def plan_comparison(
         if seconds_per_dot is None
         else checks.seconds("seconds_per_dot", seconds_per_dot)
     )
+    if pace and isinstance(workload, RecordedWorkload):
+        pace = workload.seconds_per_dot(pace)
     own_tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
     own_tasks, notes = task_attributes.complete(own_tasks, chosen)
     notes += [note for _, differences in variants for note in differences]
@@ -393,9 +396,10 @@ def _reason_for_turns(
         return ""
     if in_turn is None:
         teams = [entry.speeds for entry in entries]
-        reason = reason_for_turns(tasks, teams, pace / speed_up)
+        slots = [[settings["concurrency"] for settings in entry.layout.worker_settings] for entry in entries]
+        reason = reason_for_turns(tasks, teams, pace / speed_up, slots)
         # The reason may quote a time or a rate, which isn't in the workload's own units.
-        if reason and speed_up != 1 and reason != reason_for_turns(tasks, teams, pace):
+        if reason and speed_up != 1 and reason != reason_for_turns(tasks, teams, pace, slots):
             reason = f"at {speed_up:g}× speed, {reason}"
         return obstacle or reason
     if in_turn:

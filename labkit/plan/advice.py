@@ -48,6 +48,7 @@ def decision(plan: Findings) -> str:
     else:
         subject = "no strategy met" if len(plan.options) > 1 else f"{best.name} didn't meet"
         text = f"{subject} the target of {plan.target.text} with any team that was tried"
+        return report.assuming(text, plan.workload)
     foresight = ["the producer knows which tasks are short"] if _needs_foresight(plan) else []
     return report.assuming(text, plan.workload, *foresight)
 
@@ -127,10 +128,7 @@ def _by_workers(plan: Findings) -> Iterator[str]:
     else:
         yield f"Only {best.name} met the target with any team that was tried."
     if equal:
-        yield (
-            f"{_names(equal)} {'needs' if len(equal) == 1 else 'need'} just as many, but {best.name} is the simplest"
-            " of those with about the shortest waits."
-        )
+        yield f"{_names(equal)} {'needs' if len(equal) == 1 else 'need'} just as many, without being any simpler."
     if more:
         closest = min(more, key=lambda option: option.fewest_slots)
         yield f"Of those that need more, {closest.name} comes closest, with {closest.fewest_slots:,} {unit}."
@@ -143,7 +141,13 @@ def _by_focus(plan: Findings) -> str:
     if plan.focus == "order":
         if best.result.out_of_order:
             return f"No strategy keeps every key's tasks in order with {team}, but none does clearly better."
-        return f"With {team}, {best.name} keeps every key's tasks in order."
+        in_order = f"With {team}, {best.name} keeps every key's tasks in order"
+        keepers = [option for option in contenders(plan.options, "order") if option is not best]
+        return (
+            f"{in_order}, and {_names(keepers)} can't clearly beat its total time."
+            if keepers
+            else f"{in_order}."
+        )
     is_limited = len(contenders(plan.options, plan.focus)) < len(plan.options)
     rivals = "no strategy that can meet the target" if is_limited else "no strategy"
     return (

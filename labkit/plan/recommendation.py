@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
+import numpy as np
+
 from labkit.plan.strategy_option import StrategyOption
 from labkit.plan.target import Target
 from labkit.results.measures import TOTAL_TIME, WAIT_95
@@ -43,33 +45,34 @@ def choose(options: Sequence[StrategyOption], target: Target | None, focus: str,
     if has_team and on_time:
         return _simplest(_shortest_waits(on_time, target), "waits")
     if any(option.fewest for option in options):
-        return _by_workers(options, target)
+        return _by_workers(options)
     highest = max(option.compared.share_on_time for option in options)
     return _simplest([option for option in options if option.compared.share_on_time == highest], "closest")
 
 
 def _simplest(options: Sequence[StrategyOption], basis: Basis) -> Choice:
-    best = min(options, key=lambda option: option.compared.complexity)
+    best = min(options, key=lambda option: (option.compared.complexity, option.fewest_slots))
     return Choice(best, basis, [option for option in options if option is not best])
 
 
-def _by_workers(options: Sequence[StrategyOption], target: Target) -> Choice:
+def _by_workers(options: Sequence[StrategyOption]) -> Choice:
     fewest = min(option.fewest_slots for option in options)
     close = [option for option in options if option.fewest and is_small_saving(option.fewest_slots, fewest)]
-    slots = _simplest(close, "workers").best.fewest_slots
-    equal = [option for option in close if option.fewest_slots == slots]
-    best = _simplest(_shortest_waits(equal, target, with_fewest=True), "workers").best
-    return Choice(best, "workers", [option for option in close if option is not best])
+    return _simplest(close, "workers")
 
 
-def _shortest_waits(
-    options: Sequence[StrategyOption], target: Target, with_fewest: bool = False
-) -> list[StrategyOption]:
+def _shortest_waits(options: Sequence[StrategyOption], target: Target) -> list[StrategyOption]:
     """Return the options whose wait at the target's percentile is the shortest, or only negligibly longer."""
-    trials = [option.fewest if with_fewest and option.fewest else option.compared for option in options]
-    shortest = min(trial.waited_at_target for trial in trials)
+    shortest = min(option.compared.waited_at_target for option in options)
     limit = shortest + max(NEGLIGIBLE * target.seconds, WAIT_95.noise * shortest)
-    return [option for option, trial in zip(options, trials, strict=True) if trial.waited_at_target <= limit]
+    return [option for option in options if option.compared.waited_at_target <= limit]
+
+
+def rivals_of(best: StrategyOption, options: Sequence[StrategyOption]) -> list[StrategyOption]:
+    """Return the other options, without those that start every task at the same time as the best, if any are left."""
+    others = [option for option in options if option is not best]
+    starts = best.replayed.started
+    return [option for option in others if not np.array_equal(option.replayed.started, starts)] or others
 
 
 def contenders(options: Sequence[StrategyOption], focus: str) -> list[StrategyOption]:

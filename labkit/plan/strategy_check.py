@@ -5,7 +5,8 @@ from __future__ import annotations
 import html
 import textwrap
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from random import Random
 from typing import Literal, NamedTuple
 
 from labkit.compare.compare import compare
@@ -21,10 +22,13 @@ from labkit.results.measures import LONGEST_WAIT, NOISE_SECONDS, TOTAL_TIME, WAI
 from labkit.results.phrases import factor_text, one_line, quoted, time_text
 from labkit.results.strategy_result import Result
 from labkit.results.table_text import html_table, text_table
+from labkit.tasks import MAX_COST
 from labkit.words import listed, plural
 
 Outcome = Literal["agrees", "disagrees", "inconclusive"]
 
+JITTER = 0.003  # seconds on the clock by which a real task may overrun
+VARIATIONS = 20
 MEDIAN_WAIT = task_measure("median", "wait")
 HEADS = ("Strategy", "Measure", "Simulated", "Measured", "Agree")
 
@@ -39,8 +43,11 @@ class Reading(NamedTuple):
     @property
     def agrees(self) -> bool:
         """True if the two differ by no more than two runs of a race may."""
-        low, high = sorted(map(self.measure.value, (self.predicted, self.measured)))
-        return low == high or self.measure.is_noise(low, high)
+        return _is_close(self.measure, self.measure.value(self.predicted), self.measure.value(self.measured))
+
+
+def _is_close(measure: Measure, value: float, other: float) -> bool:
+    return value == other or measure.is_noise(min(value, other), max(value, other))
 
 
 @dataclass(frozen=True)
@@ -53,6 +60,7 @@ class StrategyCheck:
         predicted: The model's results for the stretch, with the recommended strategy first. None if no race took place.
         measured: The results on the broker, or None if no race took place.
         obstacle: Why no race took place, or "".
+        variations: Further predictions, in which each task takes up to a few milliseconds longer.
     """
 
     predicted: Comparison | None = None
@@ -61,6 +69,7 @@ class StrategyCheck:
     stretch: Stretch | None = field(default=None, repr=False)
     all_tasks: int = 0
     has_target: bool = True
+    variations: tuple[Comparison, ...] = field(default=(), repr=False)
 
     @property
     def outcome(self) -> Outcome:
@@ -69,7 +78,22 @@ class StrategyCheck:
             return "inconclusive"
         if all(reading.agrees for reading in self.readings) and not self._is_reversed:
             return "agrees"
-        return "inconclusive" if any(result.facts.was_busy for result in self.measured) else "disagrees"
+        is_busy = any(result.facts.was_busy for result in self.measured)
+        return "inconclusive" if is_busy or self._is_down_to_timing else "disagrees"
+
+    @property
+    def _is_down_to_timing(self) -> bool:
+        """True if a few milliseconds move the model's own results as far as the measurements that differ."""
+        different = [reading for reading in self.readings if not reading.agrees]
+        for measure, model, broker in different:
+            position = [result is model for result in self.predicted or ()].index(True)
+            values = [
+                measure.value(result) for result in (model, *(run[position] for run in self.variations))
+            ]
+            nearest = min(max(measure.value(broker), min(values)), max(values))
+            if not _is_close(measure, nearest, measure.value(broker)):
+                return False
+        return bool(different)
 
     @property
     def readings(self) -> list[Reading]:
@@ -148,6 +172,8 @@ class StrategyCheck:
             yield f"It began with {plural(stretch.carried, 'task')} left over from earlier."
         if stretch.shortened:
             yield f"{plural(stretch.shortened, 'task was', 'tasks were')} cut short to fit."
+        if stretch.postponed:
+            yield f"It left out {plural(stretch.postponed, 'task')} that would still have been waiting at the end."
 
     def _conclusion(self, model: Comparison, measured: Comparison) -> Iterator[str]:
         if self._disturbance:
@@ -155,10 +181,15 @@ class StrategyCheck:
             return
         different = [reading for reading in self.readings if not reading.agrees]
         count = f"{len(different)} of {len(self.readings)} measures"
-        if self.outcome == "inconclusive":
+        if self._is_down_to_timing:
+            yield (
+                f"The check is inconclusive: the broker and the model differ on {count}, but the model's own results"
+                f" vary that much if tasks take up to {time_text(JITTER)} longer on the clock."
+            )
+        elif self.outcome == "inconclusive":
             yield "The check is inconclusive: the results differ, but this computer was busy. Try again later."
             return
-        if different:
+        elif different:
             yield f"The broker disagrees with the model on {count}, so treat the simulated times with caution."
         elif self._is_reversed:
             yield "The broker disagrees with the model about which strategy is ahead."
@@ -236,4 +267,17 @@ def check_strategies(plan: Findings, lab: HasLanes, seconds: float) -> StrategyC
         loads=False,
         on_progress=lambda _: None,
     )
-    return StrategyCheck(prediction, measured, "", stretch, len(plan.workload), plan.target is not None)
+    result = StrategyCheck(prediction, measured, "", stretch, len(plan.workload), plan.target is not None)
+    if result.outcome == "agrees":
+        return result
+    return replace(
+        result, variations=tuple(_variation(plan, stretch, broker, seed) for seed in range(VARIATIONS))
+    )
+
+
+def _variation(plan: Findings, stretch: Stretch, broker: BrokerFeatures, seed: int) -> Comparison:
+    """Predict the race again with slightly longer tasks, which can change who is free for the next one."""
+    random = Random(seed)
+    dots = JITTER * stretch.speed_up / plan.simulated.pace
+    tasks = [replace(task, cost=min(MAX_COST, task.cost + random.uniform(0, dots))) for task in stretch.tasks]
+    return predicted(replace(stretch, tasks=tasks).planned(plan, broker))

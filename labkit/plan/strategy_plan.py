@@ -18,7 +18,7 @@ from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.plan import advice, strategy_tables
 from labkit.plan.findings import Findings
-from labkit.plan.recommendation import choose, is_small_saving
+from labkit.plan.recommendation import choose, is_small_saving, rivals_of
 from labkit.plan.strategy_option import StrategyOption
 from labkit.plan.strategy_trials import StrategyTrials
 from labkit.plan.target import Target
@@ -90,14 +90,22 @@ class StrategyPlan(Findings):
 
     def render(self, interface: Interface = "python") -> str:
         """Return the tables, the recommendation and the notes as plain text. ``interface`` is as for ``Plan``."""
-        return strategy_tables.as_text(self, self._paragraphs(interface), self.pika_code)
+        return strategy_tables.as_text(self._tables, self._paragraphs(interface), self.recommended)
+
+    @cached_property
+    def _tables(self) -> list[strategy_tables.Table]:
+        return strategy_tables.tables(self)
+
+    @cached_property
+    def _verdict(self) -> str:
+        return self.comparison.text.removeprefix(f"{SIMULATED}: ")
 
     def _paragraphs(self, interface: Interface) -> list[tuple[str, str]]:
         return [
             ("Recommendation (simulated)", f"{capitalized(advice.decision(self))}."),
             ("Why", self.reason),
             ("Drawback", self.drawback),
-            ("Verdict of a race (simulated)", self.comparison.text.removeprefix(f"{SIMULATED}: ")),
+            ("Verdict of a race (simulated)", self._verdict),
             *(("Note", note) for note in advice.notes(self, interface)),
         ]
 
@@ -107,7 +115,7 @@ class StrategyPlan(Findings):
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        return strategy_tables.as_html(self, self._paragraphs("python"), self.pika_code)
+        return strategy_tables.as_html(self._tables, self._paragraphs("python"), self.recommended)
 
 
 def plan_strategies(
@@ -131,7 +139,7 @@ def plan_strategies(
         _check_focus(comparison, focus)
         show.step = "ranking the strategies"
         choice = choose(options, target, focus, bool(numbers))
-        others = [option for option in options if option is not choice.best]
+        others = rivals_of(choice.best, options)
         result = StrategyPlan(
             workload=workload,
             simulated=planner.workload,
@@ -307,7 +315,7 @@ class _Planner:
             return self._usual_team
         fewest = min(trial.slots for _, trial in found)
         close = [(trials, trial) for trials, trial in found if is_small_saving(trial.slots, fewest)]
-        return min(close, key=lambda pair: pair[1].complexity)[1].slots
+        return min(close, key=lambda pair: (pair[1].complexity, pair[1].slots))[1].slots
 
     def _leave_out(self, strategy: Strategy, error: UsageError) -> None:
         if strategy not in self._optional:

@@ -124,10 +124,11 @@ def _group_table(plan: Findings, grouping: Grouping) -> Table | None:
     return Table(f"Simulated waits per {grouping.noun} (median / p95), most work first{team}", heads, lines)
 
 
-def as_text(plan: Findings, paragraphs: Paragraphs, code: str) -> str:
-    """Return the tables, the paragraphs and the code for a terminal."""
+def as_text(all_tables: Sequence[Table], paragraphs: Paragraphs, best: StrategyOption) -> str:
+    """Return the tables, the paragraphs and the best option's code for a terminal."""
+    code = best.strategy.pika_code()
     parts = []
-    for caption, heads, lines in tables(plan):
+    for caption, heads, lines in all_tables:
         wrapped = [
             [textwrap.fill(name, NAME_WIDTH, break_on_hyphens=False), *cells] for name, *cells in lines
         ]
@@ -135,21 +136,27 @@ def as_text(plan: Findings, paragraphs: Paragraphs, code: str) -> str:
         parts.append(f"{caption}:\n{table}")
     for heading, text in paragraphs:
         parts.append(textwrap.fill(f"{heading}: {text}", TEXT_WIDTH, break_on_hyphens=False))
-    parts.append(f"{plan.recommended.name} in pika:\n\n{textwrap.indent(code.rstrip(), '    ')}")
+    parts.append(f"{best.name} in pika:\n\n{textwrap.indent(code.rstrip(), '    ')}")
     return "\n\n".join(parts)
 
 
-def as_html(plan: Findings, paragraphs: Paragraphs, code: str) -> str:
+def as_html(all_tables: Sequence[Table], paragraphs: Paragraphs, best: StrategyOption) -> str:
     """Return the same for a notebook, with the recommendation first."""
-    cell = "padding:.2em .6em; white-space:nowrap; text-align:"
+    code = best.strategy.pika_code()
+    # Names and headings may wrap, so that the last column stays in view. The numbers keep their units.
+    cell = "padding:.2em .5em; white-space:normal; text-align:"
     parts = [f"<p><b>{heading}:</b> {html.escape(text)}</p>" for heading, text in paragraphs]
     markup = []
-    for caption, heads, lines in tables(plan):
-        cells = [[html.escape(text) for text in line] for line in lines]
+    for caption, heads, lines in all_tables:
+        cells = [[html.escape(name), *map(_unbroken, texts)] for name, *texts in lines]
         table = html_table(cells, heads, css="font-size:1em", cell_css=(f"{cell}left", f"{cell}right"))
         markup.append(f'<p style="margin:.8em 0 0"><b>{html.escape(caption)}</b></p>{table}')
-    listing = f"<p><b>{html.escape(plan.recommended.name)} in pika</b></p><pre>{html.escape(code)}</pre>"
+    listing = f"<p><b>{html.escape(best.name)} in pika</b></p><pre>{html.escape(code)}</pre>"
     return f'<div style="overflow-x:auto">{"".join([*parts[:3], *markup, *parts[3:], listing])}</div>'
+
+
+def _unbroken(text: str) -> str:
+    return f'<span style="white-space:nowrap">{html.escape(text)}</span>'
 
 
 def rows(plan: Findings) -> list[Row]:

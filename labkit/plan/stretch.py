@@ -47,6 +47,7 @@ class Stretch:
         length: How long tasks keep arriving.
         carried: The number of tasks that had arrived earlier and were unfinished, and are published at the start.
         shortened: The number of tasks that were cut, because they began before the stretch or would outlast it.
+        postponed: The number of tasks that were left out, because they would still be waiting when the stretch ends.
         thinning: Only one in this many tasks and workers is kept.
         is_whole: True if this is the entire workload, unchanged.
     """
@@ -58,6 +59,7 @@ class Stretch:
     length: float
     carried: int = 0
     shortened: int = 0
+    postponed: int = 0
     thinning: int = 1
     is_whole: bool = False
 
@@ -111,9 +113,10 @@ def _speed_up(
     fastest_worker = max(max(option.result.facts.conditions.speeds.values()) for option in options)
     average = float(plan.simulated.seconds.mean()) / fastest_worker
     fastest = min(average / AVERAGE_TASK, plan.target.seconds / MIN_TARGET if plan.target else math.inf)
-    slowest = min(1.0, average / MIN_AVERAGE_TASK)
-    speed_up = min(wanted, max(slowest, fastest), *(option.max_speed_up(broker) for option in options))
-    return round_down(speed_up)
+    timer_limit = min(option.max_speed_up(broker) for option in options)
+    # Slowing down would also stretch a polling interval, which no shorter stretch can make up for.
+    slowest = min(1.0, average / MIN_AVERAGE_TASK) if timer_limit == math.inf else 1.0
+    return round_down(min(wanted, max(slowest, fastest), timer_limit))
 
 
 def _cut(
@@ -126,7 +129,8 @@ def _cut(
     arrivals = workload.arrivals
     started = replays[0].started
     finished = replays[0].finished
-    is_inside = (arrivals <= begins + length) & (finished >= begins) & (started < ends)
+    is_present = (arrivals <= begins + length) & (finished >= begins)
+    is_inside = is_present & (started < ends)
     # The task that opens the stretch is kept even if it would start too late, so that the stretch is never empty.
     is_inside[np.searchsorted(arrivals, begins)] = True
     chosen: npt.NDArray[np.intp] = np.flatnonzero(is_inside)[::thinning]
@@ -147,6 +151,7 @@ def _cut(
         length=float(published[-1] - published[0]),
         carried=int((arrivals[chosen] < begins).sum()),
         shortened=int((shares < 1 - 1e-6).sum()),
+        postponed=int((is_present & ~is_inside).sum()),
         thinning=thinning,
         is_whole=False,
     )
@@ -164,6 +169,7 @@ def _busiest_start(workload: SimulatedWorkload, replays: Sequence[Replayed], len
 
 
 def _shortened(task: Task, share: float, delay: float) -> Task:
+    """Return the task with this share of its cost, and with a new delay."""
     # The cost is also in the body, which is what a worker reads.
     cost = round(task.cost * share, 6)
     shorter = timed(cost, key=task.key, task_class=task.task_class, priority=task.priority, delay=delay)

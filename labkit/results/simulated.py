@@ -20,7 +20,7 @@ from labkit.ledger import Kind, Ledger, Span
 from labkit.ledger.connections import ConnectionTimes
 from labkit.ledger.events import Counts
 from labkit.ledger.evidence import Evidence
-from labkit.ledger.worker_record import WorkerRecord
+from labkit.ledger.worker_record import WorkerRecord, separate_lanes
 from labkit.loads import Loads
 from labkit.results.conditions import Conditions
 from labkit.results.facts import RunFacts
@@ -161,6 +161,8 @@ class SimulatedFacts(RunFacts):
         ):
             task_id = self.workload.ids[task]
             attempts.append(Span(task_id, self._names[worker], delivered, started, ended, "finished"))
+        if any(count > 1 for count in self.conditions.slots.values()):
+            separate_lanes(attempts)
         return attempts
 
     @cached_property

@@ -56,7 +56,7 @@ class RecordedWorkload(Sequence[Task]):
     waits: Seconds | None = None
 
     def seconds_per_dot(self, preferred: float = SECONDS_PER_DOT) -> float:
-        """Return the ``preferred`` length of a dot, or a longer one if a task would cost more than ``MAX_COST`` dots."""
+        """Return the ``preferred`` length of a dot, or a longer one if a task would exceed ``MAX_COST`` dots."""
         shortest = float(self.seconds.max()) / MAX_COST
         return float(math.ceil(shortest)) if shortest > preferred else preferred
 
