@@ -7,10 +7,11 @@ import time
 import pytest
 
 from labkit import charts
-from labkit.bench import clients, consumers, costs, overhead, report, results, startup
+from labkit.bench import clients, consumers, costs, model, model_accuracy, overhead, report, results, startup
 from labkit.bench.costs import Setting, Workers
 from labkit.bench.results import Timing
 from labkit.commands import cli
+from labkit.compare import STRATEGIES, simulate
 from labkit.errors import LabError, UsageError
 from labkit.tasks import WORKLOADS
 
@@ -210,3 +211,31 @@ def test_threads_and_processes_do_the_same_work(lab):
 def test_measuring_without_any_settings_is_refused(lab):
     with pytest.raises(UsageError):
         costs.publishing(lab, {})
+
+
+def test_the_model_and_simpy_replay_the_same_workload():
+    """Otherwise, their speeds couldn't be compared."""
+    day = model.busy_day(2000, 10).faster(100)
+    arrivals = day.arrivals / 1.5
+    ours = model.replay(arrivals, day.seconds * 8)
+    assert (ours - arrivals).max() > 1
+    assert ours == pytest.approx(model.replay_with_simpy(arrivals, day.seconds * 8))
+
+
+def test_the_model_s_speed_is_measured():
+    section = model.measure(None, 0.005, 1)
+    assert [result.name for result in section.found] == [
+        "replay vs. SimPy",
+        "10 times as many tasks",
+        "plan of all strategies",
+    ]
+    assert section.found[0].ratio > 0 and section.found[2].value > 0
+
+
+def test_the_random_workloads_cover_every_strategy_pools_and_polling():
+    strategies = [model_accuracy.random_scenario(seed).strategies[0] for seed in range(1, 21)]
+    assert {type(strategy) for strategy in strategies} == set(map(type, STRATEGIES.values()))
+    assert sum(strategy.concurrency > 1 for strategy in strategies) == 10
+    slow, fast = simulate(["round-robin", "prefetch"], scenario="uneven")
+    assert model_accuracy.largest_error(fast, fast)[0] == 0
+    assert model_accuracy.largest_error(slow, fast)[0] == pytest.approx(10, abs=0.01)
