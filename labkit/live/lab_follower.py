@@ -42,13 +42,13 @@ class LabFollower:
         self._observer.wait_for_answers()
 
     def mark_time(self) -> float:
-        """Return the ledger's time, and make it the moment that ``pace`` is about."""
+        """Return the ledger's time, and make it the moment that ``task_pace`` is about."""
         self.workers = {worker.name: worker for worker in self._lab.active}
         self._now = self.ledger.now()
         self._progress = {delivery: known for delivery, known in self._progress.items() if not delivery.end}
         return self._now
 
-    def pace(self, delivery: Delivery) -> tuple[float, float] | None:
+    def task_pace(self, delivery: Delivery) -> tuple[float, float] | None:
         """Return how much of a task one of the lab's own workers has done, and how much it does per second.
 
         It is computed from the time that has passed, and the speeds that the worker had.

@@ -221,7 +221,7 @@ class Watch:
         picture = Picture(
             self._state,
             now=self._follower.mark_time(),
-            pace=self._follower.pace,
+            pace=self._follower.task_pace,
             title=self._named,
             sample=self._sample,
             final=self._ended,

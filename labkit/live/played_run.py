@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.errors import UsageError
-from labkit.ledger import Delivery
+from labkit.ledger import Delivery, WorkerRecord
 from labkit.ledger.routing import Subscription
 from labkit.live.dispatch import Dispatch
 from labkit.live.observations import QueueSettings, observations_of
@@ -66,14 +66,18 @@ class PlayedRun:
         return Picture(
             self.state,
             now=self.position,
-            pace=self.pace,
+            pace=self.task_pace,
             title=self.run.name,
             sample=latest,
             final=self.position >= self.length,
             facts=self.run.facts,
         )
 
-    def pace(self, delivery: Delivery) -> tuple[float, float]:
+    def pace(self, worker: WorkerRecord) -> tuple[float, float]:
+        """Return ``task_pace`` for a worker's current task, which is the oldest one if it has a pool."""
+        return (0.0, 0.0) if worker.current is None else self.task_pace(worker.current)
+
+    def task_pace(self, delivery: Delivery) -> tuple[float, float]:
         """Return the fraction of a running task that is done, and the fraction that gets done per second."""
         worker = self.state.workers[delivery.worker]
         since = delivery.started or 0.0

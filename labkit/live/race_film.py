@@ -71,7 +71,7 @@ class _PlayedLane(PlayedRun):
             self.workload,
             now=self.position,
             title=title,
-            pace=self.pace,
+            pace=self.task_pace,
             final=final,
             stopped=self._stopped,
             run=self.run,

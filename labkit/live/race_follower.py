@@ -71,7 +71,7 @@ class LaneFollower:
         follower.state.observations.dispatch = self._dispatch(follower)
         title = self.lane.strategy.label
         self.scene = LanePicture(
-            follower.state, self._workload, now=now, pace=follower.pace, title=title
+            follower.state, self._workload, now=now, pace=follower.task_pace, title=title
         ).lane()
         self.scene["at"] = time.monotonic()
         return True

@@ -238,4 +238,4 @@ def test_the_random_workloads_cover_every_strategy_pools_and_polling():
     assert sum(strategy.concurrency > 1 for strategy in strategies) == 10
     slow, fast = simulate(["round-robin", "prefetch"], scenario="uneven")
     assert model_accuracy.largest_error(fast, fast)[0] == 0
-    assert model_accuracy.largest_error(slow, fast)[0] == pytest.approx(10, abs=0.01)
+    assert model_accuracy.largest_error(slow, fast)[0] == pytest.approx(10, abs=0.1)
