@@ -17,6 +17,7 @@ from labkit.compare import STRATEGIES
 from labkit.compare.model import refusals
 from labkit.errors import UsageError
 from labkit.plan import plan
+from labkit.plan.recommendation import choose
 from labkit.results.phrases import time_text
 from labkit.tasks.reading.recorded import RecordedWorkload
 
@@ -149,7 +150,7 @@ def test_the_advice_is_true_of_any_workload(seed):
 def test_no_smaller_team_meets_the_target_even_by_luck():
     generator = random.Random(3)
     workload = history(
-        (second, generator.lognormvariate(0, 1), f"k{second * 37 % 9 * 11}", "") for second in range(90)
+        (second, generator.lognormvariate(0, 1), f"k{second % 5 * 11}", "") for second in range(90)
     )
     result = plan(workload, range(1, 31), strategies="queue-per-worker", wait="95% < 6s")
     met = [trial.on_time for trial in result.options[0].trials]
@@ -235,3 +236,13 @@ def test_the_command_runs_a_user_s_strategy_and_saves_what_reproduces_it(flood, 
     space = {}
     exec(json.loads((tmp_path / "plan.ipynb").read_text())["cells"][1]["source"], space)
     assert [option.fewest_workers for option in space["result"].options] == [20, 20]
+
+
+@pytest.mark.parametrize(("saved", "stays_simple"), [(4, True), (6, False)])
+def test_only_a_saving_of_5_percent_justifies_a_more_complicated_strategy(flood, saved, stays_simple):
+    result = plan(flood, strategies=["prefetch", "prefetch=1,priorities=1"], wait="95% < 45s", progress=False)
+    simple, special = result.options
+    simple = replace(simple, fewest=replace(simple.fewest, slots=100))
+    special = replace(special, fewest=replace(special.fewest, slots=100 - saved))
+    best = choose([special, simple], result.target, "time", has_team=False).best
+    assert (best is simple) == stays_simple
