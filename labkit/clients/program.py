@@ -73,12 +73,16 @@ class Program:
         assert self._guard.stdin and self._guard.stdout and self._guard.stderr
         self._commands, self._reports = self._guard.stdin, self._guard.stdout
         self._program_output = self._guard.stderr
+        self._reader = threading.Thread(target=self._read, name=f"output of {name}", daemon=True)
         try:
-            report, _, number = self._reports.readline().decode().partition(" ")
+            self._await_start()
         except BaseException:  # Ctrl-C: its traceback would keep the pipe open, and so the guard alive
             self._commands.close()
             raise
-        self._reader = threading.Thread(target=self._read, name=f"output of {name}", daemon=True)
+
+    def _await_start(self) -> None:
+        """Wait for the guard to report the program's process ID, and begin reading the output."""
+        report, _, number = self._reports.readline().decode().partition(" ")
         self._reader.start()
         if report != "started":
             self._guard.wait()
@@ -87,7 +91,7 @@ class Program:
             raise ProgramError(
                 f"{self.command[0]} couldn't be started: {why}.",
                 do="Check that it's a program that can run on this machine.",
-                name=name,
+                name=self.name,
                 output=self.output,
             )
         self.pid = int(number)

@@ -429,3 +429,22 @@ def test_a_file_that_cannot_be_run_is_not_reported_as_missing(tmp_path):
     with pytest.raises(UsageError, match=r"jobs\.csv can't be run") as error:
         command_line(file, ())
     assert "executable" in error.value.do
+
+
+def test_an_interrupt_while_a_program_is_starting_ends_the_program(monkeypatch):
+    before = set(psutil.Process().children(recursive=True))
+    children = set()
+    start = threading.Thread.start
+
+    def interrupted(thread):
+        start(thread)
+        children.update(set(psutil.Process().children(recursive=True)) - before)
+        raise KeyboardInterrupt
+
+    # A notebook keeps the traceback, and with it the half-built program.
+    with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt) as kept:
+        patch.setattr(threading.Thread, "start", interrupted)
+        Program("worker", [sys.executable, "-c", WAITS], os.environ)
+    assert len(children) >= 2, "the guard and the program were running"
+    until(lambda: all(dead(child.pid) for child in children), "the guard and the program to exit")
+    assert kept.traceback
