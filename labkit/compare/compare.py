@@ -19,7 +19,6 @@ from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
-from labkit.tasks.reading.recorded import RecordedWorkload
 
 __all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
 
@@ -62,9 +61,6 @@ def compare(
     pool = lab if isinstance(lab, WorkerPool) else WorkerPool(lab, worker_kind, command)
     if seconds_per_dot is None and (scenario is None or pool.kind == "command"):
         seconds_per_dot = pool.seconds_per_dot
-        # A file has seconds, so its longest task needn't fail for being too many dots.
-        if seconds_per_dot and isinstance(workload, RecordedWorkload):
-            seconds_per_dot = workload.seconds_per_dot(seconds_per_dot)
     if timeout is not None:
         checks.seconds("timeout", timeout)
     plan = plan_comparison(

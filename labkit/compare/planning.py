@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from labkit import checks
 from labkit import tasks as workloads
@@ -15,18 +15,17 @@ from labkit.compare.faults import JOIN, Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
-from labkit.compare.model.dispatch import BROKER_DELAY
-from labkit.compare.model.replay import replay
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
 from labkit.compare.turns import reason_for_turns
 from labkit.errors import UsageError
 from labkit.log import ignoring
-from labkit.results.simulated import Replayed, SimulatedWorkload
 from labkit.tasks import Task
-from labkit.tasks.reading.recorded import RecordedWorkload
 from labkit.words import duration, plural, some
+
+if TYPE_CHECKING:
+    from labkit.results.simulated import Replayed
 
 ANNOUNCED_FROM = 60.0  # seconds: a comparison that takes longer is announced
 TOO_LONG_FROM = 600.0  # seconds: for a comparison that takes longer, the model is offered instead
@@ -195,6 +194,12 @@ def plan_comparison(
     Raises:
         UsageError: A setting is invalid, or a strategy can't be used here.
     """
+    # These load NumPy, which every Lab and the judge would otherwise wait for.
+    from labkit.compare.model.dispatch import BROKER_DELAY
+    from labkit.compare.model.replay import replay
+    from labkit.results.simulated import SimulatedWorkload
+    from labkit.tasks.reading.recorded import RecordedWorkload
+
     if scenario is None:
         base = Scenario("", "", "", "", list, tuple(map(Strategy.named, DEFAULT_STRATEGIES)), focus="")
         base = replace(base, speeds=(1.0,) * DEFAULT_WORKERS)

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from labkit.compare.layout import Layout
-from labkit.results.simulated import SimulatedWorkload
 from labkit.words import duration, plural
+
+if TYPE_CHECKING:
+    from labkit.results.simulated import SimulatedWorkload
 
 FAR_TOO_FEW = 2.0  # the work takes at least this many times as long as it takes to arrive
 MIN_ARRIVAL_TIME = (

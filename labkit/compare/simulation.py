@@ -6,12 +6,10 @@ from collections.abc import Iterable, Sequence
 
 from labkit import checks
 from labkit.compare.faults import Fault
-from labkit.compare.model.replay import simulated_result
 from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.results.comparison import Comparison
-from labkit.results.simulated import SimulatedWorkload
 from labkit.tasks import Task
 
 
@@ -65,6 +63,10 @@ def simulate(
 
 def predicted(plan: ComparisonPlan) -> Comparison:
     """Return the model's results for a planned comparison. UsageError if the model can't simulate it."""
+    # These load NumPy, which every Lab and the judge would otherwise wait for.
+    from labkit.compare.model.replay import simulated_result
+    from labkit.results.simulated import SimulatedWorkload
+
     plan.check_model()
     workload = SimulatedWorkload(plan.tasks, plan.pace)
     results = []

@@ -285,9 +285,8 @@ def _in_strict_turns(topology: Topology, delivered: Seconds, seconds: Seconds) -
         total = np.cumsum(work)
         # The idle time up to a task is how far its delivery, or an earlier one, is ahead of the work before it.
         idle = np.maximum.accumulate(delivered[own] - (total - work))
-        finished[own] = idle + total
-        started[own] = finished[own] - work
-    # Rounding must not start a task before its delivery.
-    started = np.maximum(started, delivered)
+        # Rounding must not start a task before its delivery, or before the previous one has finished.
+        finished[own] = np.maximum(idle + total, delivered[own])
+        started[own] = np.maximum(delivered[own], np.concatenate([[0.0], finished[own][:-1]]))
     workers = np.resize(np.array(team, dtype=np.int64), len(seconds))
-    return Replayed(delivered, started, np.maximum(finished, started), workers)
+    return Replayed(delivered, started, finished, workers)
