@@ -31,6 +31,7 @@ ANYTHING = (
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
     "compare/saving.py",  # charts
+    *("compare/planning.py", "compare/simulation.py"),  # NumPy, which the judge must start without
     *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )
 
