@@ -25,8 +25,6 @@ BEST = {
     "join": {"prefetch 1"},
     "pool": {"multiplier 1 with acks_late"},
 }
-# CI races "pool" at a higher speed, in test_pool_against_celery.py.
-RACES = [pytest.param(name, marks=[pytest.mark.night] if name == "pool" else []) for name in SCENARIOS]
 
 
 @pytest.mark.quick
@@ -88,7 +86,7 @@ def chart_problems(comparison):
 
 
 @pytest.mark.realtime
-@pytest.mark.parametrize("name", RACES)
+@pytest.mark.parametrize("name", SCENARIOS)
 def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab):
     comparison = lab.compare(scenario=name)
     problems = chart_problems(comparison)
