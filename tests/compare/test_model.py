@@ -5,14 +5,14 @@ import random
 
 import numpy as np
 import pytest
+from support.counting import steps
+from support.naive_dispatch import naive_dispatch
 
 from labkit import Strategy
 from labkit.compare import simulate
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.topology import Consumers, ModelQueue, ModelWorker, Topology
 from labkit.tasks import timed
-from tests.support.counting import steps
-from tests.support.naive_dispatch import naive_dispatch
 
 pytestmark = pytest.mark.quick
 
