@@ -11,7 +11,7 @@ from labkit.compare.layout import Layout
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.plan import report
 from labkit.plan.findings import Findings
-from labkit.plan.recommendation import NEGLIGIBLE, SMALL_SAVING, contenders
+from labkit.plan.recommendation import NEGLIGIBLE, SMALL_SAVING, Basis, contenders
 from labkit.plan.strategy_option import StrategyOption
 from labkit.plan.strategy_trials import Trial
 from labkit.results import timing_causes
@@ -23,6 +23,15 @@ from labkit.words import duration, listed, plural, some
 
 MAX_MEASURED_DRAWBACKS = 2
 MANY_QUEUES = 10
+NO_EASIER = "without being any easier to run safely"
+# What a recommendation goes by, unless there is only one strategy
+CRITERIA: dict[Basis, str] = {
+    "focus": "the focus",
+    "workers": "the size of the team that meets the target",
+    "waits": "the wait at the target's percentile",
+    "closest": "the share of tasks that start in time",
+    "total time": "the total time",
+}
 
 
 def team_text(trial: Trial) -> str:
@@ -101,7 +110,7 @@ def _basis(plan: Findings) -> Iterator[str]:
     else:
         yield f"No strategy finishes the tasks clearly sooner than {best.name}."
     if ties and basis != "workers":
-        yield f"{_names(ties)} {'does' if len(ties) == 1 else 'do'} about as well, without being any simpler."
+        yield f"{_names(ties)} {'does' if len(ties) == 1 else 'do'} about as well, {NO_EASIER}."
 
 
 def _by_workers(plan: Findings) -> Iterator[str]:
@@ -119,7 +128,7 @@ def _by_workers(plan: Findings) -> Iterator[str]:
         least = min(fewer, key=lambda option: option.fewest_slots)
         yield (
             f"{least.name} meets the target with {least.fewest_slots:,} {unit} instead of {best.fewest_slots:,}, but"
-            f" that saves less than {SMALL_SAVING:.0%}, and {best.name} is simpler to run."
+            f" that saves less than {SMALL_SAVING:.0%}, and {best.name} is easier to run safely."
         )
     elif equal:
         yield f"No strategy meets the target with fewer {unit} than {best.name}."
@@ -128,7 +137,7 @@ def _by_workers(plan: Findings) -> Iterator[str]:
     else:
         yield f"Only {best.name} met the target with any team that was tried."
     if equal:
-        yield f"{_names(equal)} {'needs' if len(equal) == 1 else 'need'} just as many, without being any simpler."
+        yield f"{_names(equal)} {'needs' if len(equal) == 1 else 'need'} just as many, {NO_EASIER}."
     if more:
         closest = min(more, key=lambda option: option.fewest_slots)
         yield f"Of those that need more, {closest.name} comes closest, with {closest.fewest_slots:,} {unit}."
@@ -260,7 +269,8 @@ def _delivery_drawback(layout: Layout) -> str:
 
 def notes(plan: Findings, interface: Interface) -> list[str]:
     """Return what the tables don't show."""
-    lines = [caveat.text(interface) for caveat in plan.workload.caveats]
+    lines = list(_other_winner(plan))
+    lines += [caveat.text(interface) for caveat in plan.workload.caveats]
     lines += report.recorded_waits(plan.workload)
     lines += plan.left_out
     lines += _never_enough(plan)
@@ -279,6 +289,25 @@ def notes(plan: Findings, interface: Interface) -> list[str]:
         )
     lines += _consumer_timeout(plan)
     return lines
+
+
+def _other_winner(plan: Findings) -> Iterator[str]:
+    """Yield why the verdict and the recommendation name different strategies, if they do."""
+    best, basis, _ = plan.choice
+    verdict = plan.comparison.verdict
+    winners = [option for option in plan.options if option.result.is_among(verdict.winners)]
+    if not winners or best in winners:
+        return
+    advantages = {verdict.advantage(winner.result, best.result) for winner in winners}
+    advantage = advantages.pop() if len(advantages) == 1 else None
+    grounds = f" on {advantage.noun}" if advantage else ""
+    rules = [f"goes by {CRITERIA[basis]}", "breaks ties by how easy a strategy is to run safely"]
+    if best.fewest and not all(winner.fewest for winner in winners):
+        rules.insert(0, "considers only strategies that can meet the target")
+    yield (
+        f"The verdict ranks {_names(winners)} ahead of {best.name}{grounds}. The recommendation differs because it"
+        f" {listed(rules)}."
+    )
 
 
 def _never_enough(plan: Findings) -> Iterator[str]:

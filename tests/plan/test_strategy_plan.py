@@ -67,6 +67,10 @@ def first_free_worker_waits(workload, workers):
     return np.array(waits)
 
 
+def notes_on_the_verdict(result):
+    return [note for note in result.notes if "verdict" in note]
+
+
 def test_the_fewest_workers_match_a_separate_calculation(flood):
     result = plan(flood, strategies=["round-robin", "prefetch"], wait="95% < 45s")
     enough = next(
@@ -106,6 +110,31 @@ def test_a_priority_queue_is_recommended_only_with_its_assumption():
     assert "assuming the producer knows which tasks are short" in result.title
 
 
+def test_a_note_names_both_strategies_when_the_verdict_prefers_another():
+    # Short tasks first finish the batch no sooner, but the average task is done earlier.
+    batch = RecordedWorkload(np.zeros(16), np.array([10.0] * 8 + [1.0] * 8))
+    result = plan(batch, 2, strategies=["prefetch", "priority-queue"])
+    plain, prioritized = result.options
+    assert plain.result.makespan == pytest.approx(prioritized.result.makespan, abs=0.01)
+    assert result.recommended is plain
+    assert result.comparison.verdict.winners == [prioritized.result]
+    (note,) = notes_on_the_verdict(result)
+    assert note.index(prioritized.name) < note.index(plain.name)
+    assert result.comparison.verdict.deciding.noun in note
+
+
+def test_the_note_mentions_the_target_when_the_verdict_s_winner_cannot_meet_it(flood):
+    # A worker can hold a task from each customer's queue, so some tasks wait however many workers there are.
+    strategies = ["prefetch", "queue-per-customer"]
+    result = plan(flood, 3, strategies=strategies, wait="100% < 1s", focus="key")
+    shared, separate = result.options
+    assert separate.fewest is None
+    assert separate.result.is_among(result.comparison.verdict.winners)
+    assert result.recommended is shared
+    (note,) = notes_on_the_verdict(result)
+    assert "target" in note
+
+
 def test_pools_are_compared_by_their_slots(flood):
     result = plan(flood, strategies=["prefetch", "prefetch=5,concurrency=5"], wait="95% < 45s")
     assert [option.fewest_workers for option in result.options] == [20, 4]
@@ -129,6 +158,8 @@ def test_the_advice_is_true_of_any_workload(seed):
         assert (compared.waited_median, compared.waited_95, compared.waited_longest) == pytest.approx(
             (waits.median, waits.p95, waits.longest)
         )
+    winners = result.comparison.verdict.winners
+    assert len(notes_on_the_verdict(result)) == (bool(winners) and not best.result.is_among(winners))
     # Simulating the advice separately must give the numbers that it quotes.
     team = result.team.workers
     again = plan(workload, team, strategies="all", wait=wait, progress=False).comparison[best.strategy.label]
