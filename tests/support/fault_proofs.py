@@ -33,10 +33,10 @@ def cut_worker_lost_its_connection_and_came_back(ledger: Ledger, worker: str, si
     return kinds[:2] == [Kind.DISCONNECTED, Kind.CONNECTED]
 
 
-def paused_worker_held_still(ledger: Ledger, worker: str, since: int) -> bool:
+def paused_worker_held_still(ledger: Ledger, worker: str, since: int, slots: int) -> bool:
     """Return True if the worker started and finished no task between its pause and its resumption.
 
-    Only what was under way when the pause took effect is allowed: the start and the end of one task.
+    Only what was under way when the pause took effect is allowed: the start and the end of one task per slot.
     """
     kinds = {Kind.PAUSED, Kind.RESUMED, Kind.STARTED, Kind.FINISHED, *LEFT}
     recorded = iter(events_of(ledger, worker, kinds, since))
@@ -48,7 +48,9 @@ def paused_worker_held_still(ledger: Ledger, worker: str, since: int) -> bool:
             break
         if event.kind is not Kind.PAUSED:
             moved.append(event)
-    return len({event.task_id for event in moved}) <= 1 and len({event.kind for event in moved}) == len(moved)
+    task_ids = {event.task_id for event in moved}
+    distinct_steps = {(event.task_id, event.kind) for event in moved}
+    return len(task_ids) <= slots and len(distinct_steps) == len(moved)
 
 
 def crashed_worker_said_nothing_more(ledger: Ledger, worker: str, since: int) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import threading
 import time
 from collections import Counter
@@ -44,6 +45,7 @@ EVENTS = {
 OUTAGES = ("restart", "kill")
 AMOUNT = (1, 60)  # tasks that are published at a time
 RATES = (None, 100, 300)  # tasks a second
+POOL_SIZES = (1, 4, 1, 2)  # the workers' concurrency, in the order in which they join
 
 
 @dataclass
@@ -80,6 +82,7 @@ class Storm:
         self.persistent = True if self.type == "quorum" else draw([True, True, False])
         self.loads = draw([True, False, False, False])  # the broker's metrics cost 2-3 s at the end
         self.producers: list[Producer] = []
+        self.pool_sizes = itertools.cycle(POOL_SIZES)
         # Up to where a client's connection is known to be broken: for a worker the number of events in the ledger,
         # for a producer the number of its connections.
         self.broken: dict[str, int] = {}
@@ -173,7 +176,8 @@ class Storm:
             if worker.paused:
                 return f"nothing to pause in {name}"
             worker.pause()
-            self._inject(step, name, fault_proofs.paused_worker_held_still, ledger, name, since)
+            slots = worker.concurrency
+            self._inject(step, name, fault_proofs.paused_worker_held_still, ledger, name, since, slots)
         elif step == "cut worker":
             if not fault_proofs.worker_is_connected(ledger, name, self.broken.get(name, 0)):
                 return f"nothing to cut in {name}"
@@ -240,7 +244,7 @@ class Storm:
 
     def join(self, lab: Lab, queue: str) -> None:
         settings = {"ack": self.ack, "prefetch": self.prefetch, "handlers": {**HANDLERS, "dots": self._do}}
-        lab.workers(1, queue, loads=self.loads, timeout=60, **settings)
+        lab.workers(1, queue, concurrency=next(self.pool_sizes), loads=self.loads, timeout=60, **settings)
 
     def _do(self, task: Task, fields: dict) -> None:
         self.done.append(task.id)  # from many threads: append is atomic
