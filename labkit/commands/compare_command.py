@@ -23,36 +23,25 @@ in alternating:count=20,heavy=8.
 from __future__ import annotations
 
 import argparse
-import re
-import shutil
-import textwrap
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments, long_comparison
+from labkit.commands.compare_output import print_catalog, print_code, print_plan, print_results, say_wrapped
+from labkit.commands.compare_settings import DEFAULT_WORKLOAD, has_file, settings_of
 from labkit.commands.invalid_arguments import blaming_arguments
-from labkit.commands.reading_options import (
-    add_reading,
-    add_speeds,
-    parse_speeds,
-    read_workload,
-)
+from labkit.commands.reading_options import add_reading, add_speeds
 from labkit.errors import UsageError
-from labkit.log import ignoring
 from labkit.setup import bootstrap
 from labkit.setup.progress import say, waiting
-from labkit.words import called, listed
 
 if TYPE_CHECKING:
-    from labkit.compare import Comparison, ComparisonPlan, Strategy
+    from labkit.compare import Comparison, ComparisonPlan
     from labkit.compare.rough_plan import RoughPlan
 
-DEFAULT_WORKLOAD = "alternating"
 MAX_REPLAYED_TASKS = 50_000  # for the estimate; a larger file is first judged by a sample
-MAX_TITLE_LENGTH = 40  # characters
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -132,16 +121,16 @@ def run(args: argparse.Namespace) -> int:
     """Compare the strategies, print the table, and save the results if ``--save`` is given."""
     bootstrap.ensure_environment(args.argv)
     if args.list:
-        _print_catalog()
+        print_catalog()
         return 0
     if args.code is not None:
         with blaming_arguments():
-            _print_code(args)
+            print_code(args)
         return 0
     with blaming_arguments():
         if args.simulate:
             long_comparison.refuse_race_options(args)
-        settings = _settings(args)
+        settings = settings_of(args)
     if args.simulate or _prefers_model(args, settings):
         _simulate(args, settings)
     else:
@@ -159,13 +148,13 @@ def _prefers_model(args: argparse.Namespace, settings: Mapping[str, Any]) -> boo
         if args.save is not None:  # before a long run, not after it
             arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
     if isinstance(plan, ComparisonPlan):
-        _print_plan(plan)
+        print_plan(plan)
     if plan.shortage:
-        _say_wrapped(plan.shortage)
+        say_wrapped(plan.shortage)
     if plan.is_too_long and not args.yes:
-        return long_comparison.prefers_model(plan, args, is_file=_has_file(args))
+        return long_comparison.prefers_model(plan, args, is_file=has_file(args))
     if plan.seconds >= ANNOUNCED_FROM:
-        _say_wrapped(str(plan))
+        say_wrapped(str(plan))
     return False
 
 
@@ -195,7 +184,7 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     ):
         # The estimate and any shortage of workers have already been printed.
         comparison = lab.compare(**settings, on_progress=lambda _: None)
-    _print_results(comparison)
+    print_results(comparison)
     _save(comparison, args.save)
 
 
@@ -219,10 +208,10 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
             labels = [strategy.label for strategy in plan.strategies]
             arguments.create_folder(args.save, file_names(labels, simulated=True))
     if args.simulate:
-        _say_wrapped(f"{plan.title}: {plan.description}")
-    _print_results(comparison)
+        say_wrapped(f"{plan.title}: {plan.description}")
+    print_results(comparison)
     _save(comparison, args.save)
-    if _has_file(args):
+    if has_file(args):
         say(f"\n{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
 
 
@@ -235,174 +224,3 @@ def _save(comparison: Comparison, folder: Path | None) -> None:
         paths = save(comparison, folder)
     arguments.remember_files(paths)
     say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
-
-
-def _settings(args: argparse.Namespace) -> dict[str, Any]:
-    """Return the options that were given, as arguments of ``compare``."""
-    from labkit.commands.fault_option import parse_faults, parse_latency
-    from labkit.commands.strategy_option import parse_strategies
-
-    strategies = parse_strategies(args.strategy) if args.strategy else None
-    settings = {
-        "scenario": args.scenario,
-        "strategies": strategies,
-        "baseline": None if args.baseline is None else _baseline(args, strategies),
-        "workers": _workers(args.workers),
-        "speeds": parse_speeds(args.speeds),
-        "faults": parse_faults(args.fault) if args.fault else None,
-        "latency": None if args.latency is None else parse_latency(args.latency),
-        "focus": args.focus,
-        "seconds_per_dot": args.seconds_per_dot,
-        "in_turn": args.in_turn,
-        "speed_up": args.speed_up,
-        "repeat": args.repeat,
-        **_workload_settings(args),
-    }
-    return {name: value for name, value in settings.items() if value is not None}
-
-
-def _baseline(args: argparse.Namespace, strategies: Sequence[Strategy] | None) -> int | str:
-    """Return ``--baseline`` as an argument of ``compare``, which counts from 0 and doesn't read strategy files."""
-    from labkit.compare.planning import DEFAULT_STRATEGIES
-    from labkit.compare.scenarios import scenario_of
-
-    text: str = args.baseline
-    if text in (args.strategy or ()):
-        return args.strategy.index(text)
-    if not text.isdecimal():
-        return text
-    if strategies is None and args.scenario is not None:
-        strategies = scenario_of(args.scenario).strategies
-    if any(strategy.label == text for strategy in strategies or ()):
-        return text
-    positions = [str(number) for number in range(1, len(strategies or DEFAULT_STRATEGIES) + 1)]
-    if text not in positions:
-        raise UsageError(
-            f"There is no strategy at position {called(text)} to use as the baseline.",
-            do=f"Use {listed(positions, 'or')}, or a strategy's label.",
-        )
-    return positions.index(text)
-
-
-def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
-    """Return the workload and its title; nothing if the scenario's own tasks are used."""
-    from labkit import tasks
-    from labkit.tasks.typed_costs import looks_like_costs
-
-    text = args.workload
-    if _has_file(args):
-        return _file_settings(args)
-    if args.key or args.task_class or args.priority:
-        raise UsageError(
-            "--key, --class and --priority refer to columns in a file, but the workload isn't a file.",
-            do="Add --workload FILE. A strategy's settings go after its name: --strategy NAME,SETTING=VALUE.",
-        )
-    if text is None and args.scenario is not None:
-        return {}
-    if text is None:
-        text = DEFAULT_WORKLOAD
-    kind = "Costs" if looks_like_costs(text) else "Workload"
-    title = called(" ".join([kind, *text.split()]), MAX_TITLE_LENGTH)
-    return {"workload": tasks.from_text(text), "title": title}
-
-
-def _has_file(args: argparse.Namespace) -> bool:
-    return args.workload is not None and _is_file_name(args.workload)
-
-
-def _is_file_name(text: str) -> bool:
-    """Return True for an existing file, and for text that looks like a file name rather than costs or a workload."""
-    # A long list of costs is too long for a file name.
-    with ignoring(OSError):
-        if Path(text).is_file():
-            return True
-    return bool(re.search(r"[/\\]|\.[A-Za-z]\w*$", text))
-
-
-def _file_settings(args: argparse.Namespace) -> dict[str, Any]:
-    from labkit.compare.scenarios import scenario_of
-    from labkit.tasks.reading.recorded import SECONDS_PER_DOT
-
-    workload = read_workload(args.workload, args)
-    _say_wrapped(f"{workload.understood}.")
-    for caveat in workload.caveats:
-        _say_wrapped(caveat.text("command line"))
-    settings: dict[str, Any] = {"workload": workload, "title": Path(args.workload).name}
-    usual_dot = SECONDS_PER_DOT if args.scenario is None else scenario_of(args.scenario).seconds_per_dot
-    # A file has seconds, so any length of a dot will do, provided that its longest task isn't too many dots.
-    settings["seconds_per_dot"] = workload.seconds_per_dot(args.seconds_per_dot or usual_dot)
-    return settings
-
-
-def _workers(text: str | None) -> int | None:
-    try:
-        return None if text is None else int(text)
-    except ValueError as error:
-        raise UsageError(
-            f"--workers must be a whole number, not {text!r}.",
-            do="To set each worker's speed, use --speeds 1,1,2.",
-        ) from error
-
-
-def _print_plan(plan: ComparisonPlan) -> None:
-    from labkit.compare import SCENARIOS
-
-    _say_wrapped(f"{plan.title}: {plan.description}")
-    # A scenario's own description already mentions its faults.
-    if plan.faults and all(plan.description != scenario.description for scenario in SCENARIOS.values()):
-        own_faults = [replace(fault, after=fault.after * plan.speed_up) for fault in plan.faults]
-        introduction = "In each run" if plan.speed_up == 1 else "In each run, in the workload's own time"
-        _say_wrapped(f"{introduction}, {listed([str(fault) for fault in own_faults])}.")
-    if plan.races:
-        _say_wrapped(f"The {len(plan.strategies)} strategies run at the same time, on separate queues.")
-    elif plan.in_turn:
-        _say_wrapped(plan.in_turn)
-
-
-def _print_results(comparison: Comparison) -> None:
-    table = comparison.table(shutil.get_terminal_size().columns)
-    say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")
-    _say_wrapped(comparison.text)
-    say("\nWhat the rows mean:")
-    for heading, meaning in comparison.meanings.items():
-        _say_wrapped(f"  {heading}: {meaning}", indent=4)
-
-
-def _print_catalog() -> None:
-    from labkit.compare import SCENARIOS, STRATEGIES
-
-    say("Strategies (--strategy NAME):")
-    _print_entries({name: strategy.summary for name, strategy in STRATEGIES.items()})
-    say("\nScenarios (--scenario NAME):")
-    _print_entries(
-        {name: f"{scenario.title}: {scenario.description}" for name, scenario in SCENARIOS.items()}
-    )
-
-
-def _print_entries(summaries: Mapping[str, str]) -> None:
-    width = max(map(len, summaries))
-    for name, summary in summaries.items():
-        _say_wrapped(f"  {name:<{width}}  {summary}", indent=width + 4)
-
-
-def _print_code(args: argparse.Namespace) -> None:
-    """Print the pika code of the strategies, with everything else as comments, so that the output is valid Python."""
-    from labkit.commands.strategy_option import parse_strategies
-    from labkit.compare import STRATEGIES
-    from labkit.compare.scenarios import scenario_of
-
-    strategies = parse_strategies(filter(None, [args.code, *(args.strategy or ())]))
-    if not strategies:
-        strategies = list(scenario_of(args.scenario).strategies if args.scenario else STRATEGIES.values())
-    listings = []
-    for strategy in strategies:
-        heading = f"{strategy.label}: {strategy.summary}" if strategy.summary else strategy.label
-        comment = textwrap.fill(heading, 79, initial_indent="# ", subsequent_indent="# ")
-        listings.append(f"{comment}\n\n{strategy.pika_code().rstrip()}")
-    say("\n\n\n".join(listings))
-
-
-def _say_wrapped(text: str, indent: int = 0) -> None:
-    """Print a paragraph that fits the terminal; lines after the first are indented."""
-    width = max(shutil.get_terminal_size().columns, 2 * indent)
-    say(textwrap.fill(text, width, subsequent_indent=" " * indent, break_on_hyphens=False))
