@@ -3,6 +3,7 @@
 import json
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -66,8 +67,13 @@ def test_the_race_section_compares_a_race_with_turns(bench):
 
 
 @pytest.mark.night
-def test_the_hands_on_section_times_every_kind_of_click(bench):
-    found = bench("hands-on")["found"]
+def test_the_hands_on_section_times_every_kind_of_click(broker, tmp_path):
+    path = tmp_path / "bench.json"
+    # A thread can run Playwright only once at a time, and the tests' shared browser may be open in this one.
+    with ThreadPoolExecutor(1) as pool:
+        pool.submit(report.run, broker, quick=True, only=["hands-on"], save=path, say=print).result()
+    (section,) = json.loads(path.read_text())["sections"]
+    found = section["found"]
     assert len(found) == 6 and all(result["value"] > 0 and result["limit"] == 0.3 for result in found)
 
 
