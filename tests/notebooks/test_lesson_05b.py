@@ -146,3 +146,17 @@ def test_the_ordering_snippets_declare_a_single_active_queue_and_keep_an_account
     for _ in range(4):
         run_snippet("order-pika", 1, channel, account="acme", queues=queues)
     until(lambda: sorted(lab.depth(queue)[0] for queue in queues) == [0, 0, 4], "four messages in one queue")
+
+
+def test_a_learner_s_edits_to_the_example_day_are_kept(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    path = lesson_05b.write_example_day()
+    original = path.read_bytes()
+    lesson_05b.write_example_day()
+    assert [file.name for file in tmp_path.iterdir()] == [path.name]
+    edited = original + b"2026-03-02 18:00:00.000,900,Garage,report\r\n"
+    path.write_bytes(edited)
+    assert lesson_05b.write_example_day().read_bytes() == original
+    (backup,) = (file for file in tmp_path.iterdir() if file.name != path.name)
+    assert backup.read_bytes() == edited
+    assert backup.name in capsys.readouterr().out

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import csv
+import io
 import random
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
+
+from labkit.setup.paths import backup_path
 
 FILE_NAME = "example_day.csv"
 # With some seeds, the lesson's short race hinges on whether a worker is free a millisecond before an email arrives.
@@ -33,15 +36,28 @@ class Job(NamedTuple):
 
 
 def write_example_day() -> Path:
-    """Write a made-up day of jobs to ``example_day.csv``, the same each time, and return the file's path."""
+    """Write a made-up day of jobs to ``example_day.csv``, the same each time, and return the file's path.
+
+    If the learner has edited that file, it is kept under another name.
+    """
     path = Path(FILE_NAME)
-    with path.open("w", encoding="utf-8", newline="") as file:
-        writer = csv.writer(file)
-        writer.writerow(["enqueued_at", "duration_s", "customer", "class"])
-        for job in sorted(_jobs(random.Random(SEED))):
-            arrival = (OPENING + timedelta(seconds=job.arrival)).isoformat(" ", "milliseconds")
-            writer.writerow([arrival, f"{job.seconds:.2f}", job.customer, job.task_class])
+    content = _csv_text().encode()
+    if path.exists() and path.read_bytes() != content:
+        backup = path.rename(backup_path(path))
+        print(f'Your edited {path} was renamed to {backup}. To use it, set file = "{backup}".')
+    if not path.exists():
+        path.write_bytes(content)
     return path
+
+
+def _csv_text() -> str:
+    text = io.StringIO()
+    writer = csv.writer(text)
+    writer.writerow(["enqueued_at", "duration_s", "customer", "class"])
+    for job in sorted(_jobs(random.Random(SEED))):
+        arrival = (OPENING + timedelta(seconds=job.arrival)).isoformat(" ", "milliseconds")
+        writer.writerow([arrival, f"{job.seconds:.2f}", job.customer, job.task_class])
+    return text.getvalue()
 
 
 def _jobs(generator: random.Random) -> Iterator[Job]:
