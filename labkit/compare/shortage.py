@@ -13,9 +13,8 @@ if TYPE_CHECKING:
     from labkit.results.simulated import SimulatedWorkload
 
 FAR_TOO_FEW = 2.0  # the work takes at least this many times as long as it takes to arrive
-MIN_ARRIVAL_TIME = (
-    60.0  # seconds; tasks that arrive within less are a backlog, which nobody has to keep up with
-)
+# Tasks that all arrive within fewer seconds than this are a backlog, which nobody has to keep up with.
+MIN_ARRIVAL_TIME = 60.0
 
 
 def shortage(workload: SimulatedWorkload, teams: Sequence[tuple[Layout, Sequence[float]]]) -> str:

@@ -20,13 +20,9 @@ from labkit.results.simulated import Replayed, Seconds, SimulatedWorkload
 from labkit.tasks import Task, timed
 
 # All in seconds on the clock
-AVERAGE_TASK = (
-    0.1  # a speed-up leaves the average task at least this long, so that the broker's own time hardly matters
-)
+AVERAGE_TASK = 0.1  # after a speed-up, at least; the broker's own time then hardly matters
 MIN_AVERAGE_TASK = 0.02  # a workload with shorter tasks is slowed down
-MIN_TARGET = (
-    0.5  # a speed-up leaves the target ten times as long as the smallest difference that a race can show
-)
+MIN_TARGET = 0.5  # after a speed-up; ten times the smallest difference that a race can show
 
 MAX_WORKERS = 32  # of each strategy, so that two can race side by side
 MAX_TASKS_PER_SECOND = 150  # for each strategy, on average

@@ -61,12 +61,12 @@ def run_celery(lab, settings, log, speed_up=1):
         prefetch_counts = [client.prefetch for client in tap.connections if queue in client.consumers]
         lab.program(APP, names=["producer"], arguments=["send", queue, json.dumps(schedule)])
         lab.wait(lambda: log.read_text().count("\n") == len(tasks), "Celery to finish every task")
-        ledger_began = time.time() - lab.ledger.now()
+        ledger_start = time.time() - lab.ledger.now()
         deliveries = list(lab.ledger.events({Kind.DELIVERED}))
         lab.begin()
     work = {task_id: times for task_id, *times in map(json.loads, log.read_text().splitlines())}
     attempts = {
-        event.task_id: Attempt(event.worker, event.time, *(at - ledger_began for at in work[event.task_id]))
+        event.task_id: Attempt(event.worker, event.time, *(at - ledger_start for at in work[event.task_id]))
         for event in deliveries
     }
     return [attempts[task.id] for task in tasks], prefetch_counts
