@@ -13,6 +13,8 @@ from labkit.log import ignoring
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)
+# A worker's main thread prints this while its callback is already at work, so it can land in the middle of a report.
+PROMPT = re.compile(r"Waiting for tasks\..*\n")
 ANSWER_TIMEOUT = 3.0  # seconds that the last picture waits for the broker's answers
 OVERFLOWED = "overflowed"  # stands for the output of a program that printed more than the lab keeps
 
@@ -40,7 +42,7 @@ class LabObserver:
         seen = self._seen
         for name, program in list(self._experiment.programs.by_name.items()):
             seen.programs.add(name)
-            output = program.output
+            output = PROMPT.sub("", program.output)
             output = output[: output.rfind("\n") + 1]
             key = f"{name} {program.pid}"
             before = seen.printed.get(key, "")

@@ -8,7 +8,8 @@ from support.waiting import until
 from labkit import live, tasks
 from labkit.ledger import Delivery
 from labkit.live.html_player import scenes_of
-from labkit.live.observations import Report
+from labkit.live.lab_observer import LabObserver
+from labkit.live.observations import Report, observations_of
 from labkit.live.worker_log import WorkerLog
 
 TIMEOUT = 60  # seconds, generous for a busy machine
@@ -130,3 +131,20 @@ def test_a_restart_empties_or_keeps_each_queue(lab):
             scene["caption"]
             == "After the lab restarted RabbitMQ, 3 of 5 tasks were lost and 2 are still queued."
         )
+
+
+@pytest.mark.parametrize("pieces_before_prompt", range(5))
+def test_a_report_is_read_when_the_workers_prompt_interrupts_it(lab, tmp_path, pieces_before_prompt):
+    pieces = ["started", " ", "b'email 1'", "\n", "sent b'email 1'\n"]  # as print() writes them
+    pieces.insert(pieces_before_prompt, "Waiting for tasks. Press Enter to stop.\n")
+    path = tmp_path / "worker.py"
+    path.write_text(f"print({''.join(pieces)!r}, end=''); input()", encoding="utf-8")
+    (ada,) = lab.program(path, names=["Ada"])
+    until(lambda: ada.output.endswith("sent b'email 1'\n"), "Ada's output")
+    observer = LabObserver(lab)
+    observer.read_output()
+    reports = observations_of(observer.ledger).reports
+    assert [(report.verb, report.body) for report in reports] == [
+        ("started", "b'email 1'"),
+        ("sent", "b'email 1'"),
+    ]
