@@ -9,6 +9,7 @@ from pathlib import Path
 
 import nbformat
 from sphinx.application import Sphinx
+from sphinx.util.docutils import docutils_namespace
 
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.run import Run
@@ -72,8 +73,10 @@ def build_pages(source: Path, recordings: Path, target: Path, repository: str = 
     nbformat.write(playground_page(recordings), source / "notebooks" / f"{PLAYGROUND}.ipynb")
     settings = {"html_context": {"repository": repository}, "html_baseurl": url}
     doctrees = source / ".doctrees"
-    sphinx = Sphinx(source, HERE, target, doctrees, "html", settings, status=None, warningiserror=True)
-    sphinx.build()
+    # Without the namespace, a second build in this process warns about what the first one has registered.
+    with docutils_namespace():
+        sphinx = Sphinx(source, HERE, target, doctrees, "html", settings, status=None, warningiserror=True)
+        sphinx.build()
     write_player(target / "_static")
     copy_assets(recordings, target)
     return sphinx.statuscode == 0

@@ -54,9 +54,11 @@ def test_the_home_page_is_the_readme_without_its_link_to_the_website():
 
 
 @pytest.mark.night
-def test_a_broken_link_fails_the_build(tmp_path):
+def test_a_broken_link_fails_the_build_until_it_is_fixed(tmp_path):
     source = tmp_path / "source"
     (source / "notebooks").mkdir(parents=True)
     text = "# Home\n[Gone](gone.md)\n```{toctree}\nnotebooks/playground\n```"
     (source / "index.md").write_text(text, encoding="utf-8")
     assert not build_pages(source, tmp_path / "recordings", tmp_path / "site")
+    (source / "index.md").write_text(text.replace("[Gone](gone.md)", ""), encoding="utf-8")
+    assert build_pages(source, tmp_path / "recordings", tmp_path / "site")
