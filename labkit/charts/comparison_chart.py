@@ -32,6 +32,7 @@ from labkit.charts.comparison_frame import (
 )
 from labkit.charts.text_metrics import SMALL, fit, shorten, width_of
 from labkit.errors import UsageError
+from labkit.results import verdict_text
 from labkit.results.circumstances import fault_sentences
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import quoted, time_text
@@ -79,7 +80,8 @@ def comparison(runs: ComparedRuns, ideal: IdealTimes | None = None, *, compact: 
     if not any(result.makespan or result.lost or result.stranded for result in results):
         return nothing_to_compare()
     columns = columns_of(results.verdict, ideals)
-    sentence = f"{results.text} {describe_columns(results, columns)}"
+    verdict = verdict_text.text(results.verdict, "reader")
+    sentence = f"{verdict} {describe_columns(results, columns)}"
     chart = framed(results, results.headline, sentence, FROM_WORKERS, compact)
     if faults := " ".join(fault_sentences(results.results)):
         one_line_footnote(chart, faults, "The timeline shows when faults occurred during these runs.", INK)

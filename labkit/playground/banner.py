@@ -9,7 +9,8 @@ from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
 from labkit.playground.settings import Settings
 from labkit.playground.workload import Workload
-from labkit.results.circumstances import about_text, goal_advice
+from labkit.results import verdict_text
+from labkit.results.circumstances import about_text
 from labkit.words import listed, plural
 
 OWN_QUESTION = "Which strategy handles this workload best?"
@@ -64,8 +65,7 @@ def for_results(playground: Playground) -> Banner:
 
 def verdict_details(results: Comparison) -> str:
     """Return the verdict without its headline, and with advice that a user of the page can follow."""
-    advice = goal_advice(results.verdict, program="the program on the Python tab")
-    return results.text.removeprefix(f"{results.headline}. ").replace(goal_advice(results.verdict), advice)
+    return verdict_text.text(results.verdict, "playground").removeprefix(f"{results.headline}. ")
 
 
 def _question(workload: Workload) -> str:

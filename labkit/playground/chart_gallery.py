@@ -9,7 +9,6 @@ from typing import NamedTuple
 from labkit import charts
 from labkit.compare import Comparison
 from labkit.log import logger
-from labkit.results.circumstances import goal_advice
 
 MEDIA_TYPES = {"png": "image/png", "svg": "image/svg+xml"}
 MAX_FILE_STEM = 80  # characters
@@ -45,10 +44,7 @@ class ChartGallery:
             return
         try:
             chart = self._compact[title]()
-            markup = chart._repr_mimebundle_()["text/html"]
-            # The chart's alternative text repeats the verdict, whose advice is for the command line.
-            advice = html.escape(goal_advice(self.results.verdict))
-            self.drawn[title] = Drawing(markup.replace(advice, ""), chart.title)
+            self.drawn[title] = Drawing(chart._repr_mimebundle_()["text/html"], chart.title)
         except Exception as error:  # the other charts are still worth showing
             logger.debug("Could not draw the chart %r", title, exc_info=True)
             self.drawn[title] = Drawing(f"<p>This chart couldn't be drawn: {html.escape(str(error))}</p>", "")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Literal
 
 from labkit.ledger.evidence import Evidence
 from labkit.results.doubts import faults_with_victims
@@ -14,6 +15,9 @@ from labkit.results.run import warning
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 from labkit.words import plural, some
+
+# Who reads a verdict: a user of the command line or Python, a user of the playground, or someone who can't change it
+Audience = Literal["programmer", "playground", "reader"]
 
 MAX_FAULTS_NAMED = 5
 MAX_CUSTOMERS_NAMED = 4
@@ -38,7 +42,7 @@ def about_text(results: Sequence[Result], field: str) -> str:
     return next(filter(None, (getattr(result.facts.conditions, field) for result in results)), "")
 
 
-def sentences(verdict: Verdict) -> Iterator[str]:
+def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield the circumstances of a comparison, a sentence each."""
     results = verdict.results
     yield from fault_sentences(results)
@@ -47,7 +51,7 @@ def sentences(verdict: Verdict) -> Iterator[str]:
         others, busiest = verdict.groups
         yield f"{capitalized(_members(busiest))}, and {_members(others)}."
     if len(results) > 1:
-        yield from _goal(verdict)
+        yield from _goal(verdict, audience)
     yield from _caveats(verdict)
     notes = [about_text(results, "in_turn")] if len(results) > 1 else []
     notes += [note for result in results for note in result.facts.conditions.notes]
@@ -97,7 +101,7 @@ def _members(group: Group) -> str:
     return f"{group.name} {'is' if len(customers) == 1 else 'are'} {some(customers, MAX_CUSTOMERS_NAMED)}"
 
 
-def _goal(verdict: Verdict) -> Iterator[str]:
+def _goal(verdict: Verdict, audience: Audience) -> Iterator[str]:
     goal, reason = _GOALS[verdict.focus]
     if verdict.groups:
         goal = goal.format(verdict.groups[0].name)
@@ -112,19 +116,21 @@ def _goal(verdict: Verdict) -> Iterator[str]:
     )
     baseline = names(verdict.baseline_first(verdict.results)[:1])
     yield f"The baseline is {baseline}."
-    yield f"{statement}{goal_advice(verdict)}."
+    yield f"{statement}{_goal_advice(verdict, audience)}."
 
 
-def goal_advice(verdict: Verdict, *, program: str = "") -> str:
-    """Return the clause, including its semicolon, that says how to choose another goal.
-
-    The verdict's text addresses users of the command line and of Python. A page that has neither removes this clause,
-    or replaces it with the one that names a ``program`` to edit.
-    """
+def _goal_advice(verdict: Verdict, audience: Audience) -> str:
+    """Return the clause, including its semicolon, that tells the audience how to choose another goal."""
+    if audience == "reader":
+        return ""
     if verdict.focus == "time":
-        how = f"add a focus argument to {program}" if program else "use --focus or the focus argument"
+        how = "use --focus or the focus argument"
+        if audience == "playground":
+            how = "add a focus argument to the program on the Python tab"
         return f"; to choose another goal, {how}"
-    how = f'add focus="time" to {program}' if program else 'use --focus time or focus="time"'
+    how = 'use --focus time or focus="time"'
+    if audience == "playground":
+        how = 'add focus="time" to the program on the Python tab'
     return f"; to judge by time instead, {how}"
 
 

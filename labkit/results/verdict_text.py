@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import product
 
 from labkit.results import circumstances, failure_causes, timing_causes
-from labkit.results.circumstances import names
+from labkit.results.circumstances import Audience, names
 from labkit.results.doubts import Doubt
 from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measure
 from labkit.results.phrases import SIMULATED, capitalized, quoted
@@ -26,11 +26,11 @@ def headline(verdict: Verdict) -> str:
     return _labeled(verdict, next(_findings(verdict)))
 
 
-def text(verdict: Verdict) -> str:
+def text(verdict: Verdict, audience: Audience = "programmer") -> str:
     """Return the headline, the rest of the findings, and the circumstances."""
     sentences = [f"{finding}." for finding in _findings(verdict) if finding]
     if any(result.total for result in verdict.results):
-        sentences += circumstances.sentences(verdict)
+        sentences += circumstances.sentences(verdict, audience)
     return _labeled(verdict, " ".join(sentences))
 
 

@@ -11,8 +11,8 @@ from support.accessibility import violations
 
 from labkit import tasks
 from labkit.compare import SCENARIOS, STRATEGIES, RaceObserver, Strategy
+from labkit.results import verdict_text
 from labkit.site.playground import record, write_scenario
-from labkit.site.playground.scenario_files import verdict_text
 from labkit.site.website import build_pages
 
 PATIENCE = 60_000  # milliseconds
@@ -124,7 +124,7 @@ def test_the_race_the_verdict_and_the_numbers_are_those_of_the_picked_strategies
     verdict(page).wait_for(timeout=PATIENCE)
 
     comparison = recording.comparison(picked)
-    assert verdict(page).text_content() == verdict_text(comparison)
+    assert verdict(page).text_content() == verdict_text.text(comparison.verdict, "reader")
     assert "focus argument" not in verdict(page).text_content()
     pictures = page.locator(".pg-race").inner_text()
     assert [strategy for strategy in recording.results if strategy.label in pictures] == picked
@@ -245,4 +245,4 @@ def test_without_javascript_each_verdict_is_text(website, browser, recording):
         for scenario in (TINY, SECOND):
             text = page.locator(f"#{scenario.name}").inner_text()
             assert scenario.title in text
-            assert verdict_text(recording.comparison(scenario.strategies)) in text
+            assert verdict_text.text(recording.comparison(scenario.strategies).verdict, "reader") in text

@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 from labkit import charts, live
 from labkit.charts.colours import darkened
-from labkit.compare import Comparison, Strategy
-from labkit.results.circumstances import goal_advice
+from labkit.compare import Strategy
+from labkit.results import verdict_text
 from labkit.results.comparison_table import Row
 from labkit.site.playground.markup import render
 from labkit.site.playground.recording import MAX_LANES, Recording
@@ -74,23 +74,18 @@ def write_scenario(recording: Recording, recordings: Path) -> None:
         "question": scenario.question,
         "description": scenario.description,
         "strategies": [strategy.label for strategy in scenario.strategies],
-        "verdict": verdict_text(recording.comparison(scenario.strategies)),
+        "verdict": verdict_text.text(recording.comparison(scenario.strategies).verdict, "reader"),
         "recorded": recording.origin,
     }
     # Written last, because the page lists only the scenarios that have a summary.
     (folder / SUMMARY).write_text(json.dumps(summary), encoding="utf-8")
 
 
-def verdict_text(comparison: Comparison) -> str:
-    """Return the verdict without its advice on choosing another goal, which readers of a recording can't follow."""
-    return comparison.text.replace(goal_advice(comparison.verdict), "")
-
-
 def _outcome(recording: Recording, strategies: list[Strategy]) -> dict[str, str]:
     """Return the HTML of everything that depends on the reader's choice of strategies."""
     comparison = recording.comparison(strategies)
     headline = f"{comparison.headline}."
-    details = verdict_text(comparison).removeprefix(headline)
+    details = verdict_text.text(comparison.verdict, "reader").removeprefix(headline)
     if comparison.in_turn and len(comparison) > 1:
         details += " This page replays the runs side by side."
     winners = [result.name for result in comparison.winners]
