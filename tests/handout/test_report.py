@@ -13,6 +13,7 @@ from support.waiting import until
 
 from labkit import live
 from labkit.handout import ExecutedNotebook, for_readers
+from labkit.handout.page import page as report_page
 from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
 
 RUN = """from labkit import charts, lesson, live, tasks
@@ -150,3 +151,13 @@ def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):
     page.get_by_role("button", name="Replay").click()
     page.get_by_role("button", name="Pause").click()
     page.get_by_role("button", name="Play", exact=True).wait_for()
+
+
+def test_code_in_a_markdown_output_has_a_fixed_width(tmp_path, page):
+    output = nbformat.v4.new_output("display_data", {"text/markdown": "```python\niiii\n+\nWWWW\n```"})
+    saved = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=[output])])
+    path = tmp_path / "listing.ipynb"
+    nbformat.write(saved, path)
+    page.set_content(report_page(ExecutedNotebook(saved, path)))
+    narrow, wide = (page.get_by_text(text).bounding_box()["width"] for text in ("iiii", "WWWW"))
+    assert narrow == pytest.approx(wide, abs=0.1)
