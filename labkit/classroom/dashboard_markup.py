@@ -8,7 +8,7 @@ from html import escape
 from labkit.classroom.vote_count import Poll, Tally, has_state
 from labkit.words import plural
 
-MAX_BARS = 8  # of a histogram; other answers are only counted
+MAX_BARS = 8  # for typed answers; the rest are only counted
 MAX_EXERCISES = 8  # rows that fit on a projector; the export has all of them
 COLUMNS = {"right": "Solved", "wrong": "Not solved yet", "not attempted": "Not attempted"}  # by mark
 
@@ -58,17 +58,20 @@ def _table(poll: Poll, *, shown: bool) -> str:
 
 
 def _histogram(poll: Poll) -> str:
-    counts = list(poll.counts.items())
     rows = ""
-    for answer, count in counts[:MAX_BARS]:
+    without_bar = 0
+    for position, (answer, count) in enumerate(poll.counts.items()):
         is_outcome = poll.closed and answer == poll.outcome
+        if position >= MAX_BARS and answer not in poll.options and not is_outcome:
+            without_bar += count
+            continue
         label = f"✔ {answer}" if is_outcome else answer
         style = "bar right" if is_outcome else "bar"
         share = count / max(1, len(poll.answers))
         rows += f'<span>{escape(label)}</span><b>{count}</b><span class="{style}" style="width:{share:.1%}"></span>'
     html = f'<div class="histogram">{rows}</div>'
-    if len(counts) > MAX_BARS:
-        html += f'<p class="note">and {plural(len(counts) - MAX_BARS, "other answer")}</p>'
+    if without_bar:
+        html += f'<p class="note">{plural(without_bar, "learner")} answered something else.</p>'
     if poll.closed:
         html += f"<p>What happened: <b>{escape(poll.outcome)}</b></p>"
     return html

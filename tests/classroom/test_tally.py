@@ -69,6 +69,29 @@ def test_the_answers_and_then_the_outcome_are_hidden_until_the_teacher_shows_the
     assert "✔ Ben" in page.state()["html"]
 
 
+def bars(markup):
+    return {answer: int(count) for answer, count in re.findall(r"<span>([^<]*)</span><b>(\d+)</b>", markup)}
+
+
+def test_every_option_has_a_bar(page):
+    options = list("abcdefghijkl")
+    page.tally.add("vote", ASKED | {"options": options, "who": "a", "answer": "l"})
+    page.act("show")
+    assert bars(page.state()["html"]) == dict.fromkeys(options, 0) | {"l": 1}
+
+
+def test_rare_typed_answers_are_counted_by_learner_and_the_right_one_gets_a_bar(page):
+    for learner, number in enumerate([*range(11), *range(11), 99]):
+        page.tally.add("vote", ASKED | {"options": [], "who": f"learner {learner}", "answer": str(number)})
+    send(page, "outcome", "teacher", "99")
+    for action, right_answers, others in (("show", None, 7), ("reveal", 1, 6)):
+        page.act(action)
+        markup = page.state()["html"]
+        assert bars(markup).get("✔ 99") == right_answers
+        assert sum(bars(markup).values()) == 23 - others
+        assert re.findall(r'"note">(\d+)', markup) == [str(others)]
+
+
 def test_a_vote_is_final_once_its_learner_has_seen_the_outcome():
     tally = tally_of(("vote", "a", "Ada"), ("outcome", "a", "Ben"), ("outcome", "b", "Ben"))
     for kind, who in (("asked", "a"), ("vote", "a"), ("asked", "b"), ("vote", "b"), ("vote", "c")):
