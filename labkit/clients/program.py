@@ -13,13 +13,12 @@ import psutil
 
 from labkit import checks
 from labkit.clients import program_guard, program_lookup
+from labkit.clients.output_reader import OutputReader
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
 from labkit.setup import processes
 from labkit.waiting import becomes_true, wait_until
 
-MAX_OUTPUT = 16_384  # bytes that are kept of what a program printed last
-READ_SIZE = 65_536  # bytes
 SIGNAL_TIMEOUT = 10.0  # seconds until SIGKILL, SIGSTOP or SIGCONT must have taken effect
 # Seconds for the last lines after the end; a daemon that the program left may hold the pipe open
 OUTPUT_TIMEOUT = 1.0
@@ -55,7 +54,7 @@ class Program:
         self.on_wait: Callable[[Program, str], object] = lambda program, text: None
         self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
-        self._output, self._lock = b"", threading.Lock()
+        self._lock = threading.Lock()
         self._exit_code: int | None = None
         self._identity: dict[str, float] = {}
         self._suspended: list[psutil.Process] = []  # by ``freeze``, on Windows
@@ -72,8 +71,7 @@ class Program:
         )
         assert self._guard.stdin and self._guard.stdout and self._guard.stderr
         self._commands, self._reports = self._guard.stdin, self._guard.stdout
-        self._program_output = self._guard.stderr
-        self._reader = threading.Thread(target=self._read, name=f"output of {name}", daemon=True)
+        self._reader = OutputReader(self._guard.stderr, name)
         try:
             self._await_start()
         except BaseException:  # Ctrl-C: its traceback would keep the pipe open, and so the guard alive
@@ -152,10 +150,7 @@ class Program:
         """The last 16 kB of the program's output, with standard output and standard error combined."""
         if self._guard.poll() is not None:
             self._reader.join(OUTPUT_TIMEOUT)
-        output = self._output
-        if len(output) == MAX_OUTPUT:  # the first line has lost its beginning
-            output = output.partition(b"\n")[2] or output
-        return output.decode("utf-8", "replace").replace("\r\n", "\n")
+        return self._reader.text()
 
     def last_lines(self, count: int = 5) -> str:
         """Return the last ``count`` lines of the program's output, shortened to fit in an error message."""
@@ -333,11 +328,6 @@ class Program:
         with ignoring(OSError):
             self._commands.close()
         return program_guard.KILLED if status is None else status
-
-    def _read(self) -> None:
-        with self._program_output:
-            while chunk := self._program_output.read(READ_SIZE):
-                self._output = (self._output + chunk)[-MAX_OUTPUT:]
 
     def __repr__(self) -> str:
         return f"<{self.name}: {self.state}, process {self.pid}>"

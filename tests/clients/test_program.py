@@ -16,7 +16,8 @@ from support.terminal import Program as Terminal
 from support.waiting import PATIENCE, until
 
 from labkit.clients import program_environment
-from labkit.clients.program import MAX_OUTPUT, Program
+from labkit.clients.output_reader import MAX_OUTPUT, OutputReader
+from labkit.clients.program import Program
 from labkit.clients.program_lookup import command_line
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 
@@ -448,3 +449,19 @@ def test_an_interrupt_while_a_program_is_starting_ends_the_program(monkeypatch):
     assert len(children) >= 2, "the guard and the program were running"
     until(lambda: all(dead(child.pid) for child in children), "the guard and the program to exit")
     assert kept.traceback
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows can't poll a pipe.")
+def test_the_output_is_up_to_date_even_if_the_reading_thread_is_behind():
+    read_end, write_end = os.pipe()
+    with os.fdopen(read_end, "rb", buffering=0) as pipe:
+        reader = OutputReader(pipe, "Ada")
+        assert reader.text() == ""
+        os.write(write_end, b"sent 1\n")
+        assert reader.text() == "sent 1\n"
+        reader.start()
+        os.write(write_end, b"sent 2\n")
+        os.close(write_end)
+        reader.join(PATIENCE)
+        assert pipe.closed
+    assert reader.text() == "sent 1\nsent 2\n"

@@ -1,0 +1,55 @@
+"""Keep the end of what a program prints."""
+
+from __future__ import annotations
+
+import os
+import selectors
+import sys
+import threading
+from typing import IO
+
+MAX_OUTPUT = 16_384  # bytes that are kept of what a program printed last
+READ_SIZE = 65_536  # bytes: as much as a pipe holds
+
+
+class OutputReader(threading.Thread):
+    """Empties an unbuffered pipe in the background, so that the program never blocks, and closes it at its end."""
+
+    def __init__(self, pipe: IO[bytes], program_name: str) -> None:
+        super().__init__(name=f"output of {program_name}", daemon=True)
+        self._pipe = pipe
+        self._output = b""
+        self._lock = threading.Lock()
+        if sys.platform != "win32":
+            os.set_blocking(pipe.fileno(), False)
+
+    def text(self) -> str:
+        """Return the end of the output. Except on Windows, it includes everything printed before this call."""
+        if sys.platform != "win32":
+            # On a busy computer, the lab can learn that a worker has died before this thread has seen its last lines.
+            self._read_available()
+        output = self._output
+        if len(output) == MAX_OUTPUT:  # the first line has lost its beginning
+            output = output.partition(b"\n")[2] or output
+        return output.decode("utf-8", "replace").replace("\r\n", "\n")
+
+    def run(self) -> None:
+        """Read until the program, and everything that it started, has closed the pipe."""
+        if sys.platform == "win32":  # its pipes can't be polled
+            while self._read_available():
+                pass
+        else:
+            with selectors.DefaultSelector() as selector:
+                selector.register(self._pipe, selectors.EVENT_READ)
+                while self._read_available():
+                    selector.select()
+        with self._lock:
+            self._pipe.close()
+
+    def _read_available(self) -> bool:
+        """Keep what is in the pipe, and return False at its end."""
+        with self._lock:
+            chunk = b"" if self._pipe.closed else self._pipe.read(READ_SIZE)
+            if chunk:  # None if the pipe is empty
+                self._output = (self._output + chunk)[-MAX_OUTPUT:]
+        return chunk != b""
