@@ -43,6 +43,31 @@ LEARNERS, NIGHT_LEARNERS = 3, 30
 NIGHT_STORMS = 100
 SECONDS_PER_DOT = 0.03  # of a task in the shared lab
 SHOWN = "(document.querySelector('#jp-main-dock-panel') || document.body).innerText"  # of JupyterLab only the notebook
+UNUSED_BROWSER_FEATURES = (
+    # The address bar's popups take about two seconds of processor time for every new page.
+    "WebUIOmniboxPopup",
+    "WebUIOmniboxAimPopup",
+    # This list replaces Playwright's own, so it repeats the features that affect the tests or use the network.
+    "AimEnabled",
+    "AvoidCorsURLLoaderRestartOnRedirect",
+    "AvoidUnnecessaryBeforeUnloadCheckSync",
+    "DestroyProfileOnBrowserClose",
+    "HttpsFirstBalancedModeAutoEnable",
+    "HttpsUpgrades",
+    "LensOverlay",
+    "MediaRouter",
+    "NetworkTimeServiceQuerying",
+    "OptimizationHints",
+    "PaintHolding",
+    "PreconnectToSearch",
+    "TcpPortRandomizationWin",
+    "ThirdPartyStoragePartitioning",
+)
+BROWSER_OPTIONS = [
+    "--disable-gpu",
+    "--disable-quic",
+    f"--disable-features={','.join(UNUSED_BROWSER_FEATURES)}",
+]
 SHORT_FORM_OF = {"test_running.py": "test_learner.py"}  # which is left out where both would run
 
 # By default, Hypothesis fails a test whose examples are slow to generate or to run.
@@ -308,9 +333,7 @@ def browser():
             pytest.fail("There is no Chromium to test with.")
         pytest.skip("There is no Chromium to test with.")
     with sync_api.sync_playwright() as playwright:
-        browser = playwright.chromium.launch(
-            executable_path=str(chromium), args=["--disable-gpu", "--disable-quic"]
-        )
+        browser = playwright.chromium.launch(executable_path=str(chromium), args=BROWSER_OPTIONS)
         yield browser
         browser.close()
 
