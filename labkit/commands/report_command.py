@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.commands import arguments
 from labkit.errors import SetupError, UsageError
 from labkit.setup import run_command, system_packages

@@ -14,6 +14,7 @@ import re
 from collections.abc import Sequence
 from pathlib import Path
 
+import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.commands import arguments
 from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.errors import LabError, SetupError

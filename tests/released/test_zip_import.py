@@ -47,7 +47,7 @@ print(ledger.counts().waiting, run.counts.done, open("timeline.png", "rb").read(
 FROM_THE_ZIP = """
 import sys
 sys.path.insert(0, sys.argv[1])
-import labkit
+import labkit.setup.fast_jupyter
 assert labkit.__file__.startswith(sys.argv[1]), labkit.__file__
 """
 

@@ -169,5 +169,6 @@ def read(checkout):
 
 if __name__ == "__main__":
     sys.path.insert(0, sys.argv[1])
+    sys.modules["rfc3987_syntax"] = None  # saves two seconds, as in labkit.setup.fast_jupyter
     sys.modules.update(dict.fromkeys(DROPPED_DEPENDENCIES, MagicMock()))
     print(json.dumps(read(sys.argv[1])))
