@@ -13,7 +13,7 @@ from support.terminal import Program as Terminal
 from support.waiting import FOREVER, until
 
 from labkit import tasks
-from labkit.clients.program import Program
+from labkit.clients.output_reader import OutputReader
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
 from labkit.lab import Lab, program_launcher
 from labkit.setup import bootstrap, progress
@@ -276,8 +276,8 @@ def test_a_program_may_end_at_once_with_exit_status_0(lab, script):
 
 @pytest.mark.usefixtures("waits_for_exit")
 def test_the_output_of_an_ended_program_is_complete(lab, script, monkeypatch):
-    read = Program._read
-    monkeypatch.setattr(Program, "_read", lambda program: (time.sleep(0.3), read(program)))
+    read = OutputReader.run
+    monkeypatch.setattr(OutputReader, "run", lambda reader: (time.sleep(0.3), read(reader)))
     (one,) = lab.program(script("print('sent')", "new_task.py"))
     assert (one.state, one.output) == ("ended", "sent\n")
 
