@@ -1,7 +1,7 @@
-"""Control the producers, workers and programs that take part in an experiment.
+"""Control the producers and built-in workers that take part in an experiment.
 
 ``Lab.publish`` returns a ``Producer``, and ``Lab.workers`` returns ``Worker`` objects. Each is a thread with its own
-connection. ``Lab.processes`` and ``Lab.program`` return ``Program`` objects, which run as separate processes.
+connection.
 """
 
 from typing import TYPE_CHECKING
@@ -11,7 +11,6 @@ from labkit.lazy import lazy_attributes
 __all__ = [
     "Listener",
     "Producer",
-    "Program",
     "Retries",
     "Route",
     "State",
@@ -22,7 +21,6 @@ __all__ = [
 
 if TYPE_CHECKING:
     from labkit.clients.producer import Producer, Route
-    from labkit.clients.program import Program
     from labkit.clients.retries import Retries
     from labkit.clients.worker import State, Worker
     from labkit.clients.worker_listener import Listener
@@ -34,7 +32,6 @@ else:
         {
             "Listener": "labkit.clients.worker_listener:Listener",
             "Producer": "labkit.clients.producer:Producer",
-            "Program": "labkit.clients.program:Program",
             "Retries": "labkit.clients.retries:Retries",
             "Route": "labkit.clients.producer:Route",
             "State": "labkit.clients.worker:State",

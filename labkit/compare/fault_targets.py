@@ -7,12 +7,12 @@ from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from functools import partial
 
-from labkit.clients.program import Program
 from labkit.clients.worker import State, Worker
 from labkit.compare.faults import Fault
 from labkit.compare.labs import HasLanes
 from labkit.errors import LabError, UsageError
 from labkit.faults import BANDWIDTH, DELAY, FAULTS, JOIN, FaultKind
+from labkit.programs.program import Program
 from labkit.tap import Tap
 
 # Its result is the error that kept a fault from hitting any run, or None.

@@ -8,11 +8,11 @@ from typing import Any, Protocol
 import pika
 
 from labkit.brokers import Broker
-from labkit.clients.program import Program
 from labkit.clients.worker import Worker
 from labkit.compare.faults import Fault
 from labkit.compare.strategy import QueueType
 from labkit.ledger import Ledger
+from labkit.programs.program import Program
 from labkit.results.run import Run
 
 

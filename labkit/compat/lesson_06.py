@@ -9,10 +9,10 @@ from pathlib import Path
 from typing import Any
 
 from labkit import tasks
-from labkit.clients.program import Program
 from labkit.errors import ProgramError
 from labkit.exercises.shared.supervisor import END_TIMEOUT
 from labkit.lab import Lab
+from labkit.programs.program import Program
 from labkit.tasks import Task
 from labkit.waiting import becomes_true
 

@@ -1,6 +1,9 @@
 """Everything that has been renamed since a release. In each table, the old name comes first."""
 
 MODULES = {
+    "labkit.clients.program": "labkit.programs.program",
+    "labkit.clients.program_environment": "labkit.programs.program_environment",
+    "labkit.clients.program_lookup": "labkit.programs.program_lookup",
     "labkit.exercises.answers_00": "labkit.exercises.lesson_00.answers",
     "labkit.exercises.answers_01": "labkit.exercises.lesson_01.answers",
     "labkit.exercises.answers_02": "labkit.exercises.lesson_02.answers",
@@ -54,22 +57,23 @@ NAMES = {
     "labkit.alerts": {"Camera": "MetricsReader"},
     "labkit.bench.costs": {"Hands": "Workers", "Way": "Setting"},
     "labkit.brokers": {"Say": "ProgressCallback"},
-    "labkit.clients.program": {
-        "HOST_VARIABLES": "labkit.clients.program_environment:HOST_VARIABLES",
-        "PORT_VARIABLES": "labkit.clients.program_environment:PORT_VARIABLES",
-        "URL_VARIABLES": "labkit.clients.program_environment:URL_VARIABLES",
-        "VHOST_VARIABLES": "labkit.clients.program_environment:VHOST_VARIABLES",
-        "address": "labkit.clients.program_environment:url_with_password",
-        "command_line": "labkit.clients.program_lookup:command_line",
-        "environment": "labkit.clients.program_environment:environment",
+    "labkit.programs.program": {
+        "HOST_VARIABLES": "labkit.programs.program_environment:HOST_VARIABLES",
+        "PORT_VARIABLES": "labkit.programs.program_environment:PORT_VARIABLES",
+        "URL_VARIABLES": "labkit.programs.program_environment:URL_VARIABLES",
+        "VHOST_VARIABLES": "labkit.programs.program_environment:VHOST_VARIABLES",
+        "address": "labkit.programs.program_environment:url_with_password",
+        "command_line": "labkit.programs.program_lookup:command_line",
+        "environment": "labkit.programs.program_environment:environment",
         "lesson_version": "labkit.compat.program_versions:lesson_version",
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
-        "url_with_password": "labkit.clients.program_environment:url_with_password",
+        "url_with_password": "labkit.programs.program_environment:url_with_password",
     },
-    "labkit.clients.program_lookup": {
+    "labkit.programs.program_lookup": {
         "lesson_version": "labkit.compat.program_versions:lesson_version",
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
     },
+    "labkit.clients": {"Program": "labkit.programs.program:Program"},
     "labkit.exercises": {"attempt": "call_function"},
     "labkit.exercises.lesson_08.staged_failures": {"Figures": "labkit.compat.lesson_08:Figures"},
     "labkit.exercises.lesson_01": {
@@ -147,7 +151,7 @@ ATTRIBUTES = {
     },
     "labkit.brokers.certificates:Certificates": {"settle": "create"},
     "labkit.clients.producer:Producer": {"check": "raise_if_stuck"},
-    "labkit.clients.program:Program": {"struck": "on_freeze"},
+    "labkit.programs.program:Program": {"struck": "on_freeze"},
     "labkit.clients.worker:Worker": {"dead_letters": "settings.dead_letters"},
     "labkit.exercises.shared.exercise:Graded": {"outcome": "mark"},
     "labkit.exercises.lesson_08.staged_failures:Failure": {"strike": "cause"},
@@ -244,8 +248,8 @@ ARGUMENTS = {
     "labkit.charts.effects_chart:effects": {"found": "counts"},
     "labkit.charts.plan_chart:plan": {"made": "result"},
     "labkit.charts.survival_chart:survival": {"matrices": "matrix"},
-    "labkit.clients.program:Program.close": {"grace": "timeout"},
-    "labkit.clients.program:Program.last_lines": {"most": "count"},
+    "labkit.programs.program:Program.close": {"grace": "timeout"},
+    "labkit.programs.program:Program.last_lines": {"most": "count"},
     "labkit.compare.compare:compare": {"say": "on_progress"},
     "labkit.compare.worker_pool:WorkerPool.__init__": {"ready": "on_ready"},
     "labkit.compat.program_versions:lesson_version": {"program": "command"},

@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labkit import checks
-from labkit.clients.program import Program
 from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.exercises.shared.exercise import Exercise, Graded, NotAttempted, TooBusy, Wrong, expect
 from labkit.exercises.shared.outages import watching_for_outage
@@ -21,6 +20,7 @@ from labkit.lesson import card
 from labkit.lesson.management_page import page
 from labkit.machine_load import TOO_BUSY, LoadWatch
 from labkit.notebook import show
+from labkit.programs.program import Program
 from labkit.words import duration, listed, plural
 
 FOLDER = Path("on_call")  # with the programs, beside the notebook

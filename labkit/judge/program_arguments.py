@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from labkit.clients import program_lookup
 from labkit.errors import UsageError
 from labkit.log import ignoring
+from labkit.programs import program_lookup
 from labkit.tap.names import name_of_command
 from labkit.words import split_words
 

@@ -8,12 +8,12 @@ from collections.abc import Mapping
 
 import pika
 
-from labkit.clients import program_environment
-from labkit.clients.program import Program
 from labkit.judge.frameworks import is_helper_queue
 from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.task_log import TaskLog
 from labkit.management.api_objects import Queue
+from labkit.programs import program_environment
+from labkit.programs.program import Program
 from labkit.tap import amqp_events
 from labkit.trial import WireLog, start_tap
 from labkit.words import called, plain

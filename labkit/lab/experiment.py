@@ -15,7 +15,6 @@ from labkit import checks
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.consumer import queue_names
 from labkit.clients.producer import Producer
-from labkit.clients.program import Program
 from labkit.clients.worker import State, Worker
 from labkit.compare.faults import Fault
 from labkit.errors import CancelledError, WaitTimeoutError
@@ -24,11 +23,12 @@ from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
 from labkit.lab.missing_tasks import MissingTasks
-from labkit.lab.program_launcher import Programs
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
 from labkit.log import ignoring
 from labkit.management.api_objects import POLLED_QUEUE
+from labkit.programs.program import Program
+from labkit.programs.program_launcher import Programs
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
 from labkit.waiting import POLL_INTERVAL
@@ -244,6 +244,7 @@ class Experiment:
         self._session.raise_if_cancelled()
         reserved = self._worker_names()
         if consumers is not None:
+            valid_queue_name(consumers)
             self._prepare_sampler()
         started = self.programs.start(command, count, consumers=consumers, reserved=reserved, **settings)
         if consumers is not None:

@@ -23,7 +23,6 @@ from pika.adapters.blocking_connection import BlockingChannel
 
 from labkit import brokers, checks
 from labkit.clients.producer import Producer, Route
-from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
@@ -39,13 +38,14 @@ from labkit.lab.lab_session import LabSession, check_lesson_name
 from labkit.lab.lab_tap import LabTap, OpenTaps
 from labkit.lab.lanes import SEPARATOR, Lanes
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
-from labkit.lab.program_launcher import CONSUMERS_TIMEOUT
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
 from labkit.lab.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
 from labkit.log import ignoring
 from labkit.management.api_objects import Queue
+from labkit.programs.program import Program
+from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
 from labkit.results.run import Run
 from labkit.setup.progress import say, waiting
 from labkit.tasks import Task

@@ -11,12 +11,12 @@ import pika
 
 from labkit.brokers import Broker
 from labkit.brokers.node_config import free_port
-from labkit.clients.program import Program
 from labkit.errors import PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
 from labkit.log import logger
 from labkit.management.topology import Topology
+from labkit.programs.program import Program
 from labkit.tap import Tap, TapParameters, TappedConnection
 
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from labkit.clients.program_lookup import kept_names
 from labkit.errors import UsageError
 from labkit.lab import open_labs
 from labkit.lesson.old_mails import remove_old_mails
 from labkit.lesson.program_file import ProgramFile
 from labkit.lesson.program_file import digest as digest
+from labkit.programs.program_lookup import kept_names
 
 _LINE = re.compile(r"(\d\d[a-z]?) ([a-z_]+\.py)")
 # Each program's cell as it last ran in this kernel, with any edits that haven't been saved in the notebook yet.

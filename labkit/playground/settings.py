@@ -18,7 +18,6 @@ from labkit.compare.scenarios import SCENARIOS, scenario_of
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
-from labkit.lab.program_launcher import MAX_PROGRAMS
 from labkit.playground.limits import (
     MAX_REPLAYED_TASKS,
     MAX_RUN_SECONDS,
@@ -29,6 +28,7 @@ from labkit.playground.limits import (
 from labkit.playground.program import program, simulating_program
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.workload import FILE, Workload
+from labkit.programs.program_launcher import MAX_PROGRAMS
 from labkit.tasks import WORKLOADS, Task
 
 MAX_SIMULATED_WORKERS = checks.MOST_WORKERS

@@ -12,10 +12,10 @@ import trustme
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.clients import program_environment
 from labkit.errors import BrokerDownError, ManagementError, UsageError
 from labkit.exercises import lesson_01
 from labkit.lab import Lab
+from labkit.programs import program_environment
 from labkit.tap import TcpProxy
 
 

@@ -223,7 +223,7 @@ def test_a_command_may_be_a_file_or_words(tmp_path, monkeypatch):
     words = split_command(f"{python} -m worker", "{name} 'two words'")
     assert words[1:] == ["-m", "worker", "{name}", "two words"]
     monkeypatch.setattr(
-        "labkit.clients.program_lookup.find_executable", lambda name: name
+        "labkit.programs.program_lookup.find_executable", lambda name: name
     )  # Node.js need not be installed
     script = tmp_path / "my worker.js"
     script.touch()

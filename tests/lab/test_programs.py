@@ -13,9 +13,9 @@ from support.terminal import Program as Terminal
 from support.waiting import FOREVER, until
 
 from labkit import tasks
-from labkit.clients.output_reader import OutputReader
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
 from labkit.lab import Lab, program_launcher
+from labkit.programs.output_reader import OutputReader
 from labkit.setup import bootstrap, progress
 
 TIMEOUT = 60

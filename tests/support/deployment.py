@@ -12,7 +12,7 @@ from urllib.parse import quote
 import pika
 
 from labkit import brokers, management
-from labkit.clients.program import Program
+from labkit.programs.program import Program
 from support.waiting import PATIENCE, until
 
 SOURCE = Path(__file__).parents[2] / "notebooks" / "production"

@@ -8,12 +8,12 @@ from collections.abc import Callable
 from pika.adapters.thread_safe_connection import Channel
 
 from labkit import lesson
-from labkit.clients.program import Program
 from labkit.clients.worker import Worker
 from labkit.exercises import lesson_02
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
+from labkit.programs.program import Program
 from labkit.results.run import Run
 from labkit.words import plural
 

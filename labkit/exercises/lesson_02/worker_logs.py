@@ -11,18 +11,18 @@ import threading
 from collections import Counter
 from collections.abc import Iterator
 
-from labkit.clients.probe.sitecustomize import body_key
-from labkit.clients.program import Program
 from labkit.errors import BrokenProgramError, UsageError
 from labkit.lab import Lab
-from labkit.lab.diagnosis import Diagnosis
-from labkit.lab.probe_reports import ProbeReports
-from labkit.lab.program_launcher import works_one_by_one
-from labkit.lab.program_probes import broken, with_output
-from labkit.lab.suspicions import Suspicions
 from labkit.ledger import Ledger
 from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK
 from labkit.ledger.session import Session
+from labkit.programs.diagnosis import Diagnosis
+from labkit.programs.probe.sitecustomize import body_key
+from labkit.programs.probe_reports import ProbeReports
+from labkit.programs.program import Program
+from labkit.programs.program_launcher import works_one_by_one
+from labkit.programs.program_probes import broken, with_output
+from labkit.programs.suspicions import Suspicions
 
 POLL_INTERVAL = 0.01  # seconds
 FINISH_TIMEOUT = 120.0  # seconds

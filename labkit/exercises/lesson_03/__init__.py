@@ -11,11 +11,11 @@ from collections.abc import Iterable, Mapping
 
 import pika
 
-from labkit.clients.program import Program
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.lab import Lab
+from labkit.programs.program import Program
 from labkit.results.run import Run
 from labkit.words import listed, plural
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pika
 
 from labkit import lesson
-from labkit.clients.program import Program
 from labkit.exercises import lesson_03
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
+from labkit.programs.program import Program
 from labkit.results.run import Run
 from labkit.words import plural
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pika
 
 from labkit import lesson, survival
-from labkit.clients.program import Program
 from labkit.exercises import lesson_04
 from labkit.exercises.lesson_04.survivors import explain_survivors
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims
+from labkit.programs.program import Program
 from labkit.results.run import Run
 from labkit.results.survival_result import SurvivalMatrix
 from labkit.words import plural

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pika
 
 from labkit import lesson
-from labkit.clients.program import Program
 from labkit.clients.retries import Retries
 from labkit.exercises.lesson_06.dead_letters import dead_letter_reasons, describe_dead_letters
 from labkit.exercises.lesson_06.retry_runs import retry_order, start_times, tasks_behind_a_retry
@@ -13,6 +12,7 @@ from labkit.exercises.shared.supervisor import count_crashes
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
+from labkit.programs.program import Program
 from labkit.results.run import Run
 
 

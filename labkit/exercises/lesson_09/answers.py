@@ -6,12 +6,12 @@ from IPython.display import Markdown
 
 from labkit import lesson
 from labkit.clients.producer import Producer
-from labkit.clients.program import Program
 from labkit.errors import LabError
 from labkit.exercises import lesson_09
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
+from labkit.programs.program import Program
 from labkit.results.failover import Failover
 from labkit.results.run import Run
 from labkit.tasks.task import Task

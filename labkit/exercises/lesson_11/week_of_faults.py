@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 
 from labkit import checks
-from labkit.clients.program import Program
 from labkit.exercises.lesson_11.shop_effects import Shop, shop
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
+from labkit.programs.program import Program
 from labkit.results.run import Run
 
 QUEUE = "orders"  # service.py declares it

@@ -7,7 +7,7 @@ import time
 from collections.abc import Hashable
 
 from labkit import notebook
-from labkit.lab.diagnosis import Diagnosis
+from labkit.programs.diagnosis import Diagnosis
 
 # Seconds between two checks that count. During a longer stall, the threads that collect evidence didn't run either.
 MAX_STEP = 0.25

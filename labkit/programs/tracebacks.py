@@ -7,7 +7,7 @@ import sysconfig
 from dataclasses import dataclass
 from pathlib import Path
 
-from labkit.clients.probe import sitecustomize
+from labkit.programs.probe import sitecustomize
 
 HEADER = "Traceback (most recent call last):"
 MAX_FRAMES = 4  # the innermost ones

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from support.waiting import PATIENCE
 
-from labkit.clients import program_lookup
-from labkit.clients.program_lookup import command_line
-from labkit.clients.program_windows import posix_status
 from labkit.errors import UsageError
+from labkit.programs import program_lookup
+from labkit.programs.program_lookup import command_line
+from labkit.programs.program_windows import posix_status
 from labkit.setup.paths import ROOT
 
 pytestmark = pytest.mark.quick
@@ -89,7 +89,7 @@ def test_exit_statuses_are_the_ones_that_linux_reports(windows, linux):
 
 RELAYED = """
 import signal, sys, threading, time
-from labkit.clients.signal_relay.sitecustomize import raise_sigterm
+from labkit.programs.signal_relay.sitecustomize import raise_sigterm
 signal.signal(signal.SIGTERM, {handler})
 try:
     relay = threading.Thread(target=raise_sigterm)

@@ -11,8 +11,8 @@ from support.waiting import FOREVER, until
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
 from labkit.exercises import lesson_02
-from labkit.lab.program_launcher import Programs
 from labkit.ledger import Outcome
+from labkit.programs.program_launcher import Programs
 from labkit.tap.proxied_connection import ProxiedConnection
 
 WORKER = """\
@@ -168,7 +168,7 @@ def test_a_worker_that_rejects_everything_on_purpose_gets_one_warning(lab, write
 
 
 def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch):
-    monkeypatch.setattr("labkit.lab.program_probes.OUTPUT_DELAY", 0)
+    monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
     write_worker({'"started", body': '"started", body.decode()'})
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(3, cost=3000))
@@ -177,7 +177,7 @@ def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker,
 
 
 def test_a_wait_continues_for_a_task_that_was_queued_before_the_experiment(lab, write_worker, monkeypatch):
-    monkeypatch.setattr("labkit.lab.program_probes.OUTPUT_DELAY", 0)
+    monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
     write_worker({"channel.basic_consume": "channel.basic_qos(prefetch_count=1)\nchannel.basic_consume"})
     lab.publish("tasks", tasks.equal(3, cost=3000))
     lab.begin()

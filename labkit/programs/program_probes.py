@@ -10,17 +10,17 @@ from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 
 from labkit.clients.connection_classes import blocking_advice
-from labkit.clients.program import Program
-from labkit.clients.program_lookup import kept_names
 from labkit.errors import BrokenProgramError, LabError
-from labkit.lab.awaited_lines import AwaitedLine
-from labkit.lab.diagnosis import Diagnosis, ProbedScript
-from labkit.lab.probe_reports import ProbeReports
-from labkit.lab.rejections import diagnose_rejections
-from labkit.lab.suspicions import Suspicions
-from labkit.lab.tracebacks import MAX_LINE_LENGTH, without_pika_log
 from labkit.ledger import Ledger
 from labkit.log import ignoring
+from labkit.programs.awaited_lines import AwaitedLine
+from labkit.programs.diagnosis import Diagnosis, ProbedScript
+from labkit.programs.probe_reports import ProbeReports
+from labkit.programs.program import Program
+from labkit.programs.program_lookup import kept_names
+from labkit.programs.rejections import diagnose_rejections
+from labkit.programs.suspicions import Suspicions
+from labkit.programs.tracebacks import MAX_LINE_LENGTH, without_pika_log
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 GRACE_TIME = (

@@ -15,11 +15,11 @@ from support.processes import dead
 from support.terminal import Program as Terminal
 from support.waiting import PATIENCE, until
 
-from labkit.clients import program_environment
-from labkit.clients.output_reader import MAX_OUTPUT, OutputReader
-from labkit.clients.program import Program
-from labkit.clients.program_lookup import command_line
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
+from labkit.programs import program_environment
+from labkit.programs.output_reader import MAX_OUTPUT, OutputReader
+from labkit.programs.program import Program
+from labkit.programs.program_lookup import command_line
 
 READY = "import signal, subprocess, sys, time; print('ready', flush=True)\n"
 # Python handles a signal that arrives just before a sleep only after that sleep, so each one is short.
@@ -95,7 +95,7 @@ def test_waiting_for_a_text_ends_when_it_is_printed_or_the_program_ends(start):
 
 
 def test_waiting_for_a_text_includes_the_rest_of_its_line(start, monkeypatch):
-    monkeypatch.setattr("labkit.clients.program.END_OF_LINE_TIMEOUT", PATIENCE)
+    monkeypatch.setattr("labkit.programs.program.END_OF_LINE_TIMEOUT", PATIENCE)
     program = start(READY + "print('sent', end=' '); time.sleep(0.2); print('email 2'); time.sleep(1000)")
     program.wait_for("sent")
     assert program.output.endswith("sent email 2\n")
@@ -340,7 +340,7 @@ def test_a_program_is_killed_when_its_guard_ends(start, method):
 
 STARTER = """
 import os, sys, time
-from labkit.clients.program import Program
+from labkit.programs.program import Program
 one = Program("one", [sys.executable, "-c", {code!r}], os.environ)
 while one.output.count("\\n") < 2: time.sleep(0.01)  # "ready", and the whole line about the child
 if {frozen}: one.freeze()

@@ -1,7 +1,7 @@
 """Explain what is wrong with a broken program, from what it printed and from what the probe inside it reported.
 
 A mistake is only named when there is evidence of it. Time alone is never evidence, because a task can take any time.
-The probe is ``labkit.clients.probe.sitecustomize``.
+The probe is ``labkit.programs.probe.sitecustomize``.
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.clients.connection_classes import blocking_advice
-from labkit.clients.probe import sitecustomize
-from labkit.lab.probe_reports import ProbeReports, Report
-from labkit.lab.tracebacks import Traceback, last_traceback
 from labkit.log import ignoring
+from labkit.programs.probe import sitecustomize
+from labkit.programs.probe_reports import ProbeReports, Report
+from labkit.programs.tracebacks import Traceback, last_traceback
 
 ANSWERS = ("basic_ack", "basic_nack", "basic_reject")
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")

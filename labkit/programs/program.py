@@ -12,10 +12,10 @@ from collections.abc import Callable, Mapping, Sequence
 import psutil
 
 from labkit import checks
-from labkit.clients import program_guard, program_lookup
-from labkit.clients.output_reader import OutputReader
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
 from labkit.log import ignoring
+from labkit.programs import program_guard, program_lookup
+from labkit.programs.output_reader import OutputReader
 from labkit.setup import processes
 from labkit.waiting import becomes_true, wait_until
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labkit.clients.probe.sitecustomize import MAX_REJECTION_REPORTS
-from labkit.lab.diagnosis import Diagnosis, with_advice
-from labkit.lab.probe_reports import ProbeReports
-from labkit.lab.tracebacks import last_traceback
+from labkit.programs.diagnosis import Diagnosis, with_advice
+from labkit.programs.probe.sitecustomize import MAX_REJECTION_REPORTS
+from labkit.programs.probe_reports import ProbeReports
+from labkit.programs.tracebacks import last_traceback
 
 # Fewer rejections than this may just be a bad message or two.
 MIN_REJECTIONS = 3

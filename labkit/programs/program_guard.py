@@ -30,7 +30,7 @@ if sys.platform == "win32":
 
     if __name__ == "__main__":  # -I -S leaves labkit off the path
         sys.path.append(str(Path(__file__).parents[2]))
-    from labkit.clients.program_windows import ProcessTree
+    from labkit.programs.program_windows import ProcessTree
 else:
 
     class ProcessTree:

@@ -13,9 +13,6 @@ from urllib.parse import quote
 import pika
 
 from labkit import checks
-from labkit.clients import program_environment, program_lookup
-from labkit.clients.program import Program
-from labkit.clients.program_lookup import console_python
 from labkit.clients.worker_settings import option_words
 from labkit.errors import (
     BrokenProgramError,
@@ -25,13 +22,15 @@ from labkit.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from labkit.lab.diagnosis import diagnose_output, failed_to_connect
-from labkit.lab.lab_session import LabSession, valid_queue_name
-from labkit.lab.lab_tap import OpenTaps
-from labkit.lab.program_actions import ProgramActions
-from labkit.lab.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
 from labkit.ledger import Ledger
 from labkit.log import ignoring
+from labkit.programs import program_environment, program_lookup
+from labkit.programs.diagnosis import diagnose_output, failed_to_connect
+from labkit.programs.program import Program
+from labkit.programs.program_actions import ProgramActions
+from labkit.programs.program_lookup import console_python
+from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
+from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
 from labkit.tap import TapParameters, TcpProxy
@@ -60,7 +59,7 @@ _STATE_PHRASES = {
 class Programs:
     """The programs of one experiment. They connect through the lab's latest tap, or else directly to the broker."""
 
-    def __init__(self, session: LabSession, taps: OpenTaps, ledger: Ledger) -> None:
+    def __init__(self, session: BrokerSession, taps: Taps, ledger: Ledger) -> None:
         self._session, self._taps, self._ledger = session, taps, ledger
         self._actions = ProgramActions(taps, ledger)
         self.by_name: dict[str, Program] = {}  # the dead ones, too
@@ -82,7 +81,7 @@ class Programs:
         **settings: Any,
     ) -> list[Program]:
         """Start ``labkit worker`` n times; see ``Lab.processes``. ``reserved`` names are in use elsewhere."""
-        options = [f"--queue={valid_queue_name(queue)}", "--name={name}", *option_words(settings)]
+        options = [f"--queue={queue}", "--name={name}", *option_words(settings)]
         command = [console_python(), "-m", "labkit", "worker", *options]
         url, environment = self._environment(parameters, relay=False)
         path = ["" if paths.INSTALLED else str(paths.ROOT), environment.get("PYTHONPATH", "")]
@@ -111,8 +110,6 @@ class Programs:
         """Start any command n times; see ``Lab.program``. ``reserved`` names are in use elsewhere."""
         words = program_lookup.command_line(command, arguments)
         stem = Path(command if isinstance(command, str | Path) else words[0]).name
-        if consumers is not None:
-            valid_queue_name(consumers)
         if diagnose is None:
             diagnose = is_learners_program(command)
         # A list can name any Python, and that one may not have pika.

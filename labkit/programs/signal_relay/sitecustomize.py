@@ -1,7 +1,7 @@
 """Give a Python program on Windows the SIGTERM that it would receive on Linux.
 
 Python on Windows accepts a handler for SIGTERM, but no other process can trigger it. So the lab makes Python load this
-module before the program starts. A background thread waits for a named event, which ``labkit.clients.program_windows``
+module before the program starts. A background thread waits for a named event, which ``labkit.programs.program_windows``
 sets, and raises the signal from the inside. It doesn't import labkit, which may not be on the program's path.
 """
 

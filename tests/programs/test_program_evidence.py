@@ -11,12 +11,12 @@ from pika.adapters.thread_safe_connection import Channel
 
 from labkit.clients.connection_classes import advice_for_error
 from labkit.exercises.lesson_02.worker_logs import FollowedWorker
-from labkit.lab import suspicions
-from labkit.lab.awaited_lines import AwaitedLine
-from labkit.lab.probe_reports import ProbeReports
-from labkit.lab.rejections import diagnose_rejections
-from labkit.lab.tracebacks import HEADER, without_pika_log
 from labkit.ledger import Kind, Ledger
+from labkit.programs import suspicions
+from labkit.programs.awaited_lines import AwaitedLine
+from labkit.programs.probe_reports import ProbeReports
+from labkit.programs.rejections import diagnose_rejections
+from labkit.programs.tracebacks import HEADER, without_pika_log
 from labkit.tasks import Task
 
 TRACEBACK = f'{HEADER}\n  File "worker.py", line 3, in work\n    count()\nTypeError: no'

@@ -2,7 +2,7 @@
 
 The broker can't tell a forgotten ack from a long task, and pika hides exceptions in callbacks unless logging is
 configured. So the lab makes Python load this module before the program starts. It doesn't change what the program does
-or prints. It appends a line of JSON to a file for the first events of each kind, and ``labkit.lab.diagnosis`` decides
+or prints. It appends a line of JSON to a file for the first events of each kind, and ``labkit.programs.diagnosis`` decides
 what the events mean. It doesn't import labkit, which may not be on the program's path.
 """
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from labkit.lab.diagnosis import Diagnosis
 from labkit.ledger import Ledger, Outcome
+from labkit.programs.diagnosis import Diagnosis
 
 _WORKER_LINE = re.compile(r"(?P<verb>started|sent)( (?P<quote>b')?(?P<task>(task|email) \d+)[ .']*)?")
 _PRODUCER_LINE = re.compile(r"published email \d+")

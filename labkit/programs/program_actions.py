@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labkit.clients.program import Program
-from labkit.lab.lab_tap import OpenTaps
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
+from labkit.programs.program import Program
+from labkit.programs.surroundings import Taps
 
 SIGNAL_ACTIONS = {"SIGKILL": Action.KILL, "SIGTERM": Action.STOP, "SIGINT": Action.STOP}
 
@@ -13,7 +13,7 @@ SIGNAL_ACTIONS = {"SIGKILL": Action.KILL, "SIGTERM": Action.STOP, "SIGINT": Acti
 class ProgramActions:
     """Records in a ledger when the lab restarts, kills, stops or freezes a worker's process."""
 
-    def __init__(self, taps: OpenTaps, ledger: Ledger) -> None:
+    def __init__(self, taps: Taps, ledger: Ledger) -> None:
         self._taps = taps
         self._ledger = ledger
         self._started: set[str] = set()

@@ -3,7 +3,7 @@
 - SIGKILL terminates a job object that contains the program and everything it started. Windows does the same when the
   guard dies.
 - SIGINT is Ctrl-C in the guard's hidden console, which the guard shares only with the program.
-- SIGTERM goes to a Python program through ``labkit.clients.signal_relay``. Any other program gets Ctrl-C, which is
+- SIGTERM goes to a Python program through ``labkit.programs.signal_relay``. Any other program gets Ctrl-C, which is
   how it would be asked to exit on Windows.
 """
 
@@ -18,7 +18,7 @@ import time
 from ctypes import wintypes
 from pathlib import Path
 
-from labkit.clients.signal_relay import sitecustomize
+from labkit.programs.signal_relay import sitecustomize
 
 KILLED = -9
 EMPTY_JOB_TIMEOUT = 5.0  # seconds until the processes of a terminated job must be gone
