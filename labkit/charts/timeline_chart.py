@@ -20,6 +20,7 @@ from labkit.charts.trouble_text import crash_label
 from labkit.ledger.evidence import Evidence
 from labkit.results.comparison import Comparison
 from labkit.results.measures import TOTAL_TIME
+from labkit.results.pace import difference_in_work, has_programs
 from labkit.results.run_history import RunHistory
 from labkit.results.task_popups import task_popups
 from labkit.words import duration
@@ -134,6 +135,12 @@ def _title_of_several(names: Sequence[str], histories: Sequence[RunHistory]) -> 
         return f"Not every task was finished with “{incomplete[0]}”"
     if incomplete:
         return f"{len(incomplete)} of the {len(histories)} runs didn't finish every task"
+    if any(history.facts.once(has_programs) for history in histories):
+        others = [history.facts for history in histories[1:]]
+        if any(difference_in_work(histories[0].facts, other) for other in others):
+            return "These runs didn't do the same work, so their times aren't comparable"
+        if len({len(history.workers) for history in histories}) > 1:
+            return "These runs had different numbers of workers"
     if alike:
         runs = "Both runs" if len(histories) == 2 else f"All {len(histories)} runs"
         return f"{runs} took about the same time"

@@ -27,7 +27,7 @@ def crash_label(history: RunHistory, worker: str, at: float) -> str:
 
 def pause_word(history: RunHistory, worker: str) -> str:
     """Return "paused" for a worker of the lab, and "frozen" for a process that was suspended."""
-    return "frozen" if history.is_foreign(worker) else "paused"
+    return "frozen" if history.records[worker].is_process else "paused"
 
 
 def period(history: RunHistory, start: float, end: float) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from datetime import datetime, timezone
 from typing import Any
@@ -12,29 +13,37 @@ from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
+from labkit.lab.stalls import Stall, describe_holders
 from labkit.loads import Loads
 from labkit.log import ignoring
+from labkit.programs.suspicions import show_warning
 from labkit.results.run import Run
 from labkit.setup.progress import waiting
 from labkit.waiting import POLL_INTERVAL
 from labkit.words import plural
 
 IDLE_TIME = 0.5  # seconds without any change after which nothing more will happen
+# Seconds without a finished task, on top of the time that a task is meant to take
+STALL_WARNING = 10.0
+STALL_TIMEOUT = 60.0
 
 
 def finish(
     session: LabSession,
     experiment: Experiment,
     name: str,
-    timeout: float,
+    timeout: float | None,
     *,
     progress: bool,
     seconds_per_dot: float,
 ) -> Run:
     """Wait until nothing more can happen to any task, stop the experiment, and return the run."""
-    checks.seconds("timeout", timeout)
+    if timeout is not None:
+        checks.seconds("timeout", timeout)
     with session.reuse_connections():
-        _wait(session, experiment, timeout, name or "Processing tasks", progress=progress)
+        stall = Stall(experiment.ledger, _slowest_pace(experiment, seconds_per_dot))
+        _wait(session, experiment, timeout, stall, name or "Processing tasks", progress=progress)
+        experiment.programs.record_ending()
         # From here on the run is complete, so a cancellation only cuts the wait for the broker's metrics short.
         experiment.raise_if_ended()
         about = _circumstances(session, experiment, seconds_per_dot)
@@ -78,6 +87,11 @@ def _circumstances(session: LabSession, experiment: Experiment, seconds_per_dot:
     }
 
 
+def _slowest_pace(experiment: Experiment, seconds_per_dot: float) -> float:
+    """Return the most seconds that any worker is meant to spend on a dot."""
+    return max([seconds_per_dot, *(worker.seconds_per_dot / worker.speed for worker in experiment.workers)])
+
+
 def _slots(experiment: Experiment) -> dict[str, int]:
     """Return the number of slots of each worker that is known to have a pool."""
     subscriptions = experiment.ledger.routing.subscriptions.copy()
@@ -86,12 +100,24 @@ def _slots(experiment: Experiment) -> dict[str, int]:
     return {name: int(count) for name, count in slots.items() if count > 1}
 
 
-def _wait(session: LabSession, experiment: Experiment, timeout: float, label: str, *, progress: bool) -> None:
+def _wait(
+    session: LabSession,
+    experiment: Experiment,
+    timeout: float | None,
+    stall: Stall,
+    label: str,
+    *,
+    progress: bool,
+) -> None:
     """Return when every task is finished, or when neither workers nor other consumers do anything any more.
 
-    ``progress`` shows the ``label`` and how many are done. WaitTimeoutError after ``timeout`` seconds.
+    ``progress`` shows the ``label`` and how many are done. WaitTimeoutError after ``timeout`` seconds, or
+    without one, once the ``stall`` has lasted too long.
     """
-    deadline, last, since = time.monotonic() + timeout, None, 0.0
+    deadline = math.inf if timeout is None else time.monotonic() + timeout
+    last = None
+    since = 0.0
+    warned = False
     ledger, missing = experiment.ledger, experiment.missing
     with waiting(label, shown=progress) as show:
         while True:
@@ -125,16 +151,22 @@ def _wait(session: LabSession, experiment: Experiment, timeout: float, label: st
                 if missing.settled(counts.waiting - ready):
                     return
                 time.sleep(METRICS_POLL_INTERVAL)
-            if now > deadline:
-                advice = experiment.state()
-                if counts.in_flight and experiment.programs.by_name:
-                    advice += " If the tasks need more time, increase the timeout. Otherwise, check for a missing ack."
-                raise WaitTimeoutError(
-                    f"Timed out after {timeout:g} s with {plural(counts.waiting, 'task')} still waiting"
-                    f" and {counts.in_flight:,} in flight.",
-                    do=advice,
-                    limit=timeout,
-                )
+            stall.update((done, sum(producer.published for producer in experiment.producers)))
+            remaining = f"{plural(counts.waiting, 'task')} still waiting and {counts.in_flight:,} in flight"
+            if timeout is not None and now > deadline:
+                advice = "To wait for as long as tasks keep finishing, leave out the timeout."
+                what = f"Timed out after {timeout:g} s with {remaining}."
+                raise WaitTimeoutError(what, do=f"{experiment.state()}\n{advice}", limit=timeout)
+            if timeout is None and stall.exceeds(STALL_TIMEOUT):
+                advice = "If a task really takes that long, pass a timeout in seconds, such as timeout=600."
+                what = f"No task has finished for {stall.seconds:.0f} s, with {remaining}."
+                raise WaitTimeoutError(what, do=f"{experiment.state()}\n{advice}", limit=STALL_TIMEOUT)
+            if progress and not warned and stall.exceeds(STALL_WARNING):
+                warned = True
+                holders = "\n".join(describe_holders(ledger, experiment.programs, experiment.workers))
+                if holders:
+                    what = f"No task has finished for {stall.seconds:.0f} s."
+                    show_warning(what, f"{holders}\nThe lab is still waiting. You can interrupt the run.")
             time.sleep(POLL_INTERVAL)
 
 
@@ -147,6 +179,8 @@ def _any_work(session: LabSession, experiment: Experiment, left: int) -> bool:
     records = experiment.ledger.worker_records().values()
     if left > 0 and any(record.foreign and record.held for record in records):
         return True  # a client behind a tap holds a task
+    if experiment.programs.probes.work.is_busy():
+        return True
     if any(_has_messages(session, queue) for queue in experiment.delay_queues):
         return True
     if any(worker.is_alive() and worker.republishing for worker in experiment.workers):

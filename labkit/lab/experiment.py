@@ -23,6 +23,7 @@ from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
 from labkit.lab.lab_tap import OpenTaps
 from labkit.lab.missing_tasks import MissingTasks
+from labkit.lab.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
 from labkit.log import ignoring
@@ -52,7 +53,7 @@ class Experiment:
         self.workers: list[Worker] = []  # the dead ones, too
         self.producers: list[Producer] = []
         self.faults: list[Fault] = []
-        self.programs = Programs(session, taps, self.ledger)
+        self.programs = Programs(session, taps, self.ledger, self.workers)
         self.process_queues: dict[Program, str] = {}  # what each worker process consumes from
         self.process_slots: dict[str, int] = {}  # the concurrency of each worker process, by name
         self.sampler: LoadSampler | None = None
@@ -224,7 +225,6 @@ class Experiment:
             count,
             queue,
             names=names,
-            reserved=self._worker_names(),
             timeout=timeout,
             parameters=parameters,
             **settings,
@@ -239,22 +239,21 @@ class Experiment:
         return started
 
     def add_programs(
-        self, command: Any, count: int | None, *, consumers: str | None, **settings: Any
+        self, command: Any, count: int | None, *, consumers: str | None, use_tap: bool, **settings: Any
     ) -> list[Program]:
         self._session.raise_if_cancelled()
-        reserved = self._worker_names()
         if consumers is not None:
             valid_queue_name(consumers)
             self._prepare_sampler()
-        started = self.programs.start(command, count, consumers=consumers, reserved=reserved, **settings)
+        if use_tap and settings["parameters"] is None and not self._taps:
+            tap = self._taps.open(self._session, self.ledger, port=0, loads=False)
+            tap.is_automatic = True
+            self.at_end.callback(tap.close)
+        started = self.programs.start(command, count, consumers=consumers, use_tap=use_tap, **settings)
         if consumers is not None:
             self.use(consumers)
             self._start_sampler()
         return started
-
-    def _worker_names(self) -> set[str]:
-        """Return the names that programs must not have: the broker's metrics are told apart by name."""
-        return {worker.name for worker in self.workers}
 
     def add_producer(
         self,
@@ -303,7 +302,10 @@ class Experiment:
         )
 
     def state(self) -> str:
-        """Return a sentence that says what each worker and program is doing, and which producers have failed."""
+        """Return a sentence that says what each worker and program is doing, and which producers have failed.
+
+        It is followed by where each worker that holds a task has got to.
+        """
         states = ", ".join(_describe_worker(worker) for worker in self.workers)
         failures = "".join(
             f" {producer.name} has published {producer.published:,} of {plural(len(producer.workload), 'task')}."
@@ -313,7 +315,8 @@ class Experiment:
         )
         gaps = f" Warning: {self.ledger.gaps[0]}." if self.ledger.gaps else ""
         workers = "" if self.programs.by_name and not states else f"Workers: {states or 'none'}."
-        return f"{workers}{self.programs.state()}{failures}{gaps}".strip()
+        state = f"{workers}{self.programs.state()}{failures}{gaps}".strip()
+        return "\n".join([state, *describe_holders(self.ledger, self.programs, self.workers)])
 
     # --- the end ----------------------------------------------------------------------------
 

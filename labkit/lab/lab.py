@@ -46,6 +46,7 @@ from labkit.log import ignoring
 from labkit.management.api_objects import Queue
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
+from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.run import Run
 from labkit.setup.progress import say, waiting
 from labkit.tasks import Task
@@ -471,6 +472,19 @@ class Lab:
         Each worker is a thread with its own connection. The workers subscribe in order, so the first worker gets the
         first task. They run until the experiment ends.
 
+        Example:
+            Without a prefetch limit, Ada gets every other task even though she is much slower than Ben:
+
+            >>> from labkit import Lab, tasks
+            >>> with Lab(seconds_per_dot=0.01) as lab:
+            ...     queue = lab.queue("emails")
+            ...     ada, ben = lab.workers(2, queue, names=["Ada", "Ben"], speed=[1, 10])
+            ...     run = lab.run(tasks.equal(6), queue)
+            >>> len(run.ledger.finished_by("Ada"))
+            3
+
+        Most experiments need only the first five settings after ``count`` and ``queue``.
+
         Args:
             count: How many workers to start.
             queue: The queue to consume from, or a list of queues.
@@ -478,6 +492,8 @@ class Lab:
             prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
             ack: ``"manual"`` acknowledges each task. ``"automatic"`` subscribes with ``auto_ack=True``, which also
                 disables the prefetch limit. ``"forgotten"`` never acknowledges, to demonstrate that common bug.
+            speed: One speed for all workers, or a list with one per worker. At 2.0, a task takes half the time.
+            crash_in: Make each worker crash during this task, counting from 1.
             ack_when: Whether to acknowledge a task ``"after"`` or ``"before"`` processing it.
             on_error: What to do with the message when its task fails: ``"reject"``, ``"requeue"``, ``"acknowledge"``,
                 or ``"dead-letter"``, which publishes it to ``dead_letter_queue``.
@@ -485,7 +501,6 @@ class Lab:
             reconnect: Whether to reconnect if the connection is lost.
             concurrency: How many tasks each worker processes at the same time, from 1 to 1,000. The prefetch limit
                 isn't multiplied by this number.
-            speed: One speed for all workers, or a list with one per worker. At 2.0, a task takes half the time.
             priority: One consumer priority for all workers, or a list with one per worker.
             queue_settings: A different ``prefetch`` or ``priority`` for some of the queues, by queue name, such as
                 ``{bulk: {"prefetch": 1}, urgent: {"prefetch": 10, "priority": 5}}``.
@@ -498,7 +513,6 @@ class Lab:
             dead_letter_queue: The queue for failed tasks when ``on_error`` is ``"dead-letter"``.
             poll_interval: Poll with ``basic_get`` instead of subscribing, and sleep this many seconds whenever the
                 queues are empty.
-            crash_in: Make each worker crash during this task, counting from 1.
             crash_when: Whether that crash happens in the ``"middle"`` of the work, or ``"after"`` the work but before
                 the acknowledgement.
             listener: A ``Listener`` to notify as tasks start, finish and fail.
@@ -513,17 +527,6 @@ class Lab:
             UsageError: A setting is invalid or misspelled.
             BrokerError: A worker can't consume, for example because the queue is missing or access was refused.
             WaitTimeoutError: The workers didn't subscribe in time.
-
-        Example:
-            Without a prefetch limit, Ada gets every other task even though she is much slower than Ben:
-
-            >>> from labkit import Lab, tasks
-            >>> with Lab(seconds_per_dot=0.01) as lab:
-            ...     queue = lab.queue("emails")
-            ...     ada, ben = lab.workers(2, queue, names=["Ada", "Ben"], speed=[1, 10], loads=False)
-            ...     run = lab.run(tasks.equal(6), queue)
-            >>> len(run.ledger.finished_by("Ada"))
-            3
         """
         settings = {
             "prefetch": prefetch,
@@ -642,6 +645,7 @@ class Lab:
         names: Sequence[str] | None = None,
         consumers: str | None = None,
         diagnose: bool | None = None,
+        tap: bool = True,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
     ) -> list[Program]:
@@ -650,6 +654,10 @@ class Lab:
         The program gets the broker's address from its environment: ``AMQP_URL``, or ``AMQP_HOST`` and ``AMQP_PORT``.
         The address is also available as ``RABBITMQ_…``, ``CLOUDAMQP_URL`` and ``CELERY_BROKER_URL``. A program that
         uses TLS must use the URL. If the program has ``localhost:5672`` hard-coded, open ``lab.tap(port=5672)`` first.
+
+        The run records the program's messages through the most recently opened tap, and the lab opens one for this
+        experiment if there is none. For a ``.py`` file that does its work in a pika callback, the run also records
+        when each call begins, returns or raises an exception.
 
         Args:
             command: A file, or a list such as ``["node", "worker.js"]``. A ``.py`` file is run with the lab's Python.
@@ -663,8 +671,9 @@ class Lab:
             diagnose: Whether to watch a ``.py`` file that uses pika for bugs such as a forgotten ack, an exception in
                 the callback or a wrong queue name. By default, this applies to ``worker.py``, ``producer.py`` and
                 programs written by ``%%keep``.
+            tap: Pass False to connect the program directly to the broker, for example to measure its speed.
             timeout: How long to wait for the copies to subscribe, in seconds.
-            parameters: Where to connect. The default is the most recently opened tap, or else the broker.
+            parameters: Where to connect instead of a tap.
 
         Raises:
             UsageError: The command doesn't exist.
@@ -681,6 +690,7 @@ class Lab:
                 names=names,
                 consumers=consumers,
                 diagnose=diagnose,
+                use_tap=tap,
                 timeout=timeout,
                 parameters=parameters,
             )
@@ -800,7 +810,7 @@ class Lab:
         queue: str,
         *,
         name: str = "",
-        timeout: float = 60,
+        timeout: float | None = None,
         confirms: bool | int = True,
         persistent: bool = True,
         rate: float | None = None,
@@ -929,7 +939,7 @@ class Lab:
 
     @abandon_if_interrupted
     @checks.known_settings()
-    def finish(self, *, name: str = "", timeout: float = 60) -> Run:
+    def finish(self, *, name: str = "", timeout: float | None = None) -> Run:
         """Wait until nothing more can happen to any task, then stop the workers and return the run.
 
         The wait is over when every task is done, or when the remaining workers have nothing left to do. A task that is
@@ -941,10 +951,12 @@ class Lab:
 
         Args:
             name: The name of the run, for tables and charts. The default is the name of the lab.
-            timeout: How long to wait, in seconds.
+            timeout: How long to wait in total, in seconds. By default, the lab waits for as long as tasks keep
+                finishing, and gives up once none has for a minute longer than a task should take.
 
         Raises:
-            WaitTimeoutError: The tasks didn't finish in time. The workers keep running.
+            WaitTimeoutError: The tasks didn't finish in time. The message names the workers that hold them, and the
+                line that each one is running. The workers keep running.
             CancelledError: Another thread ended the experiment, for example because a cell was interrupted.
         """
         experiment = self._experiment
@@ -1031,12 +1043,14 @@ class Lab:
     def programs(self) -> dict[str, Program]:
         """The processes and programs in the current experiment by name, including those that have exited.
 
-        If the lab has no programs of its own, these are the programs of its lanes.
+        If the lab has no programs of its own, these are the programs of its lanes. Looking up the name of a
+        built-in worker returns that worker, so ``lab.programs["Ben"].kill()`` works for either kind.
         """
         programs = self._experiment.programs.by_name
         if programs or self.lane_name:
             return programs
-        return {name: program for lane in self._lanes for name, program in lane.programs.items()}
+        programs_of_lanes = {name: program for lane in self._lanes for name, program in lane.programs.items()}
+        return ProgramsByName(programs_of_lanes, self.active)
 
     @property
     def taps(self) -> list[LabTap]:

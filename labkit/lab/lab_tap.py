@@ -24,6 +24,7 @@ class LabTap(Tap):
     """A tap opened by ``Lab.tap``. Entering it in a ``with`` statement gives you its connection parameters."""
 
     loads = False  # True: the broker's metrics are taken for its clients, too
+    is_automatic = False  # True: ``Lab.program`` opened it, for one experiment
     # Called once, with the tap, when it is closed.
     on_close: Callable[[LabTap], object] = staticmethod(lambda _: None)
 
@@ -114,6 +115,11 @@ class OpenTaps(list[LabTap]):
     def latest_parameters(self) -> pika.ConnectionParameters | None:
         """How to connect through the tap that was opened last; None if none is open."""
         return self[-1].parameters if self else None
+
+    @property
+    def has_users_tap(self) -> bool:
+        """True if a tap is open that the user asked for."""
+        return not all(tap.is_automatic for tap in self)
 
     def measured_queues(self) -> set[str]:
         """Return the queues whose consumers are to be measured."""

@@ -7,6 +7,7 @@ rule for what follows from it.
 from __future__ import annotations
 
 import time
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -15,7 +16,8 @@ from labkit.clients.worker import Worker
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Kind, Ledger, Outcome
-from labkit.ledger.fate import Clues, fate_of
+from labkit.ledger.events import NO_SUCH_QUEUE
+from labkit.ledger.fate import Clues, fate_of, never_existed
 from labkit.ledger.task_identity import is_generated
 from labkit.log import ignoring, logger
 from labkit.management.api_objects import DEFAULT_AGE, Queue
@@ -144,7 +146,7 @@ class MissingTasks:
             automatic -= worker.automatic
         # The lab's own workers also acknowledge what they move to a retry queue, but record it only as delayed.
         retried = (event.worker for event in self._ledger.events({Kind.DELAYED}))
-        acknowledged -= sum(name in records and not records[name].foreign for name in retried)
+        acknowledged -= sum(name in records and not records[name].is_process for name in retried)
         return Clues(
             # The channels' metrics are newer than the queues'. Only the queues' include clients that use basic.get.
             max(sum(channel.unacknowledged for channel in channels), held),
@@ -189,6 +191,7 @@ class MissingTasks:
     def record(self) -> None:
         """Record what happened to the tasks that are missing; call it when the workers are gone."""
         waiting = self._ledger.task_ids(Outcome.WAITING) + self._ledger.task_ids(Outcome.UNKNOWN)
+        waiting = self._without_strays(waiting)
         if not waiting or not self._queues:
             return
         # The broker needs a moment to requeue what the workers had.
@@ -209,6 +212,39 @@ class MissingTasks:
         outcome = self.fate(len(missing), clues)
         for task_id in missing:
             self._ledger.record(outcome, task_id)
+
+    def _without_strays(self, waiting: list[str]) -> list[str]:
+        """Ask the broker about the queue of each task, and return the tasks that this doesn't account for.
+
+        A program can publish to a queue that the experiment doesn't use, or to one that doesn't exist.
+        """
+        by_queue: defaultdict[str, list[str]] = defaultdict(list)
+        for task_id in waiting:
+            by_queue[self._ledger.routing.queue_of.get(task_id, "")].append(task_id)
+        accounted: set[str] = set()
+        for queue in by_queue.keys() - {""}:
+            with ignoring(BrokerError):
+                if self._is_accounted_for(queue, by_queue[queue]):
+                    accounted.update(by_queue[queue])
+        return [task_id for task_id in waiting if task_id not in accounted]
+
+    def _is_accounted_for(self, queue: str, task_ids: list[str]) -> bool:
+        try:
+            ready = self._session.depth(queue)[0]
+        except QueueMissingError:
+            if queue in (self._before or {}) or not never_existed(queue, self._ledger):
+                return False
+            for task_id in task_ids:
+                self._ledger.record(fate_of(1, Clues(no_such_queue=True)), task_id, note=NO_SUCH_QUEUE)
+            self._ledger.message_ids.emptied(queue)
+            return True
+        if queue in self._queues:
+            return False
+        # If there are too few, the tap may already have found out which ones have left.
+        remaining = [task_id for task_id in task_ids if self._ledger.outcome(task_id) is Outcome.WAITING]
+        for task_id in remaining[: max(0, len(remaining) - ready)]:
+            self._ledger.record(Kind.VANISHED, task_id, note=f"it is no longer in {queue}")
+        return not any(self._ledger.events({Kind.BROKER_DOWN})) or ready >= len(task_ids)
 
     def _nameless_present(self, nameless: list[str], contents: dict[str, list[str | None]]) -> set[str]:
         """Return which of these tasks without a message id are still in a queue; the oldest ones leave first."""

@@ -182,6 +182,15 @@ class EventLog:
         if len(unstored) >= MOST_UNSTORED and moment is None:
             self._store_if_unlocked()
 
+    def record_past(
+        self, kind: int, task_id: str, worker: str, note: str | None, delivery: int, moment: float
+    ) -> None:
+        """Append an event that happened at ``moment`` on ``perf_counter``, but not before any that has been read."""
+        with self._lock:
+            times = self._store.columns[0]
+            earliest = self._began + times[-1] if times else self._began
+            self.record(kind, task_id, worker, note, delivery, max(moment, earliest))
+
     def record_all(self, kinds: Iterable[int], task_id: str, worker: str, delivery: int) -> None:
         """Append several events with the same timestamp, in order, for a task that takes no time."""
         now, unstored = time.perf_counter(), self._unstored

@@ -46,11 +46,14 @@ class Kind(IntEnum):
     UNPUBLISHED = 32  # its producer stopped before publishing it; the note says why
     DUE = 33  # the worker held a delayed task until it was due, and then published it to its task queue
     RETRIED = 34  # the worker published the task again after acknowledging it, so it isn't done after all
+    ABANDONED = 35  # a program outlived its connection, but never finished this delivery
 
 
 INTO_ITSELF = (
     " dead-letters into itself"  # ends the note of a REQUEUED event: the task was rejected in that queue
 )
+NO_SUCH_QUEUE = "there was no such queue"  # the note of a RETURNED event that the producer never heard of
+RETURNED_AT_ONCE = "the callback returned at once"  # the note of a FINISHED event, for a task that has a cost
 
 
 class Outcome(Enum):
@@ -153,7 +156,7 @@ class Counts:
 class Span:
     """One attempt at a task, which a timeline draws as a bar. Times are in seconds since the ledger was created.
 
-    For the lab's own workers, ``how`` is "finished", "failed", "crashed", "stopped" or "running". For a foreign
+    If the lab sees the work, ``how`` is "finished", "failed", "crashed", "stopped" or "running". For a foreign
     worker, it is one of these:
 
     - "acknowledged", "rejected" or "delayed" if the worker answered.

@@ -4,6 +4,7 @@ A tap finds them while it runs (``tap.missing_tasks``), and the lab at the end o
 Each collects the clues that it can get. A consumer that neither of them observes may have taken the tasks. The broker
 counts that, but late, and may never count the last second of a client that disconnected. So only this is claimed:
 
+- **unroutable**: their queue doesn't exist, and nothing suggests that it ever did.
 - **lost**: RabbitMQ deleted their queue; or there was no such consumer, and something that can lose a task silently
   happened (see ``Clues.can_be_lost``).
 - **dead-lettered**: as many messages arrived in the queues into which theirs dead-letters.
@@ -19,6 +20,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from labkit.ledger.events import Kind
+from labkit.ledger.ledger import Ledger
 
 
 @dataclass(frozen=True)
@@ -43,11 +45,21 @@ class Clues:
     others: bool | None = None
     can_be_lost: bool = False
     deleted_with_queue: bool = False  # by RabbitMQ itself
+    no_such_queue: bool = False  # see ``never_existed``
     counted_late: bool = False  # there is a quorum queue, whose counts change every 5 s only
+
+
+def never_existed(queue: str, ledger: Ledger) -> bool:
+    """Return True if nothing suggests that a queue that is missing now was there when its tasks were published."""
+    routing = ledger.routing
+    is_consumed = any(queue in subscription.queues for subscription in routing.subscriptions.copy().values())
+    return not (queue in routing.queues or is_consumed or any(ledger.events({Kind.BROKER_DOWN})))
 
 
 def fate_of(missing: int, clues: Clues) -> Kind:
     """Return the event for ``missing`` tasks, by the rule above."""
+    if clues.no_such_queue:
+        return Kind.RETURNED
     if clues.deleted_with_queue:
         return Kind.LOST
     if clues.moved:

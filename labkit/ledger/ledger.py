@@ -7,6 +7,7 @@ Producers and workers only append events; what these mean is worked out when it 
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice
@@ -25,10 +26,11 @@ from labkit.ledger.event_log import MOST_UNSTORED, Columns, EventLog, Row
 from labkit.ledger.events import INTO_ITSELF, Counts, Kind, Outcome, Span
 from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
 from labkit.ledger.lab_actions import MAX_ACTIONS, Action, Cleanup, LabAction
+from labkit.ledger.notices import MAX_NOTICES, Notice, NoticeKind
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import Routing
 from labkit.ledger.session import Session
-from labkit.ledger.task_identity import MessageIds
+from labkit.ledger.task_identity import MessageIds, is_generated
 from labkit.ledger.task_states import TaskStates
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 from labkit.tasks import Task
@@ -37,6 +39,7 @@ from labkit.words import plural
 _OUTCOMES = list(Outcome)
 _COUNTS_FIELDS = [outcome.counts_field for outcome in Outcome]
 _TASK_BEGINS = (int(Kind.PUBLISHED), int(Kind.STARTED))
+_NUMBERED_BODY = re.compile(rb"([A-Za-z]+) (\d{1,6})(?: |$)")  # "email 3 ....."
 MAX_GAPS = 100  # a client that reconnects forever must not fill the memory
 
 
@@ -64,6 +67,8 @@ class Ledger(EventLog):
         self.depths: QueueDepths | None = None  # see ``record_depths``
         self.routing = Routing()
         self.actions: tuple[LabAction, ...] = ()  # see ``record_action``
+        self.notices: tuple[Notice, ...] = ()  # see ``record_notice``
+        self.labels: dict[str, str] = {}  # by task ID, for a saved run, which has no bodies to take them from
         self.cleanup: Cleanup | None = None  # see ``record_cleanup``
         self._before_cleanup: _BeforeCleanup | None = None
         self._states = TaskStates()
@@ -126,6 +131,13 @@ class Ledger(EventLog):
         with self._lock:
             if self.cleanup is None:
                 self.actions = (*self.actions, LabAction(self.now(), what, client))[-MAX_ACTIONS:]
+
+    def record_notice(self, kind: NoticeKind, program: str, detail: str = "") -> None:
+        """Record something that a program did. Only the first notice of each kind is kept for a program."""
+        with self._lock:
+            is_new = all(notice[:2] != (kind, program) for notice in self.notices)
+            if is_new and self.cleanup is None and len(self.notices) < MAX_NOTICES:
+                self.notices += (Notice(kind, program, checks.encodable(detail)),)
 
     def record_cleanup(self) -> None:
         """Record that the run is over, and that the lab is about to stop its clients. Repeats are ignored."""
@@ -301,8 +313,21 @@ class Ledger(EventLog):
             return self._store.tasks.find(task_id)
 
     def label(self, task_id: str) -> str:
-        """Return the short name that tables and charts use for a task."""
-        return (self.task(task_id) or Task(task_id, b"")).label
+        """Return the short name that pictures, tables and charts use for a task.
+
+        A message without an ID is "3" if its body is like "email 3", and otherwise "#3" if it's the run's third task.
+        """
+        task = self.task(task_id) or Task(task_id, b"")
+        numbered = _NUMBERED_BODY.match(task.body)
+        if numbered and (is_generated(task_id) or numbered[1] == b"email"):
+            return numbered[2].decode()
+        if task_id in self.labels:
+            return self.labels[task_id]
+        if is_generated(task_id):
+            with self._reading() as store:
+                if task_id in store.tasks:
+                    return f"#{store.tasks[task_id] + 1}"
+        return task.label
 
     def lost(self) -> list[str]:
         """Return the IDs of the lost tasks."""
@@ -338,6 +363,7 @@ class Ledger(EventLog):
             for worker in records.values():
                 worker.held, worker.lanes = worker.held.copy(), worker.lanes.copy()
                 worker.also_running = worker.also_running.copy()
+                worker.leftovers = worker.leftovers.copy()
             return records
 
     def connection_times(self) -> dict[str, ConnectionTimes]:
@@ -459,6 +485,8 @@ class _BeforeCleanup(Ledger):
         self.message_ids = whole.message_ids
         self.routing = whole.routing
         self.actions = whole.actions
+        self.notices = whole.notices
+        self.labels = whole.labels
         self.cleanup = cleanup
         self._ended = cleanup.time
         self._events_read = cleanup.event_count

@@ -17,15 +17,16 @@ from labkit.ledger.events import Kind
 from labkit.ledger.evidence import MOST_PARALLEL
 from labkit.ledger.lab_actions import Action, Cleanup, LabAction
 from labkit.ledger.ledger import Ledger
+from labkit.ledger.notices import Notice, NoticeKind
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import QueueSettings, Routing, Subscription
 from labkit.setup.shared_files import replace_file
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY
 
-# 1 had no delivery numbers, 2 had fewer kinds of events, and 3 had no unpublished tasks, gaps, queue depths or
-# routing.
-FORMAT = 4
+# 1 had no delivery numbers, 2 had fewer kinds of events, 3 had no unpublished tasks, gaps, queue depths or
+# routing, and 4 had no probed programs, notices or labels.
+FORMAT = 5
 LONGEST_LINE = 100_000_000  # characters; the broker's counts of a long run with many workers are one line
 PREFETCH_RANGE = (0, 65_535)
 PRIORITY_RANGE = (-(2**31), 2**31 - 1)  # of a consumer
@@ -50,6 +51,7 @@ def to_lines(ledger: Ledger) -> Iterator[str]:
         "subscriptions": {worker: _subscription_fields(how) for worker, how in subscriptions.items()},
         "queues": {name: asdict(settings) for name, settings in ledger.routing.queues.copy().items()},
         "actions": [[round(time, 6), what.value, client] for time, what, client in ledger.actions],
+        "notices": [[kind.value, program, detail] for kind, program, detail in ledger.notices],
         "cleanup": None if cleanup is None else [round(cleanup.time, 6), cleanup.event_count],
     }
     yield json.dumps(header)
@@ -71,6 +73,8 @@ def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
     if task := ledger.task(task_id):
         fields |= {"cost": task.cost, "kind": task.kind, "delay": task.delay}
         optional |= {"key": task.key, "class": task.task_class, "priority": int(task.priority)}
+    if (label := ledger.label(task_id)) != Task(task_id, b"").label:
+        optional["label"] = label
     optional["queue"] = ledger.routing.queue_of.get(task_id)
     optional["transient"] = task_id in ledger.routing.transient
     fields |= {name: value for name, value in optional.items() if value}
@@ -104,6 +108,8 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     depths: QueueDepths | None = None
     routing = Routing()
     actions: list[LabAction] = []
+    notices: list[Notice] = []
+    labels: dict[str, str] = {}
     cleanup: Cleanup | None = None
 
     def events() -> Iterator[tuple[Any, ...]]:
@@ -134,12 +140,15 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
                 routing.subscriptions = _subscriptions(entry)
                 routing.queues = _queues(entry)
                 actions.extend(_actions(entry))
+                notices.extend(_notices(entry))
                 cleanup = _cleanup(entry.get("cleanup"))
             elif "events" in entry:
                 complete = entry["events"] == count and (cleanup is None or cleanup.event_count <= count)
             elif "task" in entry:
                 tasks[entry["task"]] = _task(entry)
                 _read_route(entry, routing)
+                if label := _field(entry, "label", ""):
+                    labels[entry["task"]] = label
                 if entry.get("pending"):
                     pending.append(entry["task"])
 
@@ -160,6 +169,8 @@ def from_lines(lines: Iterable[str], name: str = "The saved run") -> Ledger:
     found.depths = depths
     found.routing = routing
     found.actions = tuple(actions)
+    found.notices = tuple(notices)
+    found.labels = labels
     found.cleanup = cleanup
     found.add(task for task in tasks.values() if task is not None)
     found.mark_pending(pending)
@@ -249,6 +260,11 @@ def _queues(header: dict[str, Any]) -> dict[str, QueueSettings]:
 def _actions(header: dict[str, Any]) -> list[LabAction]:
     saved: list[Any] = _field(header, "actions", [])
     return [LabAction(_finite(time), Action(what), str(client)) for time, what, client in saved]
+
+
+def _notices(header: dict[str, Any]) -> list[Notice]:
+    saved: list[Any] = _field(header, "notices", [])
+    return [Notice(NoticeKind(kind), str(program), str(detail)) for kind, program, detail in saved]
 
 
 def _cleanup(saved: Any) -> Cleanup | None:

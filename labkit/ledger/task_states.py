@@ -10,7 +10,6 @@ means the worker's oldest delivery of that task.
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable, Mapping, Sequence
 
 from labkit.ledger.event_log import Columns
@@ -119,7 +118,9 @@ class TaskStates:
             else:
                 worker = records[worker_number]
                 delivery = worker.held.get(tag)
-                if delivery is None or delivery.task != task:
+                if worker.probed:
+                    self._apply_to_program(worker, task, tag, kind, at, notes.get(event))
+                elif delivery is None or delivery.task != task:
                     self._apply_without_matching_tag(worker, task, tag, kind, at)
                 elif worker.foreign:
                     self._apply_foreign_answer(worker, tag, delivery, kind, at)
@@ -243,6 +244,70 @@ class TaskStates:
 
     def _ignore(self, worker: WorkerRecord, key: int, delivery: Delivery, kind: int, at: float) -> None:
         """Change nothing."""
+
+    # --- probed programs ---------------------------------------------------------------------
+    # They follow the same steps, but pika keeps passing them the messages that it has already received.
+
+    def _apply_to_program(
+        self, worker: WorkerRecord, task: int, tag: int, kind: int, at: float, note: str | None
+    ) -> None:
+        if kind in (_IGNORED, _RETRIED):
+            self._revoke_ack(worker, task, kind, at)
+        elif tag in worker.leftovers:
+            self._apply_to_leftover(worker, tag, kind, at)
+        elif (delivery := worker.held.get(tag)) is None:
+            return
+        elif kind == Kind.REQUEUED and note:
+            self._take_back(worker, tag, kind, at)
+        elif kind == Kind.ABANDONED:
+            self._abandon(worker, tag, int(Kind.CRASHED), at)
+        elif kind == Kind.HANDED_OVER:  # only some of its consumers use automatic acknowledgement
+            delivery.acked_early = True
+            worker.automatic += 1
+        else:
+            _STEPS[kind](self, worker, tag, delivery, kind, at)
+
+    def _take_back(self, worker: WorkerRecord, key: int, kind: int, at: float) -> None:
+        """Requeue a delivery without interrupting the work on it."""
+        delivery = worker.held.pop(key)
+        delivery.end = kind
+        delivery.taken_back = True
+        if not delivery.result:
+            worker.leftovers[key] = delivery
+        if delivery.started is None:
+            delivery.ended = at
+        self._set_state(delivery.task, WAITING)
+
+    def _apply_to_leftover(self, worker: WorkerRecord, key: int, kind: int, at: float) -> None:
+        delivery = worker.leftovers[key]
+        if kind == _STARTED:
+            delivery.ended = None
+            self._start(worker, key, delivery, kind, at)
+        elif kind in (_FINISHED, _FAILED):
+            _STEPS[kind](self, worker, key, worker.leftovers.pop(key), kind, at)
+            if kind == _FINISHED and self.state[delivery.task] >= LOST:
+                self.state[delivery.task] = DONE
+        elif kind == Kind.ABANDONED:
+            self._end_work(worker, worker.leftovers.pop(key), at)
+
+    def _revoke_ack(self, worker: WorkerRecord, task: int, kind: int, at: float) -> None:
+        """Make a task wait again whose ack the broker never read, or that the program republished after its ack."""
+        worker.acknowledged -= kind == _IGNORED
+        held = _oldest_delivery(worker, task, kind)
+        if held is None:
+            if kind == _RETRIED and self.times_done[task]:
+                self.times_done[task] -= 1
+                worker.done -= 1
+            if self.state[task] != IN_FLIGHT:
+                self._set_state(task, WAITING)
+            return
+        key, delivery = held
+        delivery.acked_early = False
+        if kind == _IGNORED:
+            self._take_back(worker, key, int(Kind.REQUEUED), at)
+        else:
+            self._fail(worker, key, delivery, _FAILED, at)
+            self._take_from(worker, key, int(Kind.DELAYED), WAITING)
 
     # --- foreign workers ---------------------------------------------------------------------
 
@@ -376,7 +441,7 @@ class TaskStates:
             worker.state = "connected"
             worker.connections += 1
             worker.change_mode(note or "")
-            worker.paused = worker.paused and not worker.work_hidden  # a frozen process cannot connect
+            worker.paused = worker.paused and not worker.is_process  # a frozen process cannot connect
         elif kind == Kind.CONSUMING:
             worker.change_mode(note or "")
             if worker.foreign:
@@ -389,21 +454,31 @@ class TaskStates:
 
     def _requeue_held(self, worker: WorkerRecord, kind: int, at: float) -> None:
         """Requeue what a disconnected worker held; what the broker has forgotten is lost."""
-        held, worker.held = worker.held, OrderedDict()
         if worker.auto_ack and not worker.work_hidden and kind != Kind.STOPPED:
             worker.lost_deliveries = True
-        for one in held.values():
-            one.end = kind
-            if worker.foreign:
-                one.ended = at
-            else:
-                self._end_work(worker, one, at)
-            self._set_state(one.task, LOST if one.acked_early else WAITING)
-            if one.acked_early and self.state[one.task] == LOST:
-                worker.lost.append(one.task)
+        if worker.probed and kind != Kind.CRASHED:
+            for key in [key for key, delivery in worker.held.items() if not delivery.acked_early]:
+                self._take_back(worker, key, kind, at)
+            return
+        for key in list(worker.held):
+            self._abandon(worker, key, kind, at)
+        while worker.leftovers:
+            self._end_work(worker, worker.leftovers.popitem()[1], at)
         if worker.foreign:
             worker.lanes = [None] * len(worker.lanes)
             worker.start_next(at)
+
+    def _abandon(self, worker: WorkerRecord, key: int, kind: int, at: float) -> None:
+        """End a delivery that its worker will never finish or answer."""
+        delivery = worker.held.pop(key)
+        delivery.end = kind
+        if worker.foreign:
+            delivery.ended = at
+        else:
+            self._end_work(worker, delivery, at)
+        self._set_state(delivery.task, LOST if delivery.acked_early else WAITING)
+        if delivery.acked_early and self.state[delivery.task] == LOST:
+            worker.lost.append(delivery.task)
 
     # --- totals ------------------------------------------------------------------------------
 

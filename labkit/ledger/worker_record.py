@@ -43,6 +43,7 @@ class Delivery:
         end: The ``Kind`` of event that took the delivery away from the worker, or 0 while the worker holds it.
         mode: How much the lab could see of the worker at the time.
         lane: For a foreign worker, a number that tells its concurrent tasks apart.
+        taken_back: True if the broker requeued it without being asked, from a program that may still process it.
     """
 
     __slots__ = (
@@ -55,6 +56,7 @@ class Delivery:
         "redelivered",
         "result",
         "started",
+        "taken_back",
         "task",
         "worker",
     )
@@ -79,6 +81,7 @@ class Delivery:
         self.ended: float | None = None
         self.result = 0  # Kind.FINISHED or Kind.FAILED, once the work is over
         self.end = 0  # the Kind of event that took it from the worker; 0 while it is held
+        self.taken_back = False
 
     @property
     def status(self) -> str:
@@ -110,9 +113,12 @@ class WorkerRecord:
         self.connections = 0  # how many it has had
         self.mode = Mode()
         self.auto_ack = self.foreign = False  # what the mode says
+        self.probed = False
         self.paused = False
         # By their keys, in the order of delivery. The first one of a dict is slow to find after many deletions.
         self.held: OrderedDict[int, Delivery] = OrderedDict()
+        # By their keys: what the broker has taken back from a probed program, which may process it all the same
+        self.leftovers: dict[int, Delivery] = {}
         self.current: Delivery | None = None  # what it works on
         self.also_running: list[Delivery] = []  # in the other slots of its pool, oldest first
         self.done = 0
@@ -142,14 +148,21 @@ class WorkerRecord:
         return self.mode.evidence is not Evidence.WORK
 
     @property
+    def is_process(self) -> bool:
+        """True unless this is one of the lab's threads."""
+        return self.probed or self.work_hidden
+
+    @property
     def status(self) -> str:
         """What the worker is doing, such as "working" or "idle", or "holding" if the lab can't see its work."""
+        if self.is_process and self.paused and self.state == "connected":
+            return "frozen"
         if self.work_hidden:
-            if self.paused and self.state == "connected":
-                return "frozen"
             return "holding" if self.held else _FOREIGN_STATUS.get(self.state, self.state)
         if self.state == "connected":
             return "paused" if self.paused else "working" if self.current is not None else "idle"
+        if self.probed and self.state == "reconnecting":  # nothing shows whether it will try
+            return "disconnected"
         return self.state
 
     @property
@@ -167,7 +180,7 @@ class WorkerRecord:
     @property
     def prefetched(self) -> int:
         """The number of deliveries that the worker is holding in addition to those it is processing."""
-        return len(self.held) - len(self.running)
+        return len(self.held) - sum(not delivery.end for delivery in self.running)
 
     def free_slot(self, delivery: Delivery) -> None:
         """Note that the worker is no longer processing this delivery, if it was."""
@@ -183,7 +196,8 @@ class WorkerRecord:
         """
         if self.foreign:
             return self.busy + (0.0 if self.holding_since is None else max(0.0, now - self.holding_since))
-        running = (one.started for one in self.held.values() if one.started is not None and one.ended is None)
+        deliveries = (*self.held.values(), *self.leftovers.values())
+        running = (one.started for one in deliveries if one.started is not None and one.ended is None)
         return self.busy + sum(max(0.0, now - started) for started in running)
 
     # --- a foreign worker --------------------------------------------------------------------
@@ -193,6 +207,9 @@ class WorkerRecord:
         """Switch to another mode, and forget which of the held deliveries had been started."""
         self.mode = now = mode_of(mode)
         self.auto_ack, self.foreign = now.auto_ack, now.evidence is Evidence.ANSWERS
+        if self.probed and now.probed:
+            return
+        self.probed = now.probed
         self.lanes = [None] * (now.parallel or 0)
         self.current = None
         self.also_running = []

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import html
-import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+
+from labkit.results.explanation.text import with_code as with_code
 
 _ACCENTS = {
     "right": "#009E73",
@@ -14,7 +15,6 @@ _ACCENTS = {
     "question": "#0072B2",
     "hint": "#E69F00",
 }
-_CODE = re.compile(r"`([^`\n]+)`")
 
 
 @dataclass(frozen=True)
@@ -23,11 +23,6 @@ class Passage:
 
     text: str
     markup: str
-
-
-def with_code(text: str) -> str:
-    """Escape plain text, and return it as HTML in which the parts between backticks are code."""
-    return _CODE.sub(r"<code>\1</code>", html.escape(text))
 
 
 def paragraph(text: str, label: str = "") -> Passage:
@@ -41,7 +36,7 @@ def paragraph(text: str, label: str = "") -> Passage:
 
 def bullets(items: Sequence[str]) -> Passage:
     """Return these plain texts as a bulleted list."""
-    markup = "".join(f"<li>{html.escape(item)}</li>" for item in items)
+    markup = "".join(f"<li>{with_code(item)}</li>" for item in items)
     return Passage("\n".join(f"  - {item}" for item in items), f'<ul style="margin:.3em 0">{markup}</ul>')
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 from collections.abc import Sequence
 
-from labkit.lesson.cards import Passage, card, paragraph
+from labkit.lesson.cards import Passage, bullets, card, paragraph
 from labkit.notebook import show
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
@@ -19,12 +19,13 @@ def explanations(runs: Sequence[Run | Comparison]) -> list[Passage]:
     passages = []
     for run in sorted(runs, key=_start_time):
         if isinstance(run, Comparison):
-            name = run.title
-            text = run.text
-        else:
-            name = run.name
-            text = run.explain()
-        passages.append(paragraph(text, label=name if len(runs) > 1 else ""))
+            passages.append(paragraph(run.text, label=run.title if len(runs) > 1 else ""))
+            continue
+        explanation = run.explain()
+        first, *others = explanation.sentences
+        label = run.name if len(runs) > 1 else ""
+        markup = paragraph(first, label).markup + bullets(others).markup
+        passages.append(Passage(paragraph(explanation, label).text, markup))
     return passages
 
 

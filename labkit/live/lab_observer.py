@@ -38,10 +38,12 @@ class LabObserver:
         self._asking: threading.Thread | None = None
 
     def read_output(self) -> None:
-        """Read the lines that the lab's programs have printed since the last call."""
+        """Read the lines that programs without a probe have printed since the last call."""
         seen = self._seen
         for name, program in list(self._experiment.programs.by_name.items()):
             seen.programs.add(name)
+            if program in self._experiment.programs.probes:
+                continue
             output = PROMPT.sub("", program.output)
             output = output[: output.rfind("\n") + 1]
             key = f"{name} {program.pid}"

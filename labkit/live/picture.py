@@ -162,6 +162,12 @@ class Picture:
             for name, settings in self._settings.items()
             if not settings.delays and (name in consumed or name not in self._dead_letter_queues)
         ]
+        if self._tally.count(states.UNROUTABLE):  # a routing key that matched nothing isn't a queue
+            task_ids = map(self.state.ledger.task_id, self._tally.tasks(states.UNROUTABLE))
+            missing = {
+                self._routing.queue_of.get(task_id) for task_id in task_ids
+            } - self._routing.queues.keys()
+            names = [name for name in names if name in consumed or name not in missing]
         if consumed and len(names) > 1:  # next to workers, a queue that nobody uses only takes up room
             used = consumed | set(self._routing.queue_of.copy().values())
             names = [name for name in names if name in used]

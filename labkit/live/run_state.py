@@ -11,14 +11,11 @@ from labkit.ledger import Delivery, Event, Kind, Ledger, TaskStates
 from labkit.ledger.event_log import Columns
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import RELEVANT_KINDS, Intervention, interventions
-from labkit.ledger.task_identity import is_generated
 from labkit.ledger.task_states import IN_FLIGHT, WAITING
 from labkit.live.observations import observations_of
 from labkit.live.worker_log import WorkerLog
 from labkit.results.facts import RunFacts
 from labkit.results.tally import Ending, Sightings, ending_of
-
-NUMBERED_BODY = re.compile(rb"([A-Za-z]+) (\d{1,6})(?: |$)")  # "email 3 ....."
 
 CLOCK_STARTS = frozenset((int(Kind.PUBLISHED), int(Kind.STARTED)))  # the first of these is 0 s on a chart
 # The last of these is the end of a chart: work that ended, and a broker that is running again.
@@ -143,11 +140,12 @@ class RunState(TaskStates):
                 task = self.ledger.task(self.ledger.task_id(delivery.task))
                 self.logs[delivery.worker].expect_reports(delivery, task.body if task else b"")
         deliveries = self._open + new
-        self._open = [delivery for delivery in deliveries if not delivery.end]
+        leftovers = {delivery for worker in self.workers for delivery in worker.leftovers.values()}
+        self._open = [delivery for delivery in deliveries if not delivery.end or delivery in leftovers]
         for delivery in deliveries:
             if self.last_refusal:
                 self.last_refusal.pop(delivery.task, None)
-            if delivery.end:
+            if delivery.end and delivery not in leftovers:
                 self.logs[delivery.worker].close(delivery)
                 if delivery.end in REFUSALS:
                     self.last_refusal[delivery.task] = delivery.end
@@ -210,13 +208,7 @@ class RunState(TaskStates):
         return self._task_costs[t]
 
     def label(self, t: int) -> str:
-        """Return a short name of the task: 3 for the message "email 3 .....", otherwise its label in the ledger."""
+        """Return the task's label in the ledger."""
         if t not in self._labels:
-            task_id = self.ledger.task_id(t)
-            task = self.ledger.task(task_id)
-            numbered = NUMBERED_BODY.match(task.body) if task else None
-            if numbered and (is_generated(task_id) or numbered[1] == b"email"):
-                self._labels[t] = numbered[2].decode()
-            else:
-                self._labels[t] = self.ledger.label(task_id)
+            self._labels[t] = self.ledger.label(self.ledger.task_id(t))
         return self._labels[t]

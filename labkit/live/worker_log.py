@@ -1,7 +1,7 @@
 """Keep the tasks that one worker has finished, and what its program printed about them.
 
 A tap only sees deliveries and acks. The course's programs also print "started" and "sent" with each message's body,
-which is the only evidence of what a worker did with a message that it never acknowledged.
+which for a program without a probe is the only evidence of what it did with a message that it never acknowledged.
 """
 
 from __future__ import annotations

@@ -62,7 +62,7 @@ def certain_deliveries(ledger: Ledger) -> dict[str, int]:
     return {
         name: worker.delivered
         for name, worker in workers.items()
-        if worker.delivered and worker.state == "connected" and not worker.foreign
+        if worker.delivered and worker.state == "connected" and not (worker.foreign or worker.probed)
     }
 
 

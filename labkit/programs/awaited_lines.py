@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from labkit.ledger import Ledger, Outcome
+from labkit.ledger import Kind, Ledger, Outcome
 from labkit.programs.diagnosis import Diagnosis
 
 _WORKER_LINE = re.compile(r"(?P<verb>started|sent)( (?P<quote>b')?(?P<task>(task|email) \d+)[ .']*)?")
@@ -32,6 +32,20 @@ class AwaitedLine:
     text: str
     output: str
     strings: str | None
+
+    @property
+    def is_about_work(self) -> bool:
+        """True if the text is one of the lines with which the course's workers start and finish a task."""
+        return bool(_WORKER_LINE.fullmatch(self.text))
+
+    def is_in_record(self, ledger: Ledger) -> bool:
+        """Return True if the worker has started or finished the task, whichever its line would say."""
+        line = _WORKER_LINE.fullmatch(self.text)
+        if line is None:
+            return False
+        events = ledger.events({Kind.STARTED if line["verb"] == "started" else Kind.FINISHED})
+        tasks = (ledger.task(event.task_id or "") for event in events if event.worker == self.name)
+        return any(task is not None and task.body.startswith((line["task"] or "").encode()) for task in tasks)
 
     def diagnose_wording(self) -> Diagnosis | None:
         """Return a diagnosis if a program that is already at work words its output differently."""

@@ -17,21 +17,18 @@ from typing import NamedTuple
 
 from labkit.clients.connection_classes import blocking_advice
 from labkit.log import ignoring
+from labkit.programs.callback_code import ANSWERS, CallbackCode
 from labkit.programs.probe import sitecustomize
 from labkit.programs.probe_reports import ProbeReports, Report
 from labkit.programs.tracebacks import Traceback, last_traceback
 
-ANSWERS = ("basic_ack", "basic_nack", "basic_reject")
 SYNTAX_ERRORS = ("SyntaxError", "IndentationError", "TabError")
 KEEP_RUNNING = (
     "pika delivers messages on a background thread, and that thread stops when the program reaches its last line."
     ' Keep the program running, for example by adding input("Press Enter to stop.") at the end.'
 )
-# Calls with which a callback may leave its task to other code
-_HANDS_OFF = re.compile(
-    r"\b(put|put_nowait|append|appendleft|submit|start|apply_async|call_\w+|\w+_threadsafe|Popen)\("
-)
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
+_MISMATCH = re.compile(r"inequivalent arg '(?P<setting>.*?)' for queue '(?P<queue>.*?)' in vhost")
 _CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")
 _CONNECTION_WORDS = re.compile(
     r"ECONNREFUSED|ACCESS.REFUSED|NOT.ALLOWED|connection refused|ConnectException|AMQPConnectionError"
@@ -49,18 +46,27 @@ class Diagnosis(NamedTuple):
 
 
 class ProbedScript:
-    """One running copy of a Python script with the probe inside. ``queue`` is where it should subscribe, if known."""
+    """One running copy of a Python script with the probe inside. ``queue`` is where it should subscribe, if known.
 
-    def __init__(self, script: Path, report_file: Path, queue: str | None) -> None:
+    Attributes:
+        shows_work: True if the probe reports every delivery, and a task is over when its callback returns.
+    """
+
+    def __init__(self, script: Path, report_file: Path, queue: str | None, *, tapped: bool) -> None:
         self.name = script.name
         self.reports = ProbeReports(report_file)
         self._queue = queue
         self._report_count = 0
         self._diagnosis: Diagnosis | None = None
-        self._source = script.read_text(encoding="utf-8", errors="replace")
+        self._source = script.read_text(encoding="utf-8-sig", errors="replace")
         self._tree = ast.Module([], [])
         with ignoring(SyntaxError, ValueError):  # Python itself reports it when the program starts
             self._tree = ast.parse(self._source)
+        self.code = CallbackCode(self._tree)
+        # A helper module may subscribe too, or hand a task to a thread.
+        packages = _imported_packages(self._tree)
+        has_helpers = any(path.stem in packages for path in script.absolute().parent.iterdir())
+        self.shows_work = tapped and self.code.shows_work and not has_helpers
 
     def environment(self, variables: Mapping[str, str]) -> dict[str, str]:
         """Return the environment ``variables`` plus those that load the probe."""
@@ -69,6 +75,7 @@ class ProbedScript:
             **variables,
             "PYTHONPATH": os.pathsep.join(filter(None, folders)),
             sitecustomize.REPORT_VARIABLE: str(self.reports.file),
+            sitecustomize.WORK_VARIABLE: "1" if self.shows_work else "",
         }
 
     @functools.cached_property
@@ -82,13 +89,10 @@ class ProbedScript:
             return None
         return "\n".join(str(node.value) for node in ast.walk(self._tree) if isinstance(node, ast.Constant))
 
-    @property
-    def works_in_callback(self) -> bool:
-        """True if the probe can see the script's callbacks, and a task is over when its callback returns."""
-        is_plain = self._is_self_contained and not _HANDS_OFF.search(self._source)
-        calls = (node for node in ast.walk(self._tree) if isinstance(node, ast.Call))
-        subscriptions = [call for call in calls if ast.unparse(call.func).endswith("basic_consume")]
-        return is_plain and all(self._function(_callback_name(call)) for call in subscriptions)
+    def position(self) -> str:
+        """Return the lines that the script is running, each on a new line; "" if the probe hasn't said."""
+        self.reports.read()
+        return "".join(self._quote({"file": self.name, "line": line}) for line in self.reports.lines)
 
     def diagnose(self) -> Diagnosis | None:
         """Return the script's mistake, or None if there is no evidence of one so far."""
@@ -192,13 +196,19 @@ class ProbedScript:
 
 def with_advice(traceback: Traceback) -> str:
     """Return a traceback's text, followed by the fix if the lab knows it."""
-    return f"{traceback.text}\n\n{blocking_advice(traceback.text)}".rstrip()
+    advice = blocking_advice(traceback.text)
+    if mismatch := _MISMATCH.search(traceback.text):
+        advice = _mismatch_advice(mismatch["queue"], mismatch["setting"])
+    return f"{traceback.text}\n\n{advice}".rstrip()
 
 
-def _callback_name(subscription: ast.Call) -> str:
-    """Return the code of the callback argument in a call to ``basic_consume``."""
-    named = [keyword.value for keyword in subscription.keywords if keyword.arg == "on_message_callback"]
-    return "".join(map(ast.unparse, named or subscription.args[1:2]))
+def _mismatch_advice(queue: str, setting: str) -> str:
+    argument = {"durable": "durable=False", "x-queue-type": 'type="quorum"'}.get(setting, "arguments={…}")
+    return (
+        f"The queue {queue!r} already exists with a different {setting!r} setting, and every declaration must match."
+        f" By default, lab.queue({queue!r}) creates a durable classic queue. If your experiment calls it, give it the"
+        f" same settings as queue_declare in your programs, as in lab.queue({queue!r}, {argument})."
+    )
 
 
 def _is_answer(node: ast.AST) -> bool:

@@ -1,10 +1,10 @@
-"""Read what the probe inside a program has reported, and count what the program did with its messages."""
+"""Read what the probe inside a program has reported."""
 
 from __future__ import annotations
 
 import json
 import threading
-from collections import Counter
+from collections import deque
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -15,20 +15,22 @@ Report = Mapping[str, Any]
 
 
 class ProbeReports:
-    """The contents of one probe's file, as of the last ``read``. Bodies are keyed by the probe's ``body_key``.
+    """The contents of one probe's file, as of the last ``read``.
 
     Attributes:
         first: The first report of each kind.
-        starts: How often the callback was called with each body.
-        endings: How each of those calls ended: the name of an exception, or "" if it returned.
+        work: The reports about deliveries, oldest first. Whoever records them removes them.
+        consumers: The tags of the consumers that the program has asked for, and that no tap has seen yet.
+        lines: The lines of the script that were running at the last look.
         rejections: The reports of the rejections that came before the program's first ack.
     """
 
     def __init__(self, file: Path) -> None:
         self.file = file
         self.first: dict[str, Report] = {}
-        self.starts: Counter[str] = Counter()
-        self.endings: dict[str, list[str]] = {}
+        self.work: deque[Report] = deque()
+        self.consumers: set[str] = set()
+        self.lines: list[int] = []
         self.rejections: list[Report] = []
         self._bytes_read = 0
         self._lock = threading.Lock()
@@ -36,7 +38,7 @@ class ProbeReports:
     def read(self) -> None:
         """Add the reports that have been written since the last call."""
         with self._lock:
-            if not self.file.exists():
+            if not self.file.exists() or self._size() == self._bytes_read:
                 return
             with ignoring(OSError), self.file.open("rb") as file:
                 file.seek(self._bytes_read)
@@ -44,12 +46,19 @@ class ProbeReports:
                     self._bytes_read += len(line) + 1
                     self._add(json.loads(line))
 
+    def _size(self) -> int:
+        with ignoring(OSError):
+            return self.file.stat().st_size
+        return self._bytes_read
+
     def _add(self, report: Report) -> None:
         kind = report["kind"]
         self.first.setdefault(kind, report)
-        if kind == "started":
-            self.starts[report["body"]] += 1
-        elif kind == "ended":
-            self.endings.setdefault(report["body"], []).append(report["error"])
+        if kind in ("started", "answered", "ended"):
+            self.work.append(report)
+        elif kind == "subscribing":
+            self.consumers.add(report["consumer"])
+        elif kind == "position":
+            self.lines = report["lines"]
         elif kind == "rejected":
             self.rejections.append(report)

@@ -50,7 +50,8 @@ class Program:
         self.on_signal: Callable[[Program, str], object] = lambda program, signal_name: None
         # Called with the program and "frozen" or "running" when the lab freezes or thaws it.
         self.on_freeze: Callable[[Program, str], object] = lambda program, state: None
-        # Called with the program and the text that ``wait_for`` waits for. It raises an error if that will never come.
+        # Called with the program and the text that ``wait_for`` waits for. It raises an error if that will never come,
+        # and returns True if the program has done what the text stands for without printing it.
         self.on_wait: Callable[[Program, str], object] = lambda program, text: None
         self.signaled = False  # True once this object has sent the program a signal
         self.pid = 0
@@ -174,6 +175,8 @@ class Program:
     def wait_for(self, text: str, timeout: float = 30) -> None:
         """Wait up to ``timeout`` seconds for the program to print ``text`` and the rest of that line.
 
+        If a worker doesn't print the lessons' "started" and "sent" lines, its callback's start and end count instead.
+
         Raises:
             ProgramError: The program exited without printing it.
             WaitTimeoutError: The program didn't print it in time.
@@ -184,7 +187,8 @@ class Program:
             ended = self.exit_code is not None
             if text in self.output:
                 return True
-            self.on_wait(self, text)
+            if self.on_wait(self, text):
+                return True
             if ended:
                 raise self._ended(f"It never printed {text!r}. {self._printed_last()}")
             return False
@@ -196,7 +200,8 @@ class Program:
         what = f"{self.name} to print {text!r}"
         wait_until(printed, what, timeout, poll=SIGNAL_POLL_INTERVAL, advice=self._printed_last)
         # print() writes a line in several pieces, and the caller may be about to kill the program.
-        becomes_true(line_is_complete, END_OF_LINE_TIMEOUT, poll=SIGNAL_POLL_INTERVAL)
+        if text in self.output:
+            becomes_true(line_is_complete, END_OF_LINE_TIMEOUT, poll=SIGNAL_POLL_INTERVAL)
 
     def _printed_last(self) -> str:
         return f"Its last output was:\n{self.last_lines()}"

@@ -1,11 +1,13 @@
-"""Record what the lab does to the programs of an experiment, which their traffic doesn't show."""
+"""Record what the lab does to the programs of an experiment, and how they exit, which their traffic doesn't show."""
 
 from __future__ import annotations
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
+from labkit.ledger.notices import NoticeKind
 from labkit.programs.program import Program
 from labkit.programs.surroundings import Taps
+from labkit.programs.tracebacks import last_traceback
 
 SIGNAL_ACTIONS = {"SIGKILL": Action.KILL, "SIGTERM": Action.STOP, "SIGINT": Action.STOP}
 
@@ -17,6 +19,7 @@ class ProgramActions:
         self._taps = taps
         self._ledger = ledger
         self._started: set[str] = set()
+        self._ended_by_lab: set[Program] = set()
         # A frozen program may lose its connections, and with them its names in the ledger.
         self._frozen: dict[str, list[str]] = {}
 
@@ -28,11 +31,26 @@ class ProgramActions:
         program.on_signal = self._record_signal
         program.on_freeze = self._record_freeze
 
+    def record_state(self, program: Program) -> None:
+        """Record it if a program has failed by itself, or is still publishing. Call this when the run ends."""
+        if program in self._ended_by_lab:
+            return
+        if status := program.exit_code:
+            traceback = last_traceback(program.output)
+            detail = f"exit status {status}" if traceback is None else traceback.short_name
+            self._ledger.record_notice(NoticeKind.EXITED, program.name, detail)
+        elif status is None:
+            connections = [connection for tap in self._taps for connection in tap.connections_of(program)]
+            is_worker = any(connection.consumers or connection.delivered for connection in connections)
+            if not is_worker and any(connection.published for connection in connections):
+                self._ledger.record_notice(NoticeKind.STILL_PUBLISHING, program.name)
+
     def _worker_names(self, program: Program) -> list[str]:
         return [client.name for tap in self._taps for client in tap.consuming(program)]
 
     def _record_signal(self, program: Program, signal_name: str) -> None:
         if signal_name in SIGNAL_ACTIONS and program.exit_code is None:
+            self._ended_by_lab.add(program)
             names = [program.name]
             # Asking the taps delays the signal, so it is done only for a worker that goes by another name.
             if program.name not in self._ledger.workers:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import re
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -13,6 +14,7 @@ from urllib.parse import quote
 import pika
 
 from labkit import checks
+from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import option_words
 from labkit.errors import (
     BrokenProgramError,
@@ -30,6 +32,7 @@ from labkit.programs.program import Program
 from labkit.programs.program_actions import ProgramActions
 from labkit.programs.program_lookup import console_python
 from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
+from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
@@ -59,10 +62,12 @@ _STATE_PHRASES = {
 class Programs:
     """The programs of one experiment. They connect through the lab's latest tap, or else directly to the broker."""
 
-    def __init__(self, session: BrokerSession, taps: Taps, ledger: Ledger) -> None:
+    def __init__(self, session: BrokerSession, taps: Taps, ledger: Ledger, workers: Sequence[Worker]) -> None:
+        """``workers`` are the experiment's built-in ones."""
         self._session, self._taps, self._ledger = session, taps, ledger
         self._actions = ProgramActions(taps, ledger)
-        self.by_name: dict[str, Program] = {}  # the dead ones, too
+        self._workers = workers
+        self.by_name = ProgramsByName({}, workers)  # the dead ones, too
         self.launched: list[Program] = []  # including those that are still starting
         self.probes = ProgramProbes(ledger, lambda queue: session.depth(queue)[0])
         self._relays: list[TcpProxy] = []
@@ -75,15 +80,16 @@ class Programs:
         queue: str,
         *,
         names: Sequence[str] | None = None,
-        reserved: Collection[str] = (),
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
         **settings: Any,
     ) -> list[Program]:
-        """Start ``labkit worker`` n times; see ``Lab.processes``. ``reserved`` names are in use elsewhere."""
+        """Start ``labkit worker`` n times; see ``Lab.processes``."""
         options = [f"--queue={queue}", "--name={name}", *option_words(settings)]
         command = [console_python(), "-m", "labkit", "worker", *options]
         url, environment = self._environment(parameters, relay=False)
+        if parameters is None and self._taps.latest_parameters is not None:
+            environment.pop("AMQP_URLS", None)
         path = ["" if paths.INSTALLED else str(paths.ROOT), environment.get("PYTHONPATH", "")]
         environment |= {
             "LABKIT_BROKER": "remote",
@@ -92,7 +98,7 @@ class Programs:
             "PYTHONPATH": os.pathsep.join(filter(None, path)),
             bootstrap.SERVES: console_python(),
         }
-        return self._start(command, self._names(n, names, "process", reserved), environment, queue, timeout)
+        return self._start(command, self._names(n, names, "process"), environment, queue, timeout)
 
     def start(
         self,
@@ -101,24 +107,27 @@ class Programs:
         *,
         arguments: Sequence[object] = (),
         names: Sequence[str] | None = None,
-        reserved: Collection[str] = (),
         consumers: str | None = None,
         diagnose: bool | None = None,
+        use_tap: bool = True,
         timeout: float = CONSUMERS_TIMEOUT,
         parameters: pika.ConnectionParameters | None = None,
     ) -> list[Program]:
-        """Start any command n times; see ``Lab.program``. ``reserved`` names are in use elsewhere."""
+        """Start any command n times; see ``Lab.program``."""
         words = program_lookup.command_line(command, arguments)
         stem = Path(command if isinstance(command, str | Path) else words[0]).name
         if diagnose is None:
             diagnose = is_learners_program(command)
         # A list can name any Python, and that one may not have pika.
-        probed = diagnose and isinstance(command, str | Path) and "pika" in _source(words)
+        probed = isinstance(command, str | Path) and "pika" in _source(words)
         in_order = n is None
         if n is None:
             n = len(names) if isinstance(names, list | tuple) and names else 1
-        called = self._names(n, names, stem, reserved)
-        environment = self._environment(parameters)[1]
+        called = self._names(n, names, stem)
+        environment = self._environment(parameters, use_tap=use_tap)[1]
+        tapped = isinstance(parameters, TapParameters) or (parameters is None and use_tap)
+        for tap in self._taps:
+            tap._watch_work(self.probes.work)
         if works_one_by_one(words):
             environment[PROGRAM_AT_ONCE] = "1"
         return self._start(
@@ -129,15 +138,15 @@ class Programs:
             timeout,
             named=names is not None,
             in_order=in_order,
-            probed=probed,
+            launch=partial(self.probes.start, queue=consumers, diagnose=diagnose, tapped=tapped)
+            if probed
+            else Program,
         )
 
-    def _names(
-        self, n: int, names: Sequence[str] | None, stem: str, reserved: Collection[str]
-    ) -> Sequence[str]:
+    def _names(self, n: int, names: Sequence[str] | None, stem: str) -> Sequence[str]:
         """Return n names that no other program or worker has: the given ones, or "stem-1", "stem-2", …"""
         checks.whole("count", n, 1, MAX_PROGRAMS)
-        others = {*self.by_name, *reserved}
+        others = {*self.by_name, *(worker.name for worker in self._workers)}  # metrics are told apart by name
         if names is None:
             numbered = (f"{stem}-{number}" for number in range(1, len(others) + n + 1))
             return [name for name in numbered if name not in others][:n]
@@ -155,19 +164,23 @@ class Programs:
         return names
 
     def _environment(
-        self, parameters: pika.ConnectionParameters | None, *, relay: bool = True
+        self, parameters: pika.ConnectionParameters | None, *, relay: bool = True, use_tap: bool = True
     ) -> tuple[str, dict[str, str]]:
         """Return the broker's URL and the environment variables from which programs take it.
 
         With a ``relay``, one that knows only host and port, and so asks for the virtual host "/", gets the lab's.
         """
-        parameters = parameters or self._taps.latest_parameters
-        if parameters is None:
-            parameters, url = self._session.parameters("program"), self._session.broker.amqp_url
+        more = {}
+        if parameters is None and (not use_tap or not self._taps.has_users_tap):
             nodes = [for_any_client(address.amqp)[0] for address in self._session.broker.addresses.values()]
-            more = {"AMQP_URLS": ",".join(nodes)}
+            more["AMQP_URLS"] = ",".join(nodes)
+        if parameters is None and use_tap:
+            parameters = self._taps.latest_parameters
+        if parameters is None:
+            parameters = self._session.parameters("program")
+            url = self._session.broker.amqp_url
         else:
-            url, more = program_environment.url_with_password(parameters), {}
+            url = program_environment.url_with_password(parameters)
         url, trust = for_any_client(url)
         # A tap relays by itself. Nothing can change what a program asks for over TLS.
         needless = isinstance(parameters, TapParameters) or parameters.virtual_host == "/"
@@ -196,13 +209,12 @@ class Programs:
         *,
         named: bool = False,
         in_order: bool = False,
-        probed: bool = False,
+        launch: Callable[[str, Sequence[str], Mapping[str, str]], Program] = Program,
     ) -> list[Program]:
         """Start the command for each name; wait for their consumers if a queue is given, or else for early exits.
 
         ``{name}`` stands for its name in the command. If they are ``named``, their connections have the same names in
         the ledger, unless they have others. With ``in_order``, each one subscribes before the next one starts.
-        ``probed`` programs are watched for mistakes.
         """
         checks.seconds("timeout", timeout)
         before = 0 if queue is None else self._consumers(queue)
@@ -211,10 +223,7 @@ class Programs:
             for name in names:
                 words = [word.replace("{name}", name) for word in command]
                 variables = environment | ({PROGRAM_NAME: name, WORKER_NAME: name} if named else {})
-                if probed:
-                    started.append(self.probes.start(name, words, variables, queue))
-                else:
-                    started.append(Program(name, words, variables))
+                started.append(launch(name, words, variables))
                 self.launched.append(started[-1])
                 started[-1].on_wait = self._stop_if_broken
                 self._actions.follow(started[-1])
@@ -228,7 +237,7 @@ class Programs:
             end(started)
             raise
         # A new dictionary, because threads iterate over the old one.
-        self.by_name = self.by_name | {one.name: one for one in started}
+        self.by_name = ProgramsByName(self.by_name | {one.name: one for one in started}, self._workers)
         return started
 
     def _raise_if_failing(self, started: list[Program], environment: Mapping[str, str]) -> None:
@@ -339,18 +348,25 @@ class Programs:
         running = (program for program in self.launched if program.exit_code is None)
         return not all(any(tap.consuming(program) for tap in self._taps) for program in running)
 
-    def _stop_if_broken(self, program: Program, text: str) -> None:
+    def _stop_if_broken(self, program: Program, text: str) -> bool:
         """Kill all programs and raise BrokenProgramError if one has a mistake, or ``program`` won't print ``text``."""
         try:
             # A program that has exited can't print the text during a grace period.
             self.probes.raise_if_broken(GRACE_TIME if program.exit_code is None else 0)
-            self.probes.check_awaited_line(program, text, publishing=self._may_publish())
+            return self.probes.check_awaited_line(program, text, publishing=self._may_publish())
         except BrokenProgramError:
             self._ledger.record_cleanup()
             end(list(self.by_name.values()))
             raise
 
     # --- the end -----------------------------------------------------------------------------
+
+    def record_ending(self) -> None:
+        """Record what is known about the programs now that the run is over, before the lab stops them."""
+        self.probes.work.abandon(self.launched)
+        self.probes.record_notices()
+        for program in self.launched:
+            self._actions.record_state(program)
 
     def state(self) -> str:
         """Return a sentence that says what each program does; "" if there is none."""

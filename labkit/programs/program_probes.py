@@ -12,15 +12,16 @@ from pathlib import Path
 from labkit.clients.connection_classes import blocking_advice
 from labkit.errors import BrokenProgramError, LabError
 from labkit.ledger import Ledger
+from labkit.ledger.notices import NoticeKind
 from labkit.log import ignoring
 from labkit.programs.awaited_lines import AwaitedLine
 from labkit.programs.diagnosis import Diagnosis, ProbedScript
-from labkit.programs.probe_reports import ProbeReports
 from labkit.programs.program import Program
 from labkit.programs.program_lookup import kept_names
 from labkit.programs.rejections import diagnose_rejections
 from labkit.programs.suspicions import Suspicions
 from labkit.programs.tracebacks import MAX_LINE_LENGTH, without_pika_log
+from labkit.programs.work_recorder import WorkRecorder
 
 LEARNERS_PROGRAMS = ("worker.py", "producer.py")
 GRACE_TIME = (
@@ -70,60 +71,96 @@ class ProgramProbes:
         self._suspicions = Suspicions()
         self._folder: Path | None = None  # where the probes write their reports
         self._count = 0
+        self.work = WorkRecorder(ledger)
         self._scripts: dict[Program, ProbedScript] = {}
+        self._diagnosed: dict[Program, ProbedScript] = {}  # those whose mistakes end the experiment
         self._first_noticed: dict[Program, float] = {}  # monotonic
 
     def start(
-        self, name: str, command: Sequence[str], environment: Mapping[str, str], queue: str | None
+        self,
+        name: str,
+        command: Sequence[str],
+        environment: Mapping[str, str],
+        queue: str | None,
+        *,
+        diagnose: bool,
+        tapped: bool,
     ) -> Program:
         """Start a Python script, ``[python, script, …]``, with a probe inside. It should consume from ``queue``."""
         if self._folder is None:
             self._folder = Path(tempfile.mkdtemp(prefix="labkit-probes-"))
         self._count += 1
-        script = ProbedScript(Path(command[1]), self._folder / f"{self._count}.jsonl", queue)
-        program = Program(name, command, script.environment(environment))
+        script = ProbedScript(Path(command[1]), self._folder / f"{self._count}.jsonl", queue, tapped=tapped)
+        # The tap must not see the program subscribe before the recorder knows of it.
+        with self._ledger.locked():
+            program = Program(name, command, script.environment(environment))
+            if script.shows_work:
+                self.work.follow(program, script)
         self._scripts[program] = script
+        if diagnose:
+            self._diagnosed[program] = script
         return program
+
+    def __contains__(self, program: Program) -> bool:
+        return program in self._scripts
+
+    def position(self, program: Program) -> str:
+        """Return the lines that a program is running, each on a new line; "" if that isn't known."""
+        script = self._scripts.get(program)
+        return "" if script is None or program.exit_code is not None else script.position()
+
+    def record_notices(self) -> None:
+        """Record what the probes have seen that an explanation of the run should mention."""
+        for program, script in self._scripts.copy().items():
+            script.reports.read()
+            reports = script.reports.first
+            if report := reports.get("second answer"):
+                methods = f"{report['first']} {report['second']}"
+                self._ledger.record_notice(NoticeKind.SECOND_ANSWER, program.name, methods)
+            if report := reports.get("late prefetch"):
+                self._ledger.record_notice(NoticeKind.LATE_PREFETCH, program.name, str(report["count"]))
+            if "subscribed" in reports and script.code.hands_off:
+                self._ledger.record_notice(NoticeKind.HANDS_OFF, program.name)
 
     def error(self, program: Program) -> BrokenProgramError | None:
         """Return the error that describes this program's mistake, or None if none has been found.
 
         A program that was killed, stopped or frozen on purpose isn't expected to work.
         """
-        script = self._scripts.get(program)
+        script = self._diagnosed.get(program)
         if script is None or program.signaled or (diagnosis := script.diagnose()) is None:
             return None
         return broken(program, diagnosis)
 
-    def reports_of_work(self, program: Program) -> ProbeReports | None:
-        """Return the reports of a program's probe if they show when it finishes a task; otherwise None."""
-        script = self._scripts.get(program)
-        if script is None or not script.works_in_callback:
-            return None
-        return script.reports
-
     def raise_if_broken(self, grace: float = GRACE_TIME) -> None:
         """Raise BrokenProgramError for the first program with a mistake that was noticed ``grace`` seconds ago."""
         now = time.monotonic()
-        for program in list(self._scripts):
+        for program in list(self._diagnosed):
             if (error := self.error(program)) and now - self._first_noticed.setdefault(program, now) >= grace:
                 raise error
         self._check_rejections(grace)
         self._check_caught_errors()
 
-    def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> None:
+    def check_awaited_line(self, program: Program, text: str, *, publishing: bool) -> bool:
         """Raise BrokenProgramError if the program is never going to print ``text``, and warn if that is likely.
 
-        ``publishing`` says whether more tasks may still be published.
+        ``publishing`` says whether more tasks may still be published. Returns True if the program words its output
+        differently, and the record shows that it has taken the step that the text stands for.
         """
-        script = self._scripts.get(program)
+        script = self._diagnosed.get(program)
         if script is None or program.signaled:
-            return
+            return False
         line = AwaitedLine(_name(program), text, program.output, script.strings)
         is_worker = "subscribed" in script.reports.first
         diagnosis = None
-        if script.reports.starts or (not is_worker and (line.output or self._ledger.counts().published)):
+        if "called" in script.reports.first or (
+            not is_worker and (line.output or self._ledger.counts().published)
+        ):
             diagnosis = line.diagnose_wording()
+        if diagnosis is not None and script.shows_work and line.is_about_work:
+            if line.is_in_record(self._ledger):
+                return True
+            diagnosis = None
         is_about_task = diagnosis is None and is_worker and not publishing
         if is_about_task:
             diagnosis = line.diagnose_task(self._ledger)
@@ -132,6 +169,7 @@ class ProgramProbes:
             self._suspicions.forget(subject)
             if not (is_about_task and self._has_unseen_messages(script)):
                 self._announce(subject, program, diagnosis)
+        return False
 
     def _has_unseen_messages(self, script: ProbedScript) -> bool:
         """Return True if the script's queue may hold messages that were published without the lab's knowledge."""
@@ -141,7 +179,7 @@ class ProgramProbes:
         return True
 
     def _check_rejections(self, grace: float) -> None:
-        scripts = self._scripts.copy()
+        scripts = self._diagnosed.copy()
         for script in scripts.values():
             script.reports.read()
         rejecting = [program for program in scripts if scripts[program].reports.rejections]
@@ -167,7 +205,7 @@ class ProgramProbes:
 
     def _check_caught_errors(self) -> None:
         """Warn about BlockingConnection's methods in a program that prints its errors and carries on."""
-        for program, script in self._scripts.copy().items():
+        for program, script in self._diagnosed.copy().items():
             advice = blocking_advice(program.output)
             if advice and script.diagnose() is None and not script.reports.rejections:
                 what = f"{script.name} contains code for a different connection class."
@@ -180,8 +218,9 @@ class ProgramProbes:
         self._suspicions.warn(subject, diagnosis)
 
     def close(self) -> None:
-        """Forget the programs and delete their reports."""
-        self._scripts = {}
+        """Stop following the programs, and delete their reports."""
+        self.work.close()
+        self._diagnosed = {}
         if self._folder is not None:
             shutil.rmtree(self._folder, ignore_errors=True)
             self._folder = None

@@ -23,7 +23,10 @@ def diagnose_rejections(
 
     It is fatal only if most rejections come from an error that no program raises on purpose.
     """
-    if any("acknowledged" in worker.first or (worker.starts and not worker.rejections) for worker in workers):
+    if any(
+        "acknowledged" in worker.first or ("called" in worker.first and not worker.rejections)
+        for worker in workers
+    ):
         return None
     rejections = [rejection for worker in workers for rejection in worker.rejections]
     bug_count = sum(rejection["bug"] for rejection in rejections)

@@ -11,6 +11,7 @@ import pika
 from labkit.brokers import Broker
 from labkit.programs.program import Program
 from labkit.tap import TappedConnection
+from labkit.tap.traffic_recorder import WorkWatcher
 
 
 class BrokerSession(Protocol):
@@ -35,6 +36,8 @@ class ProgramTap(Protocol):
     @property
     def open(self) -> list[TappedConnection]: ...
 
+    def _watch_work(self, watcher: WorkWatcher) -> None: ...
+
     def connections_of(self, program: Program) -> list[TappedConnection]: ...
 
     def consuming(self, program: Program) -> list[TappedConnection]: ...
@@ -45,5 +48,8 @@ class Taps(Protocol):
 
     @property
     def latest_parameters(self) -> pika.ConnectionParameters | None: ...
+
+    @property
+    def has_users_tap(self) -> bool: ...
 
     def __iter__(self) -> Iterator[ProgramTap]: ...

@@ -45,7 +45,10 @@ class Suspicions:
         if subject in self._warned:
             return
         self._warned.add(subject)
-        markup = f"<b>{html.escape(diagnosis.what)}</b>\n{html.escape(diagnosis.do)}"
-        notebook.show(
-            f"{diagnosis.what}\n{diagnosis.do}", f'<div role="status" style="{_WARNING_CSS}">{markup}</div>'
-        )
+        show_warning(diagnosis.what, diagnosis.do)
+
+
+def show_warning(what: str, do: str) -> None:
+    """Show what is wrong, and the evidence or the advice, while the experiment goes on."""
+    markup = f"<b>{html.escape(what)}</b>\n{html.escape(do)}"
+    notebook.show(f"{what}\n{do}", f'<div role="status" style="{_WARNING_CSS}">{markup}</div>')

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import html
 import json
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -13,6 +14,7 @@ from labkit.ledger import Ledger, ledger_file
 from labkit.ledger.events import Counts, Outcome
 from labkit.loads import Loads
 from labkit.results.explanation.sentences import explain
+from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED
 from labkit.words import duration, plain, plural
@@ -141,13 +143,20 @@ class Run:
     def __repr__(self) -> str:
         return f"<Run {self.name!r}: {self.summary()}>"
 
-    def explain(self) -> str:
-        """Return two to four sentences that say what happened in the run, and why.
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        printer.text(repr(self) if printer.stack[:-1] else f"{self!r}\n{self.explain()}")
 
-        They name whatever the lab itself did, such as killing a worker, and give a cause only if the record shows it.
-        Code, such as ``auto_ack=True``, is enclosed in single backticks.
+    def _repr_html_(self) -> str:
+        return f"<b>{html.escape(self.name)}</b>{self.explain()._repr_html_()}"
+
+    def explain(self) -> Explanation:
+        """Return a string that says in a few sentences what happened in the run, and why. A notebook formats it.
+
+        They name whatever the lab itself did, such as killing a worker, and anything unusual, such as an exception.
+        They give a cause only if the record shows it. Code, such as ``auto_ack=True``, is enclosed in single backticks.
         """
-        return self._labeled(explain(self.facts))
+        first, *others = explain(self.facts)
+        return Explanation.of([self._labeled(first), *others])
 
     def summary(self) -> str:
         """Return a one-line summary, such as "7 of 8 tasks done, 1 lost; 2 workers, 4.0 s"."""

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
+from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
 from labkit.results.intervention_text import lab_does
 from labkit.results.run import Run, outcome_text
@@ -39,6 +40,7 @@ _EVENT_TEXT = {
     Kind.IGNORED: "requeued, because the broker closed the channel before it read the acknowledgement",
     Kind.VANISHED: "removed from its queue without being delivered",
     Kind.UNPUBLISHED: "never published",
+    Kind.ABANDONED: "{worker} never finishes it",
 }
 # What follows from a worker's answer, unless it comes too late.
 _CONSEQUENCES = {
@@ -230,6 +232,8 @@ def _state_after_disconnect(held: list[Delivery], outcome: Outcome) -> str:
     """Return what happened to a task whose worker has disconnected."""
     if outcome is Outcome.DONE:
         return "the task was already done"
+    if outcome is Outcome.IN_FLIGHT and any(one.acked_early and not one.end for one in held):
+        return "the program still has the task in memory"
     if outcome is Outcome.IN_FLIGHT:
         return "another delivery of the task is still in flight"
     return "the task is lost" if all(one.acked_early for one in held) else "the task goes back to the queue"
@@ -240,7 +244,7 @@ def _event_text(event: Event, worker: WorkerRecord | None, held: list[Delivery])
     kind, name, note = event.kind, event.worker or "", event.note or ""
     text = _EVENT_TEXT[kind].format(worker=name)
     if worker is None:
-        return text
+        return "dropped by the broker as unroutable" if note == NO_SUCH_QUEUE else text
     if kind in (Kind.DELIVERED, Kind.REDELIVERED):
         return f"{text} with auto-ack, so the broker deletes it immediately" if worker.auto_ack else text
     if kind is Kind.REQUEUED and note.startswith("the broker"):

@@ -10,13 +10,21 @@ from typing import Any
 
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.events import INTO_ITSELF
-from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK, MOST_PARALLEL, foreign_mode, mode_of
+from labkit.ledger.evidence import (
+    FOREIGN,
+    FOREIGN_AUTO_ACK,
+    MOST_PARALLEL,
+    PROBED,
+    PROBED_AUTO_ACK,
+    foreign_mode,
+    mode_of,
+)
 from labkit.ledger.routing import Subscription
 from labkit.tap import amqp_events
 from labkit.tap.attempts import attempt_in
 from labkit.tap.retries import Copy, Original, Publish, Tag
 from labkit.tap.task_queues import is_dramatiq_delay_queue
-from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, routing_keys
+from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, WorkWatcher, routing_keys
 
 MOST_REVOCABLE = 200  # answers, and publishes, that the broker may turn out not to have read
 NOT_DUE = "the broker requeued it before it was due"
@@ -46,6 +54,7 @@ class ConnectionRecorder:
         self.siblings = [self]
         self.session = recorder.ledger.session(self.name, recorder.record)
         self._delivery_numbers = itertools.count(1)
+        self._watcher: WorkWatcher | None = None  # if that sees the work of its first consumer
         self._parallel, self._declared = recorder.parallel or parallel or concurrency, parallel is not None
         self.delivered = self.acknowledged = self.redelivered = self.published = 0
         self.blocked = False  # by a resource alarm: the broker has not read what it published last
@@ -80,6 +89,8 @@ class ConnectionRecorder:
     def disconnected(self, kind: Kind, reason: str | None = None) -> None:
         """Record the end: STOPPED in due form, CRASHED without a close, DISCONNECTED by the broker or the tap."""
         self.siblings.remove(self)
+        if self._watcher is not None:
+            self._watcher.catch_up(self.recorder.locked.moment)
         for tag, held in list(self.held.items()):
             not_due = self.due_times.get(tag, 0.0) > time.time()
             self._take_held(tag)
@@ -98,8 +109,13 @@ class ConnectionRecorder:
     def continue_in(self, ledger: Ledger) -> None:
         """Record all of the worker's connections in another ledger from now on, which gets what they hold."""
         session = ledger.session(self.name, self.recorder.record)
+        modes = {
+            PROBED: self._foreign_mode(False),
+            PROBED_AUTO_ACK: FOREIGN_AUTO_ACK,
+        }  # a watcher has one ledger
+        self._watcher = None
         if self.session.mode:
-            session.change_mode(self.session.mode)
+            session.change_mode(modes.get(self.session.mode, self.session.mode))
         if self.worker_consumers:
             self._record_subscription()
         numbers = itertools.count(1)
@@ -124,7 +140,19 @@ class ConnectionRecorder:
             self._record_subscription()
             if not self.recorder.queues.dead_letters(event.queue):  # a policy may say so
                 self.recorder.request_topology()
-            self._update_mode()
+            if not self._is_watched(event.tag, event.automatic):
+                self._update_mode()
+
+    def _is_watched(self, consumer: str, automatic: bool) -> bool:
+        """Return True if a probe shows this client's work, and if so, record how the client acknowledges."""
+        watcher = self.recorder.watcher
+        if watcher is None or (self.is_worker and self._watcher is None):
+            return False
+        if watcher.watches(self.name, consumer):
+            self._watcher = watcher
+            if not (automatic and self.is_worker):
+                self.session.change_mode(PROBED_AUTO_ACK if automatic else PROBED)
+        return self._watcher is not None
 
     def _join(self, worker: ConnectionRecorder) -> None:
         """Become another connection of this worker."""
@@ -141,7 +169,10 @@ class ConnectionRecorder:
         ] or consumers
         queues = tuple(dict.fromkeys(consumer.queue for consumer in consumers))
         slots = min(self._parallel or 1, MOST_PARALLEL)
-        subscription = Subscription(queues[0], _largest_prefetch(consumers) or 0, queues, concurrency=slots)
+        prefetch = _largest_prefetch(consumers) or 0
+        if all(consumer.automatic for consumer in consumers):  # it has no effect, but an explanation says so
+            prefetch = max(consumer.prefetch for consumer in consumers)
+        subscription = Subscription(queues[0], prefetch, queues, concurrency=slots)
         self.recorder.ledger.routing.subscriptions[self.name] = subscription
 
     def _unsubscribed(self, event: amqp_events.Unsubscribed) -> None:
@@ -180,7 +211,7 @@ class ConnectionRecorder:
             return
         if event.redelivered:
             recorder.requeue_held(event.queue, message.fingerprint)
-        if not event.tag or not self.session.mode:
+        if not (event.tag and self.session.mode) and not self._is_watched(event.tag, event.automatic):
             self._update_mode_of_fetching(event.automatic)
         task_id = recorder.ids.delivered(
             event.queue, message.fingerprint, event.redelivered, message.id, message.dead_lettered_from
@@ -195,7 +226,10 @@ class ConnectionRecorder:
 
     def _record_delivery(self, tag: Tag, task_id: str, event: amqp_events.Delivered) -> None:
         """Record a delivery; one with automatic acknowledgement is handed over, and not held."""
-        number = next(self._delivery_numbers)
+        if self._watcher is None:
+            number = next(self._delivery_numbers)
+        else:
+            number = self._watcher.delivered(self.session, task_id, event)
         message = event.message
         self.session.delivered(task_id, number, redelivered=event.redelivered, note=message.death_history)
         attempt = attempt_in(message)
@@ -219,6 +253,9 @@ class ConnectionRecorder:
     def _take_held(self, tag: Tag) -> HeldDelivery | None:
         """Remove and return the delivery with this tag; None if the client does not hold it."""
         if (held := self.held.pop(tag, None)) is not None:
+            if self._watcher is not None:
+                retried = held.original.copy is not None
+                self._watcher.released(held.number, retried=retried, moment=self.recorder.locked.moment)
             fingerprint = held.event.message.fingerprint
             if self._held_tags.get(fingerprint) == tag:
                 del self._held_tags[fingerprint]

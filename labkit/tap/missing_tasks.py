@@ -17,7 +17,8 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker
 from labkit.brokers.connection import connect
 from labkit.errors import LabError
 from labkit.ledger import Kind
-from labkit.ledger.fate import Clues, fate_of
+from labkit.ledger.events import NO_SUCH_QUEUE
+from labkit.ledger.fate import Clues, fate_of, never_existed
 from labkit.ledger.task_identity import ANY_QUEUE
 from labkit.log import ignoring, logger
 from labkit.tap.traffic_recorder import TrafficRecorder
@@ -134,13 +135,16 @@ class DepthCheck:
                     note = f"the broker moved it from {queue} to {target}"
                     recorder.record(Kind.DEAD_LETTERED, task_id, note=note)
             deleted = "" if depths[queue].exists else recorder.queues.deleted_with(queue)
-            fate = fate_of(len(left), Clues(deleted_with_queue=bool(deleted)))
+            is_unknown = not depths[queue].exists and queue not in recorder.topology.queues
+            unroutable = is_unknown and never_existed(queue, recorder.ledger)
+            fate = fate_of(len(left), Clues(deleted_with_queue=bool(deleted), no_such_queue=unroutable))
+            note = f"RabbitMQ deleted {queue} {deleted}" if deleted else f"it is no longer in {queue}"
             for task_id in left:
-                note = f"RabbitMQ deleted {queue} {deleted}" if deleted else f"it is no longer in {queue}"
-                recorder.record(fate, task_id, note="its time to live expired" if expired(task_id) else note)
-            # Unless it was deleted with the queue, it may be delivered after all.
-            recorder.ids.remove(queue, left, to=None if deleted else ANY_QUEUE)
-        return 0 if deleted else len(left)
+                reason = "its time to live expired" if expired(task_id) else note
+                recorder.record(fate, task_id, note=NO_SUCH_QUEUE if unroutable else reason)
+            # Unless it was deleted with the queue or never got there, it may be delivered after all.
+            recorder.ids.remove(queue, left, to=None if deleted or unroutable else ANY_QUEUE)
+        return 0 if deleted or unroutable else len(left)
 
     # --- the broker --------------------------------------------------------------------------
 

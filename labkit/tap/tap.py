@@ -26,7 +26,7 @@ from labkit.tap.names import ClientProgram, program_on_port
 from labkit.tap.proxied_connection import EventListener, ProxiedConnection
 from labkit.tap.tapped_connection import TapParameters, TappedConnection
 from labkit.tap.tcp_proxy import TcpProxy
-from labkit.tap.traffic_recorder import TrafficRecorder
+from labkit.tap.traffic_recorder import TrafficRecorder, WorkWatcher
 
 TOPOLOGY_INTERVAL = 1.0  # seconds between two requests for the broker's bindings, at least
 LOOKUP_TIMEOUT = 5.0  # seconds that a login may wait for the name of its program; pika gives up after 10
@@ -176,6 +176,10 @@ class Tap(TcpProxy):
         finally:
             self._recorder.auto_ack_mode = FOREIGN_AUTO_ACK
             self._recorder.before_close = None
+
+    def _watch_work(self, watcher: WorkWatcher) -> None:
+        """Let the watcher add the work of its consumers to the current ledger."""
+        self._recorder.watcher = watcher
 
     # --- what it knows -----------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from labkit import checks
 from labkit.errors import TaskError
@@ -45,6 +45,22 @@ class HeldDelivery(NamedTuple):
     original: Original  # what a retry is matched with
 
 
+class WorkWatcher(Protocol):
+    """Records the work of the consumers that it watches. A ``moment`` is that of the tap's current batch."""
+
+    def watches(self, worker: str, consumer: str) -> bool:
+        """Return True if it sees the work of the consumer with this tag."""
+
+    def delivered(self, session: Session, task_id: str, event: amqp_events.Delivered) -> int:
+        """Expect work on a delivery, and return the number that the delivery has in the ledger."""
+
+    def released(self, number: int, *, retried: bool, moment: float | None) -> None:
+        """Take note that the broker no longer waits for this delivery's answer, just before the tap records that."""
+
+    def catch_up(self, moment: float | None = None) -> None:
+        """Record the work that has been done so far."""
+
+
 class TrafficRecorder:
     """Record what all connections of a tap do, in one ledger.
 
@@ -68,6 +84,7 @@ class TrafficRecorder:
         self.parallel = parallel
         self.auto_ack_mode = FOREIGN_AUTO_ACK  # for clients that subscribe with automatic acknowledgement
         self.before_close: Callable[[Session, int | None], object] | None = None  # see ``Tap.work_reported``
+        self.watcher: WorkWatcher | None = None  # for the current ledger
         self._record_in(ledger)
         self.queues: TaskQueues = TaskQueues(queues)
         self.retries = RetryMatcher(self.queues)
@@ -180,6 +197,7 @@ class TrafficRecorder:
             if client.is_worker:
                 self.record(Kind.STOPPED, None, client.name, "the run is over")
         self._record_in(ledger)
+        self.watcher = None
         self.added.clear()
         self.retries.forget_acknowledged()
         for client in clients:

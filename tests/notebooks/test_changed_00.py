@@ -47,7 +47,7 @@ def test_the_last_email_arrives_even_if_the_producer_is_slow_to_send_it(learner,
     ("outcome", "edits", "done"),
     [
         ("outcome-late", {"run-two": ("email 6", "email 2")}, 2),
-        ("outcome-late", {"run-two": ('(ada,) = lab.program("worker.py"', "# ")}, 0),
+        ("outcome-late", {"run-two": ('lab.program("worker.py"', "# ")}, 0),
         ("spike-outcome", {"spike-run": ("size=15", "size=45")}, 45),
     ],
 )

@@ -15,15 +15,15 @@ def learner(broker, tmp_path_factory):
 def test_a_third_worker_leaves_ben_fewer_tasks_to_give_back(learner):
     edits = [
         ('"Ben"], consumers', '"Ben", "Cleo"], consumers'),
-        ("equal(10, cost=24)", "equal(3, cost=30)"),
-        ("time.sleep(6)", 'lab.programs["Ben"].wait_for("started")'),
+        ("equal(10, cost=12)", "equal(3, cost=30)"),
+        ("time.sleep(3)", 'lab.programs["Ben"].wait_for("started")'),
     ]
     assert learner.explained("kill-claims", {"kill": edits}, "len(lesson_03.redelivered(run))") == 1
 
 
 def test_a_crash_before_the_email_goes_out_causes_no_duplicate(learner):
     edits = [('wait_for("sent")', 'wait_for("started")'), ("equal(4,", "equal(2,")]
-    assert "? 2 emails: one per task" in learner.outcome("gap-outcome", {"gap-run": edits})
+    assert learner.explained("gap-outcome", {"gap-run": edits}, "run.counts.done_twice") == 0
 
 
 def test_a_late_ack_loses_nothing(learner):
@@ -43,8 +43,7 @@ def test_a_worker_that_acknowledges_leaves_an_empty_queue(learner):
 
 def test_a_longer_heartbeat_timeout_lets_both_workers_finish(learner):
     edits = [("heartbeat = 1", "heartbeat = 60"), ("cost=40", "cost=1"), ("sleep(13)", "sleep(3)")]
-    shown = learner.outcome("beats-claims", {"beats-run": edits})
-    assert "? worker.py once, older.py once" in shown
+    assert learner.explained("beats-claims", {"beats-run": edits}, "run.facts.times_processed.total()") == 2
 
 
 def test_a_task_is_not_redelivered_while_the_network_works(learner):

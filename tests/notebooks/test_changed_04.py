@@ -66,7 +66,7 @@ def test_a_prefetch_of_one_leaves_at_most_one_duplicate(learner):
     subscribe = 'channel.basic_consume("tasks", work)'
     edit = (subscribe, f"channel.basic_qos(prefetch_count=1); {subscribe}")
     shown = learner.outcome("again-claims", {"robust-worker": edit})
-    assert ", 1 of 12 emails" in shown or ", 0 of 12 emails" in shown
+    assert re.search(r"\b[01] of 12 emails", shown)
 
 
 def test_both_types_of_queue_keep_persistent_messages(learner):

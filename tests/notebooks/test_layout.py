@@ -269,7 +269,9 @@ def test_every_section_of_deeper_is_folded_and_has_its_minutes(path):
 def test_a_lesson_ends_with_a_recap_a_table_of_other_clients_and_folded_answers(path):
     texts = [cell.source for cell in cells_of(path, "markdown")]
     recap = next(text for text in texts if text.startswith("## Recap"))
-    assert len(re.findall(r"^(?:-|\d\.) ", recap, re.M)) >= 3 and BRIDGE in recap
+    assert len(re.findall(r"^(?:-|\d\.) ", recap, re.M)) >= 3
+    # Someone who met queues minutes ago has no use for the table yet.
+    assert BRIDGE in ("".join(texts) if number_of(path) == "00" else recap)
     assert "**What's still unsafe:**" in recap
     questions = next(text for text in texts if text.startswith("## Common questions"))
     assert questions.count("<details><summary>") == questions.count("</details>") >= 2

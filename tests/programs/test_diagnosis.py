@@ -2,11 +2,12 @@
 
 import asyncio
 import contextlib
+import sys
 from functools import partial
 from pathlib import Path
 
 import pytest
-from support.waiting import FOREVER, until
+from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.errors import BrokenProgramError, ProgramError, UsageError, WaitTimeoutError
@@ -169,11 +170,20 @@ def test_a_worker_that_rejects_everything_on_purpose_gets_one_warning(lab, write
 
 def test_a_wait_for_a_reworded_line_ends_and_shows_the_output(lab, write_worker, monkeypatch):
     monkeypatch.setattr("labkit.programs.program_probes.OUTPUT_DELAY", 0)
-    write_worker({'"started", body': '"started", body.decode()'})
+    # Only a probe that sees the work could stand in for the line.
+    write_worker({'"started", body': '"started", body.decode()', WAIT: f"{WAIT}\nchannel.basic_get('x')"})
     (ada,) = lab.program("worker.py", consumers="tasks")
     lab.publish("tasks", tasks.equal(3, cost=3000))
     with pytest.raises(BrokenProgramError, match="started task 1"):
         ada.wait_for("started b'task 3", timeout=FOREVER)
+
+
+def test_the_record_stands_in_for_a_line_that_a_silent_worker_never_prints(lab, write_worker):
+    write_worker({'    print("started", body)\n': ""})
+    (ada,) = lab.program("worker.py", names=["Ada"], consumers="tasks")
+    lab.publish("tasks", tasks.workload([0, 0, 3000, 0]))
+    ada.wait_for("started b'task 3", timeout=PATIENCE)
+    assert [span.how for span in lab.ledger.spans()] == ["finished", "finished", "running"]
 
 
 def test_a_wait_continues_for_a_task_that_was_queued_before_the_experiment(lab, write_worker, monkeypatch):
@@ -198,7 +208,7 @@ def test_an_auto_ack_worker_with_other_words_never_has_false_losses(lab, write_w
         contextlib.nullcontext() if is_probed else pytest.raises(BrokenProgramError, match="done b'same'")
     )
     with refusal, lesson_02.read_logs(lab):
-        (ben,) = lab.program("worker.py", consumers="tasks", diagnose=is_probed)
+        (ben,) = lab.program("worker.py" if is_probed else [sys.executable, "worker.py"], consumers="tasks")
         lab.publish("tasks", [tasks.Task(str(number), b"same") for number in range(3)])
         ben.wait(FOREVER)
     counts = ledger.counts()
@@ -242,9 +252,8 @@ def test_a_lesson_can_demonstrate_a_mistake(lab, write_worker, file, diagnose):
     (ada,) = lab.program(file, consumers="tasks", diagnose=diagnose)
     lab.publish("tasks", tasks.equal(2, cost=0))
     until(lambda: ada.output.count("returned") == 2, "both callbacks to return")
-    with pytest.raises(WaitTimeoutError, match="and 2 in flight"):
-        lab.finish(timeout=0.5)
     assert ada.state == "running"
+    assert lab.finish(timeout=PATIENCE).facts.still_unacknowledged == 2
 
 
 def test_the_probe_leaves_the_programs_environment_as_it_was(lab, write_worker, tmp_path, monkeypatch):

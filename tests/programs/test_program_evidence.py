@@ -60,7 +60,7 @@ def test_only_repeated_bugs_stop_a_rejecting_worker(tmp_path, bugs, seconds_apar
     ada.rejections = [{"time": number * seconds_apart, "bug": bug} for number, bug in enumerate(bugs)]
     ben = ProbeReports(tmp_path)
     assert verdict(diagnose_rejections("worker.py", [ada, ben], tasks_remain=tasks_remain)) == expected
-    ben.starts["a long task"] = 1
+    ben.first["called"] = {}
     assert diagnose_rejections("worker.py", [ada, ben], tasks_remain=tasks_remain) is None
 
 
@@ -117,7 +117,7 @@ def test_each_complete_sent_line_finishes_exactly_one_task():
         output = "".join(f"started {spell(body)}\nsent {spell(body)}\n" for body in bodies)
         ledger = delivered_to_ada(bodies)
         program = SimpleNamespace()
-        worker = FollowedWorker(program, ledger, None)
+        worker = FollowedWorker(program, ledger)
         for length in sorted(rng.sample(range(len(output) + 1), 10)):
             program.output = output[:length]
             worker.record(ledger.session("Ada"))
@@ -131,7 +131,7 @@ def test_reports_are_counted_once_wherever_a_read_cuts_them(tmp_path):
     for length in sorted(random.Random(1).choices(range(len(data)), k=100)):
         reports.file.write_bytes(data[:length])
         reports.read()
-        assert reports.starts["é\n"] == data[:length].count(b"\n")
+        assert len(reports.work) == data[:length].count(b"\n")
 
 
 def test_pikas_log_is_left_out_of_a_programs_output():

@@ -1,7 +1,7 @@
-"""Record the work of programs with automatic acknowledgement.
+"""Record the work of auto-ack programs that no probe can follow, for copies of lesson 02 that call ``read_logs``.
 
 Such a program never answers RabbitMQ, so the tap can't tell which tasks it has finished. The lessons' workers print
-"started" and "sent" with each message's body. Whatever they print, the probe also sees their callback start and return.
+"started" and "sent" with each message's body.
 """
 
 from __future__ import annotations
@@ -17,8 +17,6 @@ from labkit.ledger import Ledger
 from labkit.ledger.evidence import FOREIGN, FOREIGN_AUTO_ACK
 from labkit.ledger.session import Session
 from labkit.programs.diagnosis import Diagnosis
-from labkit.programs.probe.sitecustomize import body_key
-from labkit.programs.probe_reports import ProbeReports
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import works_one_by_one
 from labkit.programs.program_probes import broken, with_output
@@ -56,65 +54,41 @@ def read_logs(lab: Lab) -> Iterator[None]:
 
 
 class FollowedWorker:
-    """A program whose work is recorded in a ledger. Pass its probe's reports if the callback does all the work."""
+    """A program whose work is recorded in a ledger."""
 
-    def __init__(self, program: Program, ledger: Ledger, reports: ProbeReports | None) -> None:
+    def __init__(self, program: Program, ledger: Ledger) -> None:
         self.program = program
         self._ledger = ledger
-        self._reports = reports
         # By body, because several tasks can have the same one
-        self._starts: Counter[str] = Counter()
-        self._endings: Counter[str] = Counter()
+        self._starts: Counter[bytes] = Counter()
+        self._endings: Counter[bytes] = Counter()
         self._has_received = False
         self._has_finished = False
-        self._prints_sent = False
 
     def record(self, session: Session) -> None:
         """Record which of the tasks that the worker holds it has started or finished."""
         worker = self._ledger.worker_records()[session.worker]
         lines = Counter(line.strip() for line in self.program.output.split("\n")[:-1])
-        self._prints_sent |= any(line.startswith("sent ") for line in lines)
-        if self._reports is not None:
-            self._reports.read()
         for tag, delivery in worker.held.items():
             task = self._ledger.task(self._ledger.task_id(delivery.task))
             if task is None:
                 continue
             self._has_received = True
-            key, start_count, endings = self._progress(task.body, lines)
-            has_ended = len(endings) > self._endings[key]
-            if delivery.started is None and (has_ended or start_count > self._starts[key]):
-                self._starts[key] += 1
+            body = task.body
+            spellings = {repr(body), body.decode(errors="replace").strip()}
+            start_count = sum(lines[f"started {spelling}"] for spelling in spellings)
+            has_ended = sum(lines[f"sent {spelling}"] for spelling in spellings) > self._endings[body]
+            if delivery.started is None and (has_ended or start_count > self._starts[body]):
+                self._starts[body] += 1
                 session.started(task.id, tag)
-            if not has_ended:
-                continue
-            if error := endings[self._endings[key]]:
-                session.failed(task.id, tag, error)
-            else:
+            if has_ended:
                 self._has_finished = True
+                self._endings[body] += 1
                 session.finished(task.id, tag)
-            self._endings[key] += 1
-
-    def _progress(self, body: bytes, lines: Counter[str]) -> tuple[str, int, list[str]]:
-        """Return a body's key, how many tasks with it have started, and an error or "" for each that has ended."""
-        spellings = {repr(body), body.decode(errors="replace").strip()}
-        start_count = sum(lines[f"started {spelling}"] for spelling in spellings)
-        endings = [""] * sum(lines[f"sent {spelling}"] for spelling in spellings)
-        if self._reports is None:
-            return repr(body), start_count, endings
-        key = body_key(body)
-        # A worker can be killed between its "sent" line and the end of its callback.
-        endings = max(endings, self._reports.endings.get(key, []), key=len)
-        return key, max(start_count, self._reports.starts[key]), endings
 
     def diagnose(self) -> Diagnosis | None:
         """Return a diagnosis if the program should have printed a line that the lab hasn't found."""
         what = f"The lab can't recognize {self.program.name}'s output."
-        if self._reports is not None:
-            if self._prints_sent or not self._has_finished:
-                return None
-            advice = "Without the second line, it counts a task as done when the callback returns."
-            return Diagnosis(what, f"{EXPECTED_LINES} {advice}", fatal=False)
         # Tasks that have only been started may just be long, unless the program works on one at a time.
         is_plausible = self._starts.total() == 1 or not works_one_by_one(self.program.command)
         later_lines = self.program.output.partition("started ")[2].split("\n")[1:-1]
@@ -157,25 +131,25 @@ class _LogReader(threading.Thread):
     def _record(self, session: Session, pid: int | None) -> FollowedWorker | None:
         experiment = self._lab._experiment
         record = experiment.ledger.worker_records().get(session.worker)
-        if experiment.stopped or record is None or not (record.auto_ack and record.held):
+        if experiment.stopped or record is None or record.probed or not (record.auto_ack and record.held):
             return None
         for program in reversed(experiment.programs.launched):
             if program.name == session.worker or program.has_process(pid):
                 # The tap's thread and this one must not record the same task.
                 with experiment.ledger.locked():
                     if program not in self._workers:
-                        reports = experiment.programs.probes.reports_of_work(program)
-                        self._workers[program] = FollowedWorker(program, experiment.ledger, reports)
+                        self._workers[program] = FollowedWorker(program, experiment.ledger)
                     self._workers[program].record(session)
                 return self._workers[program]
         return None
 
     def workers_finished(self) -> bool:
-        """Return True once no task is in flight. Raises BrokenProgramError if a worker couldn't be followed."""
-        in_flight = self._lab.ledger.counts().in_flight
+        """Return True once they hold no tasks. Raises BrokenProgramError if a worker couldn't be followed."""
+        records = self._lab.ledger.worker_records().values()
+        in_flight = any(record.held for record in records if not record.probed)
         if self._error is not None:
             raise self._error
-        return not in_flight
+        return not in_flight and not self._lab._experiment.programs.probes.work.is_busy()
 
     def warn(self, delay: float) -> None:
         """Warn about each worker whose output has been unrecognizable for ``delay`` seconds."""

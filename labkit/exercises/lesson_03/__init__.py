@@ -30,10 +30,16 @@ def redelivered(run: Run) -> list[str]:
 
 
 def emails_sent(run: Run, workers: Iterable[Program]) -> dict[str, int]:
-    """Return how many times the workers printed "sent" for each task of the run, by the task's label."""
-    lines = Counter(line for worker in workers for line in worker.output.splitlines())
-    tasks = [run.ledger.task(task_id) for task_id in run.ledger.task_ids()]
-    return {task.label: lines[f"sent {task.body!r}"] for task in tasks if task is not None}
+    """Return how many times the workers processed each task of the run, by the task's label.
+
+    For a worker whose work isn't in the record, this counts the lines in which it printed "sent".
+    """
+    seen = {name for name, record in run.facts.records.items() if not record.work_hidden}
+    lines = Counter(
+        line for worker in workers if worker.name not in seen for line in worker.output.splitlines()
+    )
+    processed = run.facts.times_processed
+    return {task.label: processed[task.id] + lines[f"sent {task.body!r}"] for task in run.facts.tasks}
 
 
 def describe_emails(sent: Mapping[str, int]) -> str:

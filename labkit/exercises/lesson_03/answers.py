@@ -46,7 +46,7 @@ def reveal_gap(lab: Lab, prediction: Prediction, run: Run, workers: list[Program
         " work looks exactly like one that dies just before doing it. So RabbitMQ redelivered the message, and"
         " Ada sent email 2 again. Task 4 was redelivered too, but Ben hadn't finished it, so that email went out"
         " only once.",
-        restated="How many emails went out, according to the workers' output?",
+        restated=None,
     )
     claims: Claims = {
         "RabbitMQ received no acknowledgement from Ben": (run.ledger.acknowledged_by("Ben"), []),
@@ -145,7 +145,7 @@ def reveal_forgotten(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 def reveal_beats(lab: Lab, prediction: Prediction, workers: list[Program], run: Run) -> None:
     """Show the outcome for “Long tasks and heartbeats”."""
-    sent = {worker.name: worker.output.count("sent b") for worker in workers}
+    sent = {worker.name: len(run.ledger.finished_by(worker.name)) for worker in workers}
     how_often = {0: "never", 1: "once"}
     prediction.reveal(
         ", ".join(f"{name} {how_often.get(times, 'repeatedly')}" for name, times in sent.items()),
@@ -153,7 +153,7 @@ def reveal_beats(lab: Lab, prediction: Prediction, workers: list[Program], run: 
         " after about 3 seconds and requeues the message. older.py finishes the task, fails to acknowledge it,"
         " reconnects, and receives the same task again. This cycle repeats forever. In contrast, worker.py uses"
         " pika.Connection, which sends heartbeats from a background thread.",
-        restated="How many times did each worker send an email?",
+        restated=None,
     )
     claims: Claims = {
         "worker.py sent its email once": Timed((sent["worker.py"], 1)),

@@ -83,7 +83,7 @@ def ask_ui_question(lab: Lab, persistent_count: int) -> None:
 
 def reveal_again(lab: Lab, prediction: Prediction, ada: Program, run: Run) -> None:
     """Show the outcome for “Reconnect after a restart”."""
-    times_sent = lesson_04.times_sent(ada.output)
+    times_sent = run.facts.times_processed
     twice = sum(times > 1 for times in times_sent.values())
     print(lesson_04.condensed(ada.output))
     prediction.reveal(
@@ -92,14 +92,15 @@ def reveal_again(lab: Lab, prediction: Prediction, ada: Program, run: Run) -> No
         " during the outage. Her acks had nowhere to go. When she reconnected, RabbitMQ redelivered all"
         " the unacknowledged emails, and she sent them again.\nA smaller buffer means fewer duplicates."
         " That's what lesson 05's prefetch limit is for.",
-        measured=f"According to {ada.name}'s output, {twice} of {plural(run.counts.published, 'email')} went out"
-        " more than once.",
+        measured=f"{twice} of {plural(run.counts.published, 'email')} went out more than once."
+        if times_sent
+        else "",
         restated=None,
     )
     claims: Claims = {
         "every email was sent at least once": (len(times_sent), 12),
         "nothing is left in the queue": (lab.depth("tasks")[0], 0),
-        "the worker reconnected": ada.output.count("Waiting for tasks") > 1,
+        "the worker reconnected": ada.name in run.facts.reconnected,
     }
     lesson.claims(lab, claims)
 

@@ -13,6 +13,7 @@ from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.machine_load import LoadWatch
 from labkit.tap import amqp_events
+from labkit.words import listed
 
 texts = Texts("lesson_05")
 before, pager = texts.questions("before", "pager")
@@ -27,9 +28,10 @@ def low_or_high(prefetch_count: int | None) -> str:
 
 def prefetch_name(lab: Lab) -> str:
     """Return a name for a run, such as "prefetch 1", from the count that its workers really subscribed with."""
-    subscriptions = lab.ledger.routing.subscriptions.copy()
-    count = max((subscription.prefetch for subscription in subscriptions.values()), default=0)
-    return f"prefetch {count}"
+    if any(record.auto_ack for record in lab.ledger.worker_records().values()):
+        return "auto-ack"
+    counts = {subscription.prefetch for subscription in lab.ledger.routing.subscriptions.copy().values()}
+    return f"prefetch {listed([str(count) for count in sorted(counts)] or ['0'])}"
 
 
 @texts.exercise

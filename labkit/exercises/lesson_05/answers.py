@@ -9,7 +9,9 @@ from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.results.comparison import Comparison
+from labkit.results.pace import difference_in_work
 from labkit.results.run import Run
+from labkit.results.run_history import history_of
 from labkit.tasks.task import Task
 from labkit.words import plural, prefetch_limit
 
@@ -47,9 +49,18 @@ def reveal_prefetch(
 
 
 def _time_compared(second: Run, first: Run) -> str:
-    """Return a sentence with both total times, or "" if unfinished tasks would make it misleading."""
+    """Return a sentence with both total times, or one that says why they can't be compared."""
+    difference = difference_in_work(first.facts, second.facts)
     if any(run.counts.done < run.counts.total for run in (first, second)):
-        return ""
+        difference = "not every task is known to be done"
+    elif len(first.workers) != len(second.workers):
+        difference = (
+            f"the first had {plural(len(first.workers), 'worker')} and the second had {len(second.workers)}"
+        )
+    elif history_of(second.facts).early_acks:
+        difference = "the second run's acks came before the work was done"
+    if difference:
+        return f"The two runs' times aren't comparable, because {difference}."
     return f"The second run took {second.makespan:.1f} seconds, compared with {first.makespan:.1f} for the first."
 
 

@@ -40,7 +40,9 @@ class RealPrometheus:
             "web.listen-address": address,
             "log.level": "warn",
         }
-        lab.program([program, *(f"--{name}={value}" for name, value in options.items())], names=[NAME])
+        lab.program(
+            [program, *(f"--{name}={value}" for name, value in options.items())], names=[NAME], tap=False
+        )
         lab.wait(self._alerts, "Prometheus to be ready", READY_TIMEOUT)
 
     def _alerts(self) -> Any:

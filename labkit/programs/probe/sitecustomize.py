@@ -1,9 +1,9 @@
-"""Observe a learner's pika program from the inside, and report its mistakes to the lab.
+"""Observe a pika program from the inside, and report its work and its mistakes to the lab.
 
 The broker can't tell a forgotten ack from a long task, and pika hides exceptions in callbacks unless logging is
 configured. So the lab makes Python load this module before the program starts. It doesn't change what the program does
-or prints. It appends a line of JSON to a file for the first events of each kind, and ``labkit.programs.diagnosis`` decides
-what the events mean. It doesn't import labkit, which may not be on the program's path.
+or prints. It appends lines of JSON to a file: ``work_recorder`` turns those about deliveries into events, and
+``diagnosis`` decides what the others mean. It doesn't import labkit, which may not be on the program's path.
 """
 
 from __future__ import annotations
@@ -19,35 +19,57 @@ import sys
 import threading
 import time
 import traceback
+import uuid
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
-from types import ModuleType, TracebackType
+from types import FrameType, ModuleType, TracebackType
 from typing import Any
 
 import pika
 from pika.adapters import blocking_connection, thread_safe_connection
 
 REPORT_VARIABLE = "LABKIT_PROBE_REPORT"
+WORK_VARIABLE = "LABKIT_PROBE_WORK"  # set if the lab wants reports about every delivery
 NOT_FOUND = 404
 EARLY_EXIT_TIME = 1.0  # seconds after subscribing, within which a worker can't have meant to exit
-MAX_TASK_REPORTS = 100_000
 MAX_REJECTION_REPORTS = 200
-BODY_KEY_LENGTH = 100  # bytes
+MAX_REMEMBERED_ANSWERS = 1000
+MAX_ERROR_LENGTH = 120  # characters
+POSITION_INTERVAL = 1.0  # seconds between two looks at where the threads are
+UNLIMITED = sys.maxsize
 # No program raises these on purpose.
 BUGS = (NameError, AttributeError, TypeError, ImportError)
 # Lessons cause these on purpose, by restarting the broker or cutting a connection.
 OUTAGES = (pika.exceptions.AMQPError, ConnectionError)
 
 
-class Probe:
-    """Wraps the methods of pika's channels that subscribe and that answer a delivery."""
+@dataclass
+class Call:
+    """A running call of a consumer's callback."""
 
-    def __init__(self, report_file: Path) -> None:
+    channel: Any
+    consumer: str
+    tag: int
+    is_answered: bool
+    has_published: bool = False
+
+
+class Probe:
+    """Wraps the methods of pika's channels that subscribe, publish and answer a delivery."""
+
+    def __init__(self, report_file: Path, reports_work: bool) -> None:
         self._report_file = report_file
+        self._work_limit = UNLIMITED if reports_work else 0
         self._reported: Counter[str] = Counter()
         self._lock = threading.RLock()
-        self._unanswered: set[tuple[int, int]] = set()  # channel id and delivery tag of running callbacks
+        self._calls: dict[int, Call] = {}  # by thread
+        self._answers: dict[
+            tuple[Any, int], str
+        ] = {}  # the latest methods that were called, by channel and tag
+        self._unlimited_channel: Any = None  # the last one that subscribed without a prefetch limit
+        self._limited_channel: Any = None
         self._subscribed_at: float | None = None
         self._has_answered = False
 
@@ -56,6 +78,9 @@ class Probe:
         channel_classes: list[Any] = [thread_safe_connection.Channel, blocking_connection.BlockingChannel]
         for channel_class in channel_classes:
             channel_class.basic_consume = self._wrap_consume(channel_class.basic_consume)
+            channel_class.basic_qos = self._wrap_qos(channel_class.basic_qos)
+            if self._work_limit:
+                channel_class.basic_publish = self._wrap_publish(channel_class.basic_publish)
             for name in ("basic_ack", "basic_nack", "basic_reject"):
                 setattr(channel_class, name, self._wrap_answer(getattr(channel_class, name)))
         sys.excepthook = functools.partial(self._on_crash, sys.excepthook)
@@ -65,11 +90,17 @@ class Probe:
         if self._reported[kind] >= limit:
             return
         self._reported[kind] += 1
+        line = json.dumps({"kind": kind, **details}) + "\n"
         try:
-            with self._lock, self._report_file.open("a", encoding="utf-8") as file:
-                file.write(json.dumps({"kind": kind, **details}) + "\n")
+            with self._lock, self._report_file.open("ab", buffering=0) as file:
+                file.write(line.encode())
         except OSError:  # the lab has removed the folder: the experiment is over
             return
+
+    def _report_work(self, kind: str, call: Call, **details: object) -> None:
+        # Since Python 3.10, all processes on a machine share this clock.
+        now = time.perf_counter()
+        self._report(kind, self._work_limit, consumer=call.consumer, tag=call.tag, time=now, **details)
 
     def _wrap_consume(self, consume: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(consume)
@@ -78,6 +109,8 @@ class Probe:
             queue: str,
             on_message_callback: Any,
             auto_ack: bool = False,
+            exclusive: bool = False,
+            consumer_tag: str | None = None,
             *args: Any,
             **kwargs: Any,
         ) -> Any:
@@ -85,65 +118,137 @@ class Probe:
             function = ""
             if getattr(callback, "__module__", None) == "__main__" and hasattr(callback, "__code__"):
                 function = callback.__name__
-                callback = self._wrap_callback(callback, auto_ack)
+            if function or (self._work_limit and callable(callback)):
+                callback = self._wrap_callback(callback, function or "the callback", auto_ack)
+                # The tap recognizes the consumer by its tag, which pika would choose in the same way, but too late.
+                consumer_tag = consumer_tag or f"ctag{channel.channel_number}.{uuid.uuid4().hex}"
+                self._report("subscribing", self._work_limit, consumer=consumer_tag)
             place = _calling_line()
             try:
-                consumer_tag = consume(channel, queue, callback, auto_ack, *args, **kwargs)
+                tag = consume(channel, queue, callback, auto_ack, exclusive, consumer_tag, *args, **kwargs)
             except pika.exceptions.ChannelClosedByBroker as error:
                 if error.reply_code == NOT_FOUND:
                     self._report("missing queue", queue=str(queue), **place)
                 raise
+            if not self._reported["subscribed"]:
+                threading.Thread(target=self._report_positions, name="labkit probe", daemon=True).start()
             self._subscribed_at = time.monotonic()
+            self._unlimited_channel = None if channel is self._limited_channel else channel
             self._report("subscribed", queue=str(queue), auto_ack=bool(auto_ack), function=function, **place)
-            return consumer_tag
+            return tag
 
         return basic_consume
 
-    def _wrap_callback(self, callback: Callable[..., Any], auto_ack: bool) -> Callable[..., Any]:
-        # Without auto_ack, the acks show how the work is going.
-        limit = MAX_TASK_REPORTS if auto_ack else 1
+    def _wrap_qos(self, qos: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(qos)
+        def basic_qos(channel: Any, *args: Any, **kwargs: Any) -> Any:
+            result = qos(channel, *args, **kwargs)
+            settings = (
+                dict(zip(("prefetch_size", "prefetch_count", "global_qos"), args, strict=False)) | kwargs
+            )
+            count = settings.get("prefetch_count")
+            if count and channel is self._unlimited_channel and not settings.get("global_qos"):
+                self._report("late prefetch", count=count)
+            self._limited_channel = channel if count else None
+            return result
 
+        return basic_qos
+
+    def _wrap_publish(self, publish: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(publish)
+        def basic_publish(*args: Any, **kwargs: Any) -> Any:
+            if call := self._calls.get(threading.get_ident()):
+                call.has_published = True
+            return publish(*args, **kwargs)
+
+        return basic_publish
+
+    def _wrap_callback(self, callback: Callable[..., Any], name: str, auto_ack: bool) -> Callable[..., Any]:
         def on_message(channel: Any, method: Any, properties: Any, body: bytes) -> None:
-            delivery = id(channel), method.delivery_tag
-            if not auto_ack:
-                self._unanswered.add(delivery)
-            self._report("started", limit, body=body_key(body))
+            call = Call(channel, method.consumer_tag, method.delivery_tag, is_answered=bool(auto_ack))
+            thread = threading.get_ident()
+            self._calls[thread] = call
+            self._report("called")
+            self._report_work("started", call)
             try:
                 callback(channel, method, properties, body)
-            except Exception as error:
-                self._report("ended", limit, body=body_key(body), error=type(error).__name__)
-                unanswered = delivery in self._unanswered and channel.is_open
-                if isinstance(error, BUGS) or (unanswered and not isinstance(error, OUTAGES)):
-                    text = traceback.format_exc()
-                    self._report("exception", function=callback.__name__, traceback=text, held=unanswered)
+            except BaseException as error:
+                # In the main thread, SystemExit and KeyboardInterrupt end the program. Elsewhere, pika catches them.
+                if isinstance(error, Exception) or threading.current_thread() is not threading.main_thread():
+                    self._report_exception(call, name, error)
                 if error.__traceback__ is not None:  # keep this wrapper out of what the program logs
                     error.__traceback__ = error.__traceback__.tb_next
                 raise
             else:
-                self._report("ended", limit, body=body_key(body), error="")
-                if delivery in self._unanswered and channel.is_open:
-                    self._report("unanswered", function=callback.__name__)
+                self._report_work("ended", call, error="")
+                if not call.is_answered and channel.is_open:
+                    self._report("unanswered", function=name)
             finally:
-                self._unanswered.discard(delivery)
+                self._calls.pop(thread, None)
 
         return on_message
+
+    def _report_exception(self, call: Call, function: str, error: BaseException) -> None:
+        is_outage = isinstance(error, OUTAGES)
+        is_held = not call.is_answered and call.channel.is_open
+        if isinstance(error, BUGS) or (is_held and not is_outage):
+            self._report("exception", function=function, traceback=traceback.format_exc(), held=is_held)
+        self._report_work("ended", call, error=_describe(error), outage=is_outage)
 
     def _wrap_answer(self, answer: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(answer)
         def basic_answer(channel: Any, *args: Any, **kwargs: Any) -> Any:
             tag = args[0] if args else kwargs.get("delivery_tag", 0)
             multiple = args[1] if len(args) > 1 else kwargs.get("multiple", False)
+            multiple = multiple and answer.__name__ != "basic_reject"
             if _is_typo(sys.exc_info()[1]):  # ``except Exception`` would reject every message because of it
                 self._report("caught typo", traceback=traceback.format_exc())
             if isinstance(tag, int) and (tag or multiple):
                 self._has_answered = True
-                self._unanswered.discard((id(channel), tag))
+                self._note_answer(answer.__name__, channel, tag, multiple)
                 self._report_answer(answer.__name__)
             else:
                 self._report("bad tag", call=answer.__name__, **_calling_line())
             return answer(channel, *args, **kwargs)
 
         return basic_answer
+
+    def _note_answer(self, method: str, channel: Any, tag: int, multiple: bool) -> None:
+        """Report an answer before pika sends it, so that the lab has the report when the answer passes its tap."""
+        with self._lock:
+            if tag and (earlier := self._answers.get((channel, tag))):
+                self._report("second answer", first=earlier, second=method, tag=tag)
+            self._answers[channel, tag] = method
+            if len(self._answers) > MAX_REMEMBERED_ANSWERS:
+                del self._answers[next(iter(self._answers))]
+        for thread, call in self._calls.copy().items():
+            is_covered = tag == call.tag or (multiple and not 0 < tag < call.tag)
+            if call.channel is not channel or not is_covered or call.is_answered:
+                continue
+            call.is_answered = True
+            if thread == threading.get_ident():
+                error = sys.exc_info()[1]
+                self._report_work(
+                    "answered",
+                    call,
+                    is_ack=method == "basic_ack",
+                    error="" if error is None else _describe(error),
+                    lines=_script_lines(sys._getframe()),
+                    published=call.has_published,
+                )
+
+    def _report_positions(self) -> None:
+        """Keep reporting which lines of the script are running: those of callbacks, or else those of all threads."""
+        reported: list[int] = []
+        while True:
+            time.sleep(POSITION_INTERVAL)
+            frames = sys._current_frames()
+            threads = [thread for thread in self._calls.copy() if thread in frames] or frames
+            lines = sorted({line for thread in threads for line in _script_lines(frames[thread])[:1]})
+            del frames
+            if lines != reported:
+                self._report("position", UNLIMITED, lines=lines)
+                reported = lines
 
     def _report_answer(self, call: str) -> None:
         if call == "basic_ack":
@@ -176,9 +281,22 @@ class Probe:
             self._report("early exit")
 
 
-def body_key(body: bytes) -> str:
-    """Return the string that stands for a message's body in the reports."""
-    return body[:BODY_KEY_LENGTH].decode("latin-1")
+def _describe(error: BaseException) -> str:
+    """Return an exception's class and the first line of its message: "ValueError: no address"."""
+    name = type(error).__name__
+    last_lines = "".join(traceback.format_exception_only(error))
+    message = last_lines.partition(f"{name}: ")[2].partition("\n")[0]
+    return f"{name}: {message}".removesuffix(": ")[:MAX_ERROR_LENGTH]
+
+
+def _script_lines(frame: FrameType | None) -> list[int]:
+    """Return the script's lines on a thread's stack, innermost first, up to the call of a consumer's callback."""
+    lines = []
+    while frame is not None and not (frame.f_globals is globals() and frame.f_code.co_name == "on_message"):
+        if frame.f_globals.get("__name__") == "__main__" and frame.f_lineno:
+            lines.append(frame.f_lineno)
+        frame = frame.f_back
+    return lines
 
 
 def _is_deliberate(error: BaseException) -> bool:
@@ -204,7 +322,7 @@ def _calling_line() -> dict[str, object]:
 
 def _start() -> None:
     """Install the probe, hide it from child processes, and load the ``sitecustomize`` that this one shadows."""
-    Probe(Path(os.environ.pop(REPORT_VARIABLE))).install()
+    Probe(Path(os.environ.pop(REPORT_VARIABLE)), bool(os.environ.pop(WORK_VARIABLE, ""))).install()
     folder, _, other_folders = os.environ.pop("PYTHONPATH").partition(os.pathsep)
     if other_folders:
         os.environ["PYTHONPATH"] = other_folders

@@ -66,6 +66,7 @@ def rejections_of(facts: RunFacts) -> set[Delivery]:
         delivery
         for delivery in facts.once(deliveries_of)
         if delivery.end == Kind.REQUEUED
+        and not delivery.taken_back
         and (
             delivery.result == Kind.FAILED
             or (ledger.task_id(delivery.task), workers[delivery.worker], delivery.ended) in rejected

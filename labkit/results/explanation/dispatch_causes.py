@@ -13,6 +13,7 @@ from labkit.words import listed, plural
 
 # In a shorter run, the time that workers spend idle is mostly the broker's and the computer's overhead.
 MIN_BUSY_SECONDS = 0.1
+LOWER_SPEED = "at a lower speed"
 
 
 def dispatch(facts: RunFacts) -> Iterator[str]:
@@ -140,7 +141,7 @@ def idleness(facts: RunFacts) -> Iterator[str]:
     if history_of(facts).idlest() is None:
         span = most if most == least else f"between {least} and {most}"
         slowest = _slowest(facts, sharing)
-        remark = f"; the lab ran {name(slowest)} at a lower speed" if slowest else ""
+        remark = f"; the lab ran {name(slowest)} {LOWER_SPEED}" if slowest else ""
         if has_pools:
             yield f"Each worker's slots were busy for {span} on average{remark}"
         else:
@@ -150,7 +151,7 @@ def idleness(facts: RunFacts) -> Iterator[str]:
     if busiest in sharing.with_long_tasks and idlest not in sharing.with_long_tasks:
         reasons.append(f"every long task went to {names(sharing.with_long_tasks)}")
     if _slowest(facts, sharing) == busiest:
-        reasons.append(f"the lab ran {name(busiest)} at a lower speed")
+        reasons.append(f"the lab ran {name(busiest)} {LOWER_SPEED}")
     because = f", because {listed(reasons)}" if reasons else ""
     if has_pools:
         yield f"{name(busiest)} was busy for {most} per slot and {name(idlest)} for only {least}{because}"

@@ -12,6 +12,7 @@ from labkit.words import listed
 
 _DONE = "{was} {done}"
 _UNACKNOWLEDGED = "{was} processed but never acknowledged"
+_REQUEUED = "{was} processed but went back to the queue unacknowledged"
 _PREDICATES = {
     Outcome.DONE: _DONE,
     Outcome.LOST: "{was} lost",
@@ -24,7 +25,7 @@ _PREDICATES = {
     Outcome.UNKNOWN: "can't be accounted for",
     Outcome.UNPUBLISHED: "{was} never published",
 }
-_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, *_PREDICATES.values()]))
+_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, _REQUEUED, *_PREDICATES.values()]))
 
 
 def ending(facts: RunFacts) -> str:
@@ -55,4 +56,6 @@ def ending(facts: RunFacts) -> str:
 def _predicate(trail: Trail) -> str:
     if trail.outcome is Outcome.IN_FLIGHT and trail.times_done:
         return _UNACKNOWLEDGED
+    if trail.outcome is Outcome.WAITING and trail.times_done and trail.deliveries[-1].mode.probed:
+        return _REQUEUED
     return _PREDICATES[trail.outcome]

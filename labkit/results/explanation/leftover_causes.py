@@ -11,7 +11,7 @@ from labkit.ledger.routing import Subscription
 from labkit.results.explanation.departures import deliveries_of, departures_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.trails import Trail, receivers, trails_of
-from labkit.results.explanation.wording import names, pronouns
+from labkit.results.explanation.wording import names, pronouns, queue_names
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
 from labkit.words import plural
@@ -34,9 +34,32 @@ def missing_acks(facts: RunFacts) -> Iterator[str]:
     )
 
 
+def _consumed_queues(facts: RunFacts) -> set[str]:
+    """Return the queues of the workers, or none if that isn't known for all of them."""
+    subscriptions = facts.ledger.routing.subscriptions
+    if not subscriptions.keys() >= set(facts.workers):
+        return set()
+    return {queue for worker in facts.workers for queue in subscriptions[worker].queues}
+
+
+def _is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
+    consumed = facts.once(_consumed_queues)
+    return bool(consumed and trail.queue and not trail.deliveries) and trail.queue not in consumed
+
+
+def other_queues(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that were waiting in a different queue than the workers'."""
+    if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if _is_elsewhere(facts, trail)]:
+        queues = queue_names(trail.queue for trail in waiting)
+        yield (
+            f"{plural(len(waiting), 'task is', 'tasks are')} waiting in {queues}, which has no workers;"
+            f" {names(facts.workers)} subscribed to {queue_names(facts.once(_consumed_queues))}"
+        )
+
+
 def backlog(facts: RunFacts) -> Iterator[str]:
-    """Yield a sentence about the tasks that were still in the queue at the end."""
-    waiting = _with_outcome(facts, Outcome.WAITING)
+    """Yield a sentence about the tasks that were still in the workers' queues at the end."""
+    waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not _is_elsewhere(facts, trail)]
     if not waiting or any(action.what is Action.END_LOOP for action in facts.ledger.actions):
         return
     queues = {trail.queue for trail in waiting}
@@ -54,7 +77,10 @@ def backlog(facts: RunFacts) -> Iterator[str]:
     ]
     tasks = "the waiting task" if len(waiting) == 1 else f"the {len(waiting):,} waiting tasks"
     if not consumers:
-        yield f"No worker subscribed to the queue, so RabbitMQ kept {tasks}"
+        # With a single queue, its name would add nothing.
+        is_ambiguous = len(facts.ledger.routing.queues) > 1 and None not in queues
+        queue = queue_names(queues, "or") if is_ambiguous else "the queue"
+        yield f"No worker subscribed to {queue}, so RabbitMQ kept {tasks}"
     elif not present:
         yield f"No worker was left to receive {tasks}"
     elif _are_all_full(facts, present, queues):
@@ -118,5 +144,7 @@ def lucky_acks(facts: RunFacts) -> Iterator[str]:
         tasks = f"every task {they} received"
     else:
         habit = "acknowledged tasks before doing the work"
+        if early[0].mode.probed:  # a callback may have done part of it
+            habit = "acknowledged tasks before the work was done"
         tasks = f"every task {they} had acknowledged"
     yield f"{names(workers)} {habit}, but nothing was lost because {they} finished {tasks}"

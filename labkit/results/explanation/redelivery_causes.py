@@ -9,7 +9,7 @@ from labkit.ledger import Kind, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
-from labkit.results.explanation.departures import deliveries_of, departures_of, rejections_of
+from labkit.results.explanation.departures import Departure, deliveries_of, departures_of, rejections_of
 from labkit.results.explanation.disturbances import notable_departures
 from labkit.results.explanation.trails import (
     Removal,
@@ -80,19 +80,31 @@ def duplicates(facts: RunFacts) -> Iterator[str]:
     how_often = "twice" if all(trail.times_done == 2 for trail in trails) else "more than once"
     verb = facts.done_word.replace("done", "processed")
     sentence = f"{tasks.subject} {tasks.was} {verb} {how_often}"
-    held = {delivery for departure in facts.once(departures_of) for delivery in departure.held}
+    departures = {
+        delivery: departure for departure in facts.once(departures_of) for delivery in departure.held
+    }
     wasted = [
         delivery
         for trail in trails
         for delivery in trail.deliveries[:-1]
-        if delivery.result == Kind.FINISHED and delivery in held
+        if delivery.result == Kind.FINISHED and delivery in departures
     ]
-    if trails_behind(facts, wasted) == trails:
+    if any(_is_after(delivery, departures[delivery]) for delivery in wasted):
+        late = [delivery for delivery in wasted if _is_after(delivery, departures[delivery])]
+        sentence += (
+            f": {names(receivers(facts, late))} kept working on messages that RabbitMQ had already taken back, and"
+            " those acks could no longer get through"
+        )
+    elif trails_behind(facts, wasted) == trails:
         who = names(receivers(facts, wasted))
         sentence += f": {who} had already finished {tasks.it}, but RabbitMQ had no way of knowing that"
     elif all(trail.times_published >= trail.times_done for trail in trails):
         sentence += f", because {tasks.they} had been published more than once"
     yield sentence
+
+
+def _is_after(delivery: Delivery, departure: Departure) -> bool:
+    return delivery.taken_back and (delivery.ended or 0.0) > departure.time
 
 
 def _dropped_acks(facts: RunFacts) -> Iterator[str]:

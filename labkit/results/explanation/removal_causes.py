@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from labkit.ledger import Kind, Outcome
+from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.routing import QueueSettings
 from labkit.results.explanation.trails import (
     Removal,
@@ -14,9 +15,10 @@ from labkit.results.explanation.trails import (
     receivers,
     removals_of,
     survivors_of,
+    trails_of,
     words_for,
 )
-from labkit.results.explanation.wording import all_of, as_plain_text, names, sentence_case, times
+from labkit.results.explanation.wording import all_of, as_plain_text, names, queue_names, sentence_case, times
 from labkit.results.facts import RunFacts
 from labkit.words import plural
 
@@ -70,6 +72,17 @@ def removals(facts: RunFacts) -> Iterator[str]:
                 tasks=tasks,
                 unfinished=tasks.choose("the unfinished task", f"the {len(trails):,} unfinished tasks"),
             )
+        )
+
+
+def unroutable(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that RabbitMQ dropped because their queue didn't exist."""
+    dropped = {event.task_id for event in facts.ledger.events({Kind.RETURNED}) if event.note == NO_SUCH_QUEUE}
+    if trails := [trail for trail in facts.once(trails_of) if trail.task_id in dropped]:
+        tasks = words_for(facts, trails)
+        yield (
+            f"There was no queue named {queue_names((trail.queue for trail in trails), 'or')}, so RabbitMQ dropped"
+            f" {tasks} as unroutable"
         )
 
 

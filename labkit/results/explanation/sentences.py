@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
-from labkit.results.explanation import dispatch_causes, leftover_causes, redelivery_causes, removal_causes
+from labkit.results.explanation import (
+    dispatch_causes,
+    leftover_causes,
+    redelivery_causes,
+    removal_causes,
+    surprises,
+)
 from labkit.results.explanation.disturbances import disturbances, missed_crashes
 from labkit.results.explanation.ending import ending
 from labkit.results.explanation.wording import as_plain_text, sentence_case
 from labkit.results.facts import RunFacts
 
-MAX_SENTENCES = 4
+MAX_SENTENCES = 4  # not counting the surprises, which are never left out
 # In the order in which they are told. If there are too many, those at the end are left out.
 _TROUBLES = (
     redelivery_causes.retries,
+    removal_causes.unroutable,
     removal_causes.removals,
     removal_causes.survivals,
     redelivery_causes.requeues,
@@ -19,12 +26,13 @@ _TROUBLES = (
     redelivery_causes.duplicates,
     redelivery_causes.starvation,
     leftover_causes.missing_acks,
+    leftover_causes.other_queues,
     leftover_causes.backlog,
 )
 
 
-def explain(facts: RunFacts) -> str:
-    """Return the explanation of a run; see ``Run.explain``."""
+def explain(facts: RunFacts) -> list[str]:
+    """Return the sentences of the explanation of a run; see ``Run.explain``."""
     causes = [sentence for cause in _TROUBLES for sentence in cause(facts)]
     remarks = [*missed_crashes(facts), *leftover_causes.lucky_acks(facts)]
     if causes:
@@ -36,9 +44,12 @@ def explain(facts: RunFacts) -> str:
     caveats = list(leftover_causes.unseen_work(facts))
     if problems := facts.counts.problems:
         caveats.append(f"These numbers may be incomplete, because {as_plain_text(problems[0]).rstrip('.')}")
-    causes = causes[: MAX_SENTENCES - 1 - len(caveats)] + caveats
-    opening = _opening(facts, MAX_SENTENCES - len(causes))
-    return " ".join(f"{sentence_case(sentence)}." for sentence in [*opening, *causes])
+    causes = causes[: MAX_SENTENCES - 1 - len(caveats)]
+    opening = _opening(facts, MAX_SENTENCES - len(causes) - len(caveats))
+    if not any(dispatch_causes.LOWER_SPEED in cause for cause in causes):
+        causes += surprises.slow_worker(facts)
+    sentences = [*opening, *surprises.mistakes(facts), *causes, *surprises.oddities(facts), *caveats]
+    return [f"{sentence_case(sentence)}." for sentence in sentences]
 
 
 def _opening(facts: RunFacts, room: int) -> list[str]:

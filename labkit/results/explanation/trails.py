@@ -133,7 +133,8 @@ def _removal_by_worker(trail: Trail) -> Removal | None:
     if last.end != Kind.DEAD_LETTERED:
         return None
     # Only a tap tells a rejection from a copy that the worker published to a dead-letter queue.
-    return Removal.GIVEN_UP if last.result or trail.exit_note else Removal.REJECTED_TO_EXCHANGE
+    is_copy = trail.exit_note or (last.result and not last.mode.probed)
+    return Removal.GIVEN_UP if is_copy else Removal.REJECTED_TO_EXCHANGE
 
 
 def _removal_by_broker(facts: RunFacts, trail: Trail) -> Removal:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from labkit.results.phrases import one_line
+from labkit.results.phrases import MAX_NAME_LENGTH, one_line
 from labkit.words import called, listed, natural, plural
 
 MAX_NAMED = 4
@@ -48,6 +48,15 @@ def names(workers: Iterable[str]) -> str:
     return listed([name(worker) for worker in distinct])
 
 
+def queue_names(queues: Iterable[str | None], conjunction: str = "and") -> str:
+    """Return the names of queues as code, each once."""
+    distinct = sorted({queue for queue in queues if queue})
+    if len(distinct) > MAX_NAMED:
+        distinct = distinct[:MAX_NAMED]
+        conjunction = f"{conjunction}, among others,"
+    return listed([f"`{called(as_plain_text(queue), MAX_NAME_LENGTH)}`" for queue in distinct], conjunction)
+
+
 class TaskWords:
     """Some tasks, which read "task 3", "tasks 3 and 5" or "7 tasks", and the words that agree with them."""
 
@@ -68,9 +77,7 @@ class TaskWords:
         return sentence_case(str(self))
 
     def __str__(self) -> str:
-        # A message without an ID is numbered across experiments, so "#29" can be the learner's first email.
-        has_serials = any(label.startswith("#") for label in self._labels)
-        if has_serials or len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
+        if len(self._labels) > MAX_NAMED or len(set(self._labels)) < len(self._labels):
             return plural(len(self._labels), "task")
         return f"{self.choose('task', 'tasks')} {listed([as_plain_text(label) for label in self._labels])}"
 

@@ -1,0 +1,91 @@
+"""Notice that an experiment has stopped making progress, and say which workers are holding it up."""
+
+from __future__ import annotations
+
+import sys
+import time
+import traceback
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from labkit.clients.worker import Worker
+from labkit.ledger import Kind, Ledger, Outcome, WorkerRecord
+from labkit.programs.program_launcher import Programs
+from labkit.programs.tracebacks import LIBRARIES
+from labkit.words import duration, plural
+
+MAX_NAMED = 4  # workers
+LOOP_DELIVERIES = 10  # of one task
+_PACKAGE = str(Path(__file__).parents[1])
+
+
+class Stall:
+    """Measures for how much longer than planned an experiment has gone without finishing a task."""
+
+    def __init__(self, ledger: Ledger, seconds_per_dot: float) -> None:
+        self._ledger = ledger
+        self._seconds_per_dot = seconds_per_dot
+        self._progress: object = None
+        self._since = time.monotonic()
+        self._planned: float | None = None
+
+    @property
+    def seconds(self) -> float:
+        """The time since the last progress."""
+        return time.monotonic() - self._since
+
+    def update(self, progress: object) -> None:
+        """Start counting from zero if ``progress`` has changed, or a task has been processed for the first time."""
+        progress = (progress, len(self._ledger.task_columns()[1].replace(b"\0", b"")))
+        if progress != self._progress:
+            self._progress = progress
+            self._since = time.monotonic()
+            self._planned = None
+
+    def exceeds(self, limit: float) -> bool:
+        """Return True after ``limit`` seconds, plus the longest that a task should take or a producer should pause."""
+        if self.seconds < limit:
+            return False
+        if self._planned is None:
+            held = filter(None, map(self._ledger.task, self._ledger.task_ids(Outcome.IN_FLIGHT)))
+            work = [task.cost * self._seconds_per_dot for task in held]
+            self._planned = max([0.0, *work, *(task.delay for task in self._ledger.unrecorded_tasks())])
+        return self.seconds >= limit + self._planned
+
+
+def describe_holders(ledger: Ledger, programs: Programs, workers: Sequence[Worker]) -> Iterator[str]:
+    """Yield a sentence about a redelivery loop, or else about each worker that holds tasks, with the line it's on."""
+    redeliveries = Counter(event.task_id or "" for event in ledger.events({Kind.REDELIVERED}))
+    for task_id, count in redeliveries.most_common(1):
+        if count >= LOOP_DELIVERIES and ledger.outcome(task_id) in (Outcome.WAITING, Outcome.IN_FLIGHT):
+            yield (
+                f"Task {ledger.label(task_id)} has been redelivered {count:,} times. A message that is requeued"
+                " (requeue=True is the default for basic_nack and basic_reject) comes straight back."
+            )
+            return
+    positions = {name: programs.probes.position(program) for name, program in programs.by_name.items()}
+    positions |= {worker.name: _position(worker) for worker in workers}
+    holders = [record for record in ledger.worker_records().values() if record.held or record.running]
+    for record in holders[:MAX_NAMED]:
+        position = positions.get(record.name, "")
+        yield f"{record.name} {_holding(ledger, record)}{', and is at:' + position if position else '.'}"
+
+
+def _holding(ledger: Ledger, record: WorkerRecord) -> str:
+    current = record.current
+    if current is not None and current.started is not None and not record.work_hidden:
+        seconds = duration(ledger.now() - current.started)
+        return f"has been working on task {ledger.label(ledger.task_id(current.task))} for {seconds}"
+    if record.work_hidden or any(delivery.result for delivery in record.held.values()):
+        return f"hasn't acknowledged {plural(len(record.held), 'message')}"
+    return f"has received {plural(len(record.held), 'message')} without starting on any"
+
+
+def _position(worker: Worker) -> str:
+    """Return the line of the user's handler that a built-in worker is running, on a new line; "" if there is none."""
+    frame = sys._current_frames().get(worker.ident or 0) if worker.is_alive() else None
+    for step in reversed(traceback.extract_stack(frame) if frame else []):
+        if not step.filename.startswith((*LIBRARIES, _PACKAGE)):
+            return f"\n  {Path(step.filename).name}, line {step.lineno}: {step.line}"
+    return ""

@@ -1,0 +1,27 @@
+"""Describe what the lab noticed about a program that no event of a task or a worker shows."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import NamedTuple
+
+MAX_NOTICES = 100
+
+
+class NoticeKind(Enum):
+    """What a program did. The comments say what a notice's ``detail`` is."""
+
+    EXITED = "exited"  # with an error, and without the lab's help: the exception, or the exit status
+    STILL_PUBLISHING = "still publishing"  # when the run ended
+    HANDS_OFF = "hands off"  # its callback may only pass messages on
+    SECOND_ANSWER = "second answer"  # for one delivery: the two methods, such as "basic_ack basic_nack"
+    LATE_PREFETCH = "late prefetch"  # basic_qos after basic_consume: the count
+    LATE_EXCEPTION = "late exception"  # in a callback that had finished and answered: the exception
+
+
+class Notice(NamedTuple):
+    """Something that the program with this name did."""
+
+    kind: NoticeKind
+    program: str
+    detail: str = ""

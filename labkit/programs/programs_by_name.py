@@ -1,0 +1,32 @@
+"""The dictionary that ``Lab.programs`` returns."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from labkit.clients.worker import Worker
+from labkit.errors import UsageError
+from labkit.programs.program import Program
+from labkit.words import some
+
+
+class UnknownNameError(UsageError, KeyError):
+    """No program or worker has this name."""
+
+
+class ProgramsByName(dict[str, Program]):
+    """An experiment's programs. A lookup also finds its built-in ``workers``, and says which names there are."""
+
+    def __init__(self, programs: Mapping[str, Program], workers: Sequence[Worker]) -> None:
+        super().__init__(programs)
+        self._workers = workers
+
+    def __missing__(self, name: str) -> Any:
+        workers = {worker.name: worker for worker in self._workers}
+        if name in workers:
+            return workers[name]
+        advice = "Start it first. When an experiment finishes, the next one begins without any workers."
+        if known := [repr(known) for known in (*self, *workers)]:
+            advice = f"It has {some(known)}."
+        raise UnknownNameError(f"This experiment has no program or worker named {name!r}.", do=advice)

@@ -1,0 +1,138 @@
+"""Say what was unusual about a run's programs and settings, whether or not it changed where the tasks ended up."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+
+from labkit.ledger import Event, Kind
+from labkit.ledger.events import RETURNED_AT_ONCE
+from labkit.ledger.notices import NoticeKind
+from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names
+from labkit.results.facts import RunFacts
+from labkit.results.pace import MIN_SECONDS, has_programs, paces_of
+from labkit.words import listed
+
+MAX_ERRORS = 2  # kinds of exception that get a sentence each
+SLOW = 1.4  # times as long as the next slowest worker
+_CONNECTION_ERRORS = ("ConnectionClosed", "StreamLost", "ConnectionWrongState", "ChannelWrongState")
+
+
+def mistakes(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence for each thing that went wrong inside a program."""
+    yield from _exceptions(facts)
+    for methods, programs in _notices(facts, NoticeKind.SECOND_ANSWER).items():
+        first, _, second = as_plain_text(methods).partition(" ")
+        what = f"called `{first}` and then `{second}` for the same message"
+        if first == second == "basic_ack":
+            what = "acknowledged the same message twice"
+        yield f"{names(programs)} {what}, but each delivery can only be answered once"
+    for error, programs in _notices(facts, NoticeKind.EXITED).items():
+        if error.startswith("exit status"):
+            yield f"{names(programs)} ended with {as_plain_text(error)}"
+        elif facts.ledger.downtimes() and error.startswith(_CONNECTION_ERRORS):
+            yield f"{names(programs)} crashed with `{as_plain_text(error)}` when RabbitMQ went down"
+        else:
+            yield f"{names(programs)} crashed with `{as_plain_text(error)}`"
+
+
+def oddities(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence for each setting that had no effect, and for other things that are easy to overlook."""
+    yield from _ignored_prefetch(facts)
+    for count, programs in _notices(facts, NoticeKind.LATE_PREFETCH).items():
+        yield (
+            f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` was"
+            " called after `basic_consume`"
+        )
+    if skipped := facts.once(skipped_work):
+        workers = [event.worker or "" for event in skipped]
+        yield (
+            f"{_callback(workers)} returned at once for {_tasks(facts, skipped)}, so it may have skipped the work;"
+            " the lab counts a task as processed when the callback is through with it"
+        )
+    for programs in _notices(facts, NoticeKind.STILL_PUBLISHING).values():
+        yield f"The run ended while the producer, {names(programs)}, was still running, so the lab stopped it"
+    for programs in _notices(facts, NoticeKind.HANDS_OFF).values():
+        yield (
+            f"{_callback(programs)} appears to hand each message to a thread or an inbox, so the lab can't see"
+            " when the work itself ends"
+        )
+
+
+def slow_worker(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence if one worker needed much longer for the same work than the others."""
+    speeds = facts.conditions.speeds
+    paces = {worker: 1 / speeds[worker] for worker in facts.workers if worker in speeds}
+    is_measured = has_programs(facts)
+    if is_measured:
+        paces = facts.once(paces_of)
+    if len(paces) < 2 or speeds != facts.conditions.final_speeds:
+        return
+    slowest, second, *others = sorted(paces, key=paces.__getitem__, reverse=True)
+    longest_task = max((task.cost for task in facts.tasks), default=0.0) or 1.0
+    if paces[slowest] < SLOW * paces[second] or (is_measured and paces[slowest] * longest_task < MIN_SECONDS):
+        return
+    rival = "the next slowest worker" if others else name(second)
+    if paces[second] * longest_task < MIN_SECONDS / 10:
+        yield f"{name(slowest)} was much slower than {rival}"
+        return
+    factor = f"{paces[slowest] / paces[second]:,.1f}".removesuffix(".0")
+    yield f"{name(slowest)} was slow, needing {factor} times as long as {rival} for the same work"
+
+
+def skipped_work(facts: RunFacts) -> list[Event]:
+    """Return the calls of a callback that were over at once, although others took a while."""
+    instant = [event for event in facts.finishes if event.note == RETURNED_AT_ONCE]
+    if not instant or not any(attempt.ended - attempt.started > MIN_SECONDS for attempt in facts.attempts):
+        return []
+    return instant
+
+
+def _exceptions(facts: RunFacts) -> Iterator[str]:
+    by_class: defaultdict[str, list[Event]] = defaultdict(list)
+    for event in facts.ledger.events({Kind.FAILED}):
+        if event.note and facts.records[event.worker or ""].probed:
+            by_class[event.note.partition(":")[0]].append(event)
+    for error_class, events in list(by_class.items())[:MAX_ERRORS]:
+        error = events[0].note or ""
+        if any(event.note != error for event in events):
+            error = error_class
+        workers = [event.worker or "" for event in events]
+        yield f"{_callback(workers)} raised `{as_plain_text(error)}` on {_tasks(facts, events)}"
+    if others := list(by_class)[MAX_ERRORS:]:
+        yield f"Other tasks failed with {listed([f'`{as_plain_text(error)}`' for error in others])}"
+    for error, programs in _notices(facts, NoticeKind.LATE_EXCEPTION).items():
+        yield f"{_callback(programs)} raised `{as_plain_text(error)}` after it had answered RabbitMQ"
+
+
+def _ignored_prefetch(facts: RunFacts) -> Iterator[str]:
+    by_count: defaultdict[int, list[str]] = defaultdict(list)
+    for worker, subscription in facts.ledger.routing.subscriptions.copy().items():
+        if worker in facts.workers and facts.records[worker].auto_ack and not subscription.polls:
+            by_count[subscription.prefetch].append(worker)
+    for count in filter(None, by_count):
+        yield (
+            f"`prefetch_count={count}` had no effect for {names(by_count[count])}, because it only limits"
+            " unacknowledged messages, and with `auto_ack=True` there aren't any"
+        )
+
+
+def _notices(facts: RunFacts, kind: NoticeKind) -> dict[str, list[str]]:
+    """Return the programs with a notice of this kind, by its detail. The first copy of a script has no number."""
+    programs: defaultdict[str, list[str]] = defaultdict(list)
+    for notice in facts.ledger.notices:
+        if notice.kind is kind:
+            programs[notice.detail].append(re.sub(r"\.py-1$", ".py", notice.program))
+    return programs
+
+
+def _callback(workers: list[str]) -> str:
+    if len(set(workers)) == 1:
+        return f"{name(workers[0])}'s callback"
+    return f"The callback in {names(workers)}"
+
+
+def _tasks(facts: RunFacts, events: list[Event]) -> TaskWords:
+    task_ids = {event.task_id for event in events}
+    return TaskWords([facts.ledger.label(task.id) for task in facts.tasks if task.id in task_ids])

@@ -1,0 +1,72 @@
+"""What a script's code says about where its work is done, and whether any of it follows the ack."""
+
+import ast
+import contextlib
+import textwrap
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from labkit.programs.callback_code import CallbackCode
+
+ACK = "channel.basic_ack(method.delivery_tag)"
+
+
+def script(body, rest="", callback="work"):
+    indented = textwrap.indent(body, "    ")
+    return f"def work(channel, method, properties, body):\n{indented}\nchannel.basic_consume('q', {callback})\n{rest}"
+
+
+@pytest.mark.parametrize(
+    ("source", "shows_work"),
+    [
+        (script("send(body)"), True),
+        (script("send(body)", callback="lambda *delivery: work(*delivery)"), True),
+        (script("done.append(body)", "while True:\n    print(len(done))"), True),
+        (script("inbox.append(body)", "while True:\n    send(inbox.pop())"), False),
+        (script("inbox[1] = body", "def step():\n    send(inbox[1])\nwhile True:\n    step()"), False),
+        (script("inbox.put(body)"), False),
+        (script("later(body)", "def later(body):\n    pool.submit(send, body)"), False),
+        (script("send(body)", callback="inbox.put"), False),
+        (script("send(body)", "channel.basic_get('q')"), False),
+        ("channel.basic_publish('', 'q', 'hello')", False),
+    ],
+)
+def test_only_a_callback_that_keeps_its_message_shows_the_work(source, shows_work):
+    assert CallbackCode(ast.parse(source)).shows_work == shows_work
+
+
+STEP = st.sampled_from(["send()", "print(1)"])
+NESTING = [
+    "if yes:\n{0}\nelse:\n    send()",
+    "if not yes:\n    send()\nelse:\n{0}",
+    "with lock:\n{0}",
+    "try:\n{0}\nexcept KeyError:\n    send()",
+    "try:\n{0}\nfinally:\n    send()",
+    "try:\n{0}\nexcept KeyError:\n    pass\nelse:\n    send()",
+    "try:\n    send()\nfinally:\n{0}",
+]
+
+
+@given(
+    st.lists(st.tuples(st.sampled_from(NESTING), st.lists(STEP | st.just("return"), max_size=2)), max_size=3)
+)
+def test_work_follows_an_ack_exactly_if_running_the_callback_shows_it(levels):
+    body = ACK
+    for nesting, later in levels:
+        body = nesting.format(textwrap.indent("\n".join([body, *later]), "    "))
+    source = script(f"send()\n{body}")
+    calls = []
+
+    class Channel:
+        delivery_tag = 1
+
+        def basic_ack(self, tag):
+            calls.append("ack")
+
+    names = {"send": lambda: calls.append("send"), "yes": True, "lock": contextlib.nullcontext(), "print": id}
+    exec(source.partition("\nchannel.basic_consume")[0], names)
+    names["work"](Channel(), Channel(), None, b"")
+    line = source[: source.index(ACK)].count("\n") + 1
+    assert CallbackCode(ast.parse(source)).work_follows([line]) == (calls[-1] == "send")
