@@ -1,6 +1,7 @@
 // What the lab adds to every JupyterLab that it starts.
 import { addHeadingLinks } from "./heading_links.js";
 import { addPresenting } from "./presenting.js";
+import { addSavedWidgets } from "./saved_widgets.js";
 import { addStepping } from "./stepping.js";
 
 /** Close the Launcher that JupyterLab opens next to the document that the address asks for. */
@@ -21,6 +22,7 @@ export default {
   description: "Keeps a lesson's results on screen, and presents lessons as slides.",
   autoStart: true,
   activate(app) {
+    addSavedWidgets(app); // before JupyterLab reopens any notebook
     app.restored.then(() => {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
       if (!app.commands.hasCommand("notebook:run-cell")) return;

@@ -1,0 +1,61 @@
+// A widget only exists in the kernel that created it. Without that kernel, show the HTML that was saved with it.
+
+const VIEW = "application/vnd.jupyter.widget-view+json";
+const ANSWER = "labkit_answer"; // the key in an output's metadata
+const HINT = "The controls aren't saved. Run this cell again to get them back.";
+
+function paragraph(text, style) {
+  return Object.assign(document.createElement("p"), { textContent: text, style });
+}
+
+/** Fill `node` with an output's saved HTML, the learner's answer, and how to get the widget back. */
+async function showSaved(node, output, htmlRenderer) {
+  node.replaceChildren(htmlRenderer.node);
+  if (output.data["text/html"]) await htmlRenderer.renderModel(output);
+  const saved = htmlRenderer.node;
+  // Panels and the playground end with instructions for readers who haven't started the lab.
+  const instructions = saved.querySelector(":scope > p:last-child:has(> em)");
+  if (instructions?.textContent.includes("-m labkit")) instructions.remove();
+  if (output.metadata[ANSWER]) saved.append(paragraph(output.metadata[ANSWER], "white-space: pre-line"));
+  saved.append(paragraph(HINT, "font-style: italic"));
+}
+
+/** Copy the answer that a live question reports (see labkit/lesson/asking.py) into its output, which gets saved. */
+function keepAnswer(node, output) {
+  const answer = node.querySelector("[data-labkit-answer]")?.dataset.labkitAnswer;
+  if (answer !== undefined && answer !== (output.metadata[ANSWER] ?? "")) {
+    output.setData({ metadata: { ...output.metadata, [ANSWER]: answer } });
+  }
+}
+
+function addFallback(renderer, createRenderer, savedIds) {
+  const render = renderer.renderModel.bind(renderer);
+  let shown = null;
+  renderer.renderModel = async (output) => {
+    if (!output.data[VIEW]) return render(output);
+    const isLive = () => renderer.widgets?.length > 0;
+    // Rendering a question again because its answer was saved would take the keyboard focus away.
+    if (isLive() && output === shown) return;
+    shown = output;
+    const fallBack = () => showSaved(renderer.node, output, createRenderer("text/html"));
+    const rendering = render(output); // takes seconds to give up; succeeds if only the page was reloaded
+    if ((await savedIds).includes(output.data[VIEW].model_id) && !isLive()) await fallBack();
+    await rendering;
+    if (!isLive()) return fallBack();
+    const changes = new MutationObserver(() => keepAnswer(renderer.node, output));
+    changes.observe(renderer.node, { childList: true, subtree: true });
+    keepAnswer(renderer.node, output);
+  };
+  return renderer;
+}
+
+export function addSavedWidgets(app) {
+  app.docRegistry.addWidgetExtension("Notebook", {
+    createNew({ content: { rendermime }, context }) {
+      const outputs = () => context.model.toJSON().cells.flatMap((cell) => cell.outputs ?? []);
+      const savedIds = context.ready.then(() => outputs().map((output) => output.data?.[VIEW]?.model_id));
+      const createRenderer = rendermime.createRenderer.bind(rendermime);
+      rendermime.createRenderer = (mimeType) => addFallback(createRenderer(mimeType), createRenderer, savedIds);
+    },
+  });
+}
