@@ -12,7 +12,7 @@ from urllib.parse import quote, urlsplit
 from labkit import brokers, management
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
-from labkit.lesson.asking import ask
+from labkit.lesson.asking import ask, saved_answer
 from labkit.lesson.cards import card, html_lines
 from labkit.log import ignoring
 from labkit.notebook import in_notebook
@@ -173,7 +173,8 @@ class PageQuestion:
         def check(_: object) -> None:
             if entry.value.strip():
                 style, message = self._judged(entry.value)
-                result.value = card(style, "", html_lines(message))
+                saved = saved_answer(f"Your answer: {entry.value}\n{message}")
+                result.value = card(style, "", html_lines(message)) + saved
                 if style == "right":
                     _solved[self.question] = result.value
 

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.lesson import votes
+from labkit.lesson.asking import saved_answer
 
 CONTINUE = "Press Shift+Enter to continue."
 # The notebook can't know which predictions the teacher puts to a vote, or whether this is homework.
@@ -48,7 +49,8 @@ class PredictionNote:
 
     def _draw(self) -> None:
         sentences = " ".join(filter(None, [self._about_answer(), self._about_vote(), self._next_step()]))
-        self.widget.value = f'<div style="font-size:1.1em; padding:.2em 0 .5em 1em">{sentences}</div>'
+        saved = saved_answer("" if self._answer is None else f"Your prediction: {self._answer}")
+        self.widget.value = f'<div style="font-size:1.1em; padding:.2em 0 .5em 1em">{sentences}</div>{saved}'
 
     def _about_answer(self) -> str:
         if self._status:

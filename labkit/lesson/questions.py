@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.errors import UsageError
-from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
+from labkit.lesson.asking import as_html, as_text, ask, radio_buttons, saved_answer
 from labkit.lesson.cards import card, folded, html_lines
 from labkit.notebook import in_notebook
 
@@ -73,7 +73,8 @@ class Question:
         def chosen(answer: str) -> None:
             _answers[self.text] = answer
             right, message = self.judge(answer)
-            result.value = card("right" if right else "wrong", "", html_lines(message))
+            saved = saved_answer(f"Your answer: {answer}\n{message}")
+            result.value = card("right" if right else "wrong", "", html_lines(message)) + saved
 
         buttons = radio_buttons(self.options, chosen, _answers.get(self.text))
         if buttons[-1].value is not None:

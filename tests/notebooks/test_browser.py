@@ -351,6 +351,23 @@ def test_letters_choose_from_a_menu_and_shift_enter_goes_on_from_a_text_field(pa
         assert page.get_by_placeholder("a number").input_value() == "4"
 
 
+@pytest.mark.timeout(300)
+def test_a_reopened_question_shows_its_answer_and_how_to_get_it_back(page, jupyterlab):
+    with notebook_of(FIELDS) as path:
+        open_notebook(page, jupyterlab, path)
+        run_all(page)
+        page.get_by_placeholder("a number").click(timeout=READY)
+        for digit, number in (("4", 4), ("2", 42)):  # the field keeps the focus
+            page.keyboard.type(digit)
+            page.get_by_text(f"Your prediction: {number}.").wait_for(timeout=READY)
+        page.evaluate("jupyterapp.shell.currentWidget.context.save()")
+        page.evaluate("jupyterapp.shell.currentWidget.sessionContext.shutdown()")
+        open_notebook(page, jupyterlab, path)
+        question = page.locator(".jp-OutputArea-output", has_text="Predict: How many?")
+        question.get_by_text("Your prediction: 42", exact=True).wait_for(timeout=READY)
+        question.get_by_text("Run this cell again").wait_for(timeout=READY)
+
+
 def wait_for_layout(page):
     """Wait until the live view has the full width, letters that the last row can read, and nothing to scroll."""
 
