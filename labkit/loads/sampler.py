@@ -139,6 +139,8 @@ class LoadSampler(threading.Thread):
     def final(self, timeout: float | None = None) -> Loads:
         """Wait until the counts match the ledger or stop changing, and return them. Call this before stopping workers.
 
+        This also waits for the API's ready count to catch up, so that the samples end with what is left in the queues.
+
         Problems with the statistics never make a run fail. If the counts don't settle in time, the result has
         ``settled=False``. If the API doesn't respond, the result's ``problem`` says so.
 
@@ -163,8 +165,9 @@ class LoadSampler(threading.Thread):
                 settled = not late and self._settled(expected, unchanged=now - since >= age)
             limit = timeout if timeout is not None else max(3 * age, LATE_TIMEOUT * late)
             no_answer = sample is None and not self.samples
+            is_complete = settled and self._ready_count_is_current()
             # A sampler that was stopped has nothing to wait for.
-            if settled or no_answer or now - began >= limit or self._stop_event.wait(SETTLE_INTERVAL):
+            if is_complete or no_answer or now - began >= limit or self._stop_event.wait(SETTLE_INTERVAL):
                 return self._loads(settled, age)
 
     def stop(self, timeout: float = 15) -> None:
@@ -349,6 +352,13 @@ class LoadSampler(threading.Thread):
             return False
         queues = self._total()
         return queues is not None and queues.agrees(total(expected.values()))
+
+    def _ready_count_is_current(self) -> bool:
+        """Return True if the API shows the real ready count, and has shown any backlog long enough to draw it."""
+        last = self.samples[-1]
+        since = last.time - (SAMPLE_INTERVAL if last.ready else 0.0)
+        recent = (sample.api_depth for sample in self.samples if sample.time >= since)
+        return all(depth is None or depth.ready == last.ready for depth in recent)
 
     def _loads(self, settled: bool, statistics_age: float) -> Loads:
         with self._lock:

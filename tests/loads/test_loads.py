@@ -389,6 +389,18 @@ def test_a_queue_that_gives_no_depth_is_not_sampled_as_empty(answer, depth):
     assert sampler.sample().api_depth == depth
 
 
+@pytest.mark.parametrize(("outdated", "ready"), [(0, 6), (6, 0)])
+def test_the_final_samples_wait_for_the_apis_ready_count(monkeypatch, outdated, ready):
+    reports = [outdated] * 3
+    broker = Scripted()
+    broker.queue = lambda name: api_objects.Queue.read(
+        {"name": name, "messages_ready": reports.pop() if reports else ready, "messages_unacknowledged": 0}
+    )
+    sampler = LoadSampler(broker, ["q"], Ledger(), depth=lambda _: (ready, 0))
+    monkeypatch.setattr(sampler, "_settled", lambda *_, **__: True)
+    assert sampler.final(PATIENCE).samples[-1].api_depth.ready == ready
+
+
 def test_an_api_that_stops_answering_during_a_run_is_reported():
     def fail():
         raise ManagementError("It timed out.", do="Try again.")
