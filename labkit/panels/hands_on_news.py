@@ -58,8 +58,18 @@ def worker_settings(setup: Setup, changed: str) -> str:
     return "Workers switch to auto-ack by restarting."
 
 
-def after_outage(survivors: Survivors) -> str:
-    """Describe what was left when the broker came back."""
+def after_outage(survivors: Survivors, dropped: int = 0) -> str:
+    """Describe what was left when the broker came back, and why auto-ack workers lost ``dropped`` tasks."""
+    if not dropped:
+        return _queue_after_outage(survivors)
+    # The loss comes first, because the picture has room for only a few lines.
+    return (
+        f"Auto-ack lost {plural(dropped, 'task')}: RabbitMQ had already deleted {'it' if dropped == 1 else 'them'},"
+        f" and disconnected workers drop their buffers. {_queue_after_outage(survivors)}"
+    )
+
+
+def _queue_after_outage(survivors: Survivors) -> str:
     exists, kept, lost, lost_persistent = survivors
     if not exists:
         along = f", along with {plural(lost, 'message')}" if lost else ""

@@ -35,6 +35,7 @@ class QueueAudit:
         self._ledger = ledger
         self._checked = time.monotonic()
         self._missing: set[str] = set()  # at the last check
+        self._dropped: set[str] = set()  # at the last count
 
     def check(self, channel: BlockingChannel) -> None:
         """Record the tasks that an empty queue should have had twice in a row, as after a purge in the management UI.
@@ -61,6 +62,19 @@ class QueueAudit:
         if after_outage and ready != len(waiting):
             present = self._browse() if ready else set()
         return self._record_losses(waiting, present, queue_exists=True)
+
+    def count_dropped(self) -> int:
+        """Return how many tasks auto-ack workers have lost along with their connections since the last count."""
+        ledger = self._ledger
+        with ledger.locked():
+            dropped = {
+                ledger.task_id(delivery.task)
+                for delivery in ledger.deliveries()
+                if delivery.acked_early and delivery.end == Kind.DISCONNECTED and not delivery.result
+            }
+        count = len(dropped - self._dropped)
+        self._dropped = dropped
+        return count
 
     def _record_losses(self, waiting: list[str], present: set[str], *, queue_exists: bool) -> Survivors:
         lost = [task_id for task_id in waiting if task_id not in present]

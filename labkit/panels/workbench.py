@@ -229,7 +229,7 @@ class Workbench(threading.Thread):
         if was_down:
             self._is_down = False
             self.ledger.record(Kind.BROKER_UP)
-            self.news = news.after_outage(survivors)
+            self.news = news.after_outage(survivors, self._audit.count_dropped())
         elif not survivors.queue_exists:
             self.news = news.QUEUE_DELETED
 

@@ -178,6 +178,23 @@ def test_a_restart_keeps_only_persistent_messages_in_a_durable_queue(start, lab)
         becomes(held, panel, {"Ada": expected})
 
 
+def test_the_sentence_after_an_outage_counts_the_tasks_that_auto_ack_lost_in_it(start):
+    panel = start(replace(EVERYTHING, first_workers=1, setup=hands_on_setup.Setup(ack="automatic")))
+    workbench = panel.workbench
+    for _ in range(2):
+        worker = workbench.crew._workers["Ada"]
+        worker.pause()
+        click(panel, "publish", "burst")
+        until(lambda worker=worker: worker.buffered == 8, "a full buffer")
+        worker.cut()
+        until(lambda worker=worker: not worker.is_alive(), "Ada to disconnect")
+        workbench._clicks.put(workbench._note_outage)
+        workbench._clicks.put(workbench._recover)
+        until(lambda: "RabbitMQ is back" in workbench.news, "the end of the outage")
+        assert [word for word in workbench.news.split() if word.isdecimal()] == ["8"]
+        until(lambda: workbench.crew._workers["Ada"].consuming, "Ada to reconnect")
+
+
 def test_a_restart_is_refused_on_a_shared_broker_and_under_a_running_cell(start, lab):
     shared = lab.broker.in_vhost(lab.broker.default_vhost)
     shared.can_restart = False
