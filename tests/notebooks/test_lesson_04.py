@@ -183,13 +183,6 @@ def test_connections_that_a_producer_left_open_are_closed(broker):
 ACK = "channel.basic_ack(method.delivery_tag)"
 NOT_DURABLE = keep({"durable=True": 'arguments={"x-queue-type": "classic"}'})
 ANSWERS = {  # by name: exercise, answer, whether it is right, part of the message
-    "transient": (lesson_04.keep, keep(CLASSIC | TRANSIENT), False, "None of the 20"),
-    "half of it": (
-        lesson_04.keep,
-        keep(CLASSIC | {", persistent)": ", persistent if order in orders[:10] else None)"}),
-        False,
-        "10 of the 20",
-    ),
     "quorum queue": (lesson_04.keep, keep(QUORUM | TRANSIENT), True, "All 20"),
     "without reconnecting": (lesson_04.serve, serve_once, False, "raised"),
     "reconnecting once": (lesson_04.serve, reconnecting_once, False, "raised"),
@@ -229,14 +222,11 @@ def no_restart(monkeypatch):
     monkeypatch.setattr(Lab, "restart_broker", refuse)
 
 
-@pytest.mark.parametrize("name", ["transient", "half of it", "quorum queue"])
-def test_the_verdict_is_the_same_on_a_broker_that_the_lab_cannot_restart(
-    broker, no_restart, monkeypatch, name
-):
+def test_the_verdict_is_the_same_on_a_broker_that_the_lab_cannot_restart(broker, no_restart, monkeypatch):
     monkeypatch.setattr(type(broker), "can_restart", False)
-    exercise, answer, right, said = ANSWERS[name]
+    exercise, answer, _, said = ANSWERS["quorum queue"]
     result = exercise.check(answer)
-    assert result.mark is (Mark.RIGHT if right else Mark.WRONG), result.message
+    assert result.mark is Mark.RIGHT, result.message
     assert said in result.message
 
 
@@ -259,6 +249,13 @@ def test_the_emails_that_were_sent_twice_are_read_from_the_workers_output():
     ("exercise", "wrong", "said"),
     [
         (lesson_04.keep, NOT_DURABLE, ""),  # RabbitMQ 4.3 refuses the queue, with its own words
+        (lesson_04.keep, keep(CLASSIC | TRANSIENT), "None of the 20"),
+        (
+            lesson_04.keep,
+            keep(CLASSIC | {", persistent)": ", persistent if order in orders[:10] else None)"}),
+            "10 of the 20",
+        ),
+        (lesson_04.keep, keep(QUORUM | {"queue, order,": "queue, orders[0],"}), "1 of the 20"),
         (lesson_04.keep, keep({"in orders": "in []"}), "0 messages"),
         (lesson_04.keep, keep({"in orders": "in orders * 2"}), "40 messages"),
         (lesson_04.keep, keep({"durable=True": "durable=True, exclusive=True"}), "before any restart"),

@@ -59,18 +59,21 @@ def keep(answer: Function) -> str:
             trial.call(trial.channel(), queue, list(ORDERS), timeout=PUBLISH_TIMEOUT)
         _expect_all_published(lab, queue)
         settings = lab.management.queue(queue)
-        # There is no need to make the learner wait for a restart to find this out.
+        # There is no need to make the learner wait for a restart to find these mistakes.
         expect(settings.durable, NOT_DURABLE)
-        if lab.broker.can_restart:
-            restart_broker(lab)
-            found = survival.fetch(lab, queue) or []
-        else:
-            print("The lab can't restart this broker, so the checker will work out what would survive.")
-            found = _would_survive(lab, settings)
-    kept = {message.body for message in found}
-    result = _describe_survivors(len(kept & set(ORDERS)), restarted=lab.broker.can_restart)
-    expect(found, f"{result} The queue is durable now, but are the messages persistent?")
-    missing = set(ORDERS) - kept
+        result = _expect_all_kept(_would_survive(lab, settings), restarted=False)
+        if not lab.broker.can_restart:
+            print("The lab can't restart this broker, so the checker worked out what would survive.")
+            return result
+        restart_broker(lab)
+        return _expect_all_kept(survival.fetch(lab, queue) or [], restarted=True)
+
+
+def _expect_all_kept(survivors: list[survival.Fetched], *, restarted: bool) -> str:
+    """Return the verdict if every order is among the survivors, and raise Wrong otherwise."""
+    missing = set(ORDERS) - {message.body for message in survivors}
+    result = _describe_survivors(len(ORDERS) - len(missing), restarted=restarted)
+    expect(survivors, f"{result} The queue is durable now, but are the messages persistent?")
     expect(not missing, f"{result} Missing: {order_names(missing)}. Did you publish them all the same way?")
     return result
 
@@ -86,7 +89,7 @@ def _describe_survivors(count: int, *, restarted: bool) -> str:
 
 def _would_survive(lab: Lab, queue: Queue) -> list[survival.Fetched]:
     """Return the messages of a durable queue that a restart would leave, judging by their settings."""
-    found = survival.fetch(lab, queue.name) or []
+    found = survival.fetch(lab, queue.name, remove=False) or []
     if queue.type == "quorum":
         return found
     return [message for message in found if message.delivery_mode == DeliveryMode.Persistent.value]
