@@ -332,19 +332,16 @@ class Producer(ReconnectingClient):
 
 def _valid_workload(workload: Iterable[Task]) -> list[Task]:
     """Return the workload as a list; UsageError if it contains anything but tasks that can be published."""
+    advice = 'Use a list of tasks, such as [tasks.dots(3, "hello")] for one task or tasks.equal(10) for ten.'
+    if isinstance(workload, str | bytes | bytearray):
+        raise checks.refused("The workload", workload, advice)
     try:
         workload = list(workload)
     except TypeError as error:
-        raise checks.refused(
-            "The workload", workload, "Use a list of tasks, for example tasks.equal(10)."
-        ) from error
+        raise checks.refused("The workload", workload, advice) from error
     for task in workload:
         if not isinstance(task, Task):
-            raise checks.refused(
-                "An item in the workload",
-                task,
-                "Use Task objects, such as those that tasks.equal(10) returns.",
-            )
+            raise checks.refused("An item in the workload", task, advice)
         if not isinstance(task.body, bytes):
             raise checks.refused("A task's body", task.body, "Use bytes, for example text.encode().")
         checks.text("A task's ID", task.id)
