@@ -120,6 +120,13 @@ class Worker(TaskRunner):
         super().__init__(parameters, queue, name=name, ledger=ledger, settings=settings, listener=listener)
         self._stopped = False  # its thread has ended, without a crash
 
+    def __dir__(self) -> list[str]:
+        """Return the names for tab completion to offer. All other attributes still work."""
+        controls = "crash cut kill pause resume speed stop"
+        status = "buffered connections consuming current error in_progress paused state unacknowledged"
+        setup = "ack ledger name prefetch queue queues settings"
+        return f"{controls} {status} {setup}".split()
+
     # --- what it does now --------------------------------------------------------------------
 
     @property
@@ -213,6 +220,10 @@ class Worker(TaskRunner):
         if in_own_thread or not becomes_true(self._mark_crashed, HANDLER_GRACE, poll=HANDLER_GRACE / 40):
             self._mark_crashed(force=True)
         self._cut_after_last_acks()
+
+    def kill(self) -> None:
+        """Kill the worker in the middle of its work, as ``Program.kill`` does. This is the same as ``crash``."""
+        self.crash()
 
     def _mark_crashed(self, force: bool = False) -> bool:
         """Mark the worker as crashed. Return False if a handler is running and ``force`` is not set."""

@@ -4,10 +4,11 @@ import socket
 import sys
 import threading
 import time
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import pika
 import pytest
+from IPython.core.completer import IPCompleter, provisionalcompleter
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
@@ -485,3 +486,23 @@ def test_a_worker_keeps_trying_to_connect_when_no_broker_listens(lab):
     assert worker.is_alive()
     worker.stop()
     assert not worker.is_alive()
+
+
+def test_killing_a_worker_requeues_its_tasks(lab):
+    queue = lab.queue("killed")
+    (worker,) = lab.workers(1, queue, loads=False, seconds_per_dot=FOREVER)
+    lab.publish(queue, tasks.equal(3))
+    until(lambda: worker.unacknowledged == 3, "the deliveries")
+    worker.kill()
+    assert worker.state == "crashed"
+    until(lambda: lab.depth(queue) == (3, 0), "the tasks to be requeued")
+
+
+def test_tab_completion_offers_a_workers_controls_but_not_its_threads():
+    worker = Worker(pika.ConnectionParameters(), "tasks", name="Ben")
+    completer = IPCompleter(MagicMock(), namespace={"ben": worker}, use_jedi=True)
+    with provisionalcompleter():
+        offered = {match.text.rpartition(".")[2] for match in completer.completions("ben.", 4)}
+    assert {"kill", "stop", "speed"} <= offered
+    assert offered & set(dir(threading.Thread)) == {"name"}
+    assert all(hasattr(worker, name) for name in offered)
