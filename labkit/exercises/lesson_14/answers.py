@@ -13,8 +13,9 @@ from labkit.lesson.claims import Timed
 from labkit.words import plural
 
 
-def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, took: float) -> None:
+def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, took: float = 0.0) -> None:
     """Show the outcome for “Order a report”."""
+    took = took or response.elapsed.total_seconds()
     prediction.reveal(
         lesson_14.describe_response(response),
         "RabbitMQ holds the task until a worker starts, and meanwhile the browser polls for the status.",
