@@ -104,8 +104,13 @@ class Experiment:
     def measure_taps(self) -> None:
         """Read the broker's metrics for clients behind taps, if a tap asks for that."""
         if any(tap.loads for tap in self._taps):
-            self._prepare_sampler().extra_queues = self._taps.measured_queues
+            self._prepare_sampler().extra_queues = self._tapped_queues
             self._start_sampler()
+
+    def _tapped_queues(self) -> set[str]:
+        """Return the queues that the measured clients consume from, and those in which their tasks are waiting."""
+        waiting = self.ledger.message_ids.largest_counts().keys() & self.ledger.routing.queues.copy()
+        return self._taps.measured_queues() | waiting
 
     # --- who takes part ---------------------------------------------------------------------
 

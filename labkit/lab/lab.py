@@ -54,6 +54,12 @@ from labkit.tasks.handlers import HANDLERS, Handler
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
+# For the lab's own tools, and for single lessons
+_SPECIALIZED = {
+    "abandon", "active", "at_end", "begin", "cancel", "delete_queues", "follows_one_experiment", "has_hash_exchange",
+    "hash_exchange", "injected_faults", "kill_node", "lane", "lane_name", "lesson", "name", "policy", "progress",
+    "race", "race_observers", "replay", "retries", "samples", "taps", "user", "version", "vhost",
+}  # fmt: skip
 
 
 class Lab:
@@ -1124,6 +1130,10 @@ class Lab:
             self._lanes.discard(self)
         elif start_found_nodes(self.broker):
             self._session.close()  # in case all of them were down
+
+    def __dir__(self) -> list[str]:
+        """Offer the names that experiments use for tab completion. The others work all the same."""
+        return [name for name in super().__dir__() if name not in _SPECIALIZED]
 
     def __enter__(self) -> Lab:
         return self

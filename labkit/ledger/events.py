@@ -53,7 +53,9 @@ INTO_ITSELF = (
     " dead-letters into itself"  # ends the note of a REQUEUED event: the task was rejected in that queue
 )
 NO_SUCH_QUEUE = "there was no such queue"  # the note of a RETURNED event that the producer never heard of
-RETURNED_AT_ONCE = "the callback returned at once"  # the note of a FINISHED event, for a task that has a cost
+RETURNED_AT_ONCE = (
+    "the callback returned at once"  # the note of a FINISHED event whose work seems to be missing
+)
 
 
 class Outcome(Enum):

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from labkit.ledger.event_log import Columns
-from labkit.ledger.events import Kind, Outcome
+from labkit.ledger.events import RETURNED_AT_ONCE, Kind, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 
@@ -208,7 +208,8 @@ class TaskStates:
             worker.free_slot(delivery)
         elif worker.current is delivery:
             worker.current = None
-        if self.times_done[task] < MAX_TIMES_DONE:
+        # A program that skips a task that is already done has avoided a duplicate.
+        if self.times_done[task] < (1 if delivery.skipped else MAX_TIMES_DONE):
             self.times_done[task] += 1
         if self._costs is not None:
             worker.done_cost += self._costs[task] or 0.0
@@ -251,6 +252,8 @@ class TaskStates:
     def _apply_to_program(
         self, worker: WorkerRecord, task: int, tag: int, kind: int, at: float, note: str | None
     ) -> None:
+        if note == RETURNED_AT_ONCE and (known := worker.held.get(tag) or worker.leftovers.get(tag)):
+            known.skipped = True
         if kind in (_IGNORED, _RETRIED):
             self._revoke_ack(worker, task, kind, at)
         elif tag in worker.leftovers:

@@ -43,6 +43,7 @@ class Delivery:
         end: The ``Kind`` of event that took the delivery away from the worker, or 0 while the worker holds it.
         mode: How much the lab could see of the worker at the time.
         lane: For a foreign worker, a number that tells its concurrent tasks apart.
+        skipped: True if a program's callback returned at once, although it normally takes a while.
         taken_back: True if the broker requeued it without being asked, from a program that may still process it.
     """
 
@@ -55,6 +56,7 @@ class Delivery:
         "mode",
         "redelivered",
         "result",
+        "skipped",
         "started",
         "taken_back",
         "task",
@@ -81,6 +83,7 @@ class Delivery:
         self.ended: float | None = None
         self.result = 0  # Kind.FINISHED or Kind.FAILED, once the work is over
         self.end = 0  # the Kind of event that took it from the worker; 0 while it is held
+        self.skipped = False
         self.taken_back = False
 
     @property

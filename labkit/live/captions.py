@@ -71,7 +71,9 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
     if not total:
         return "No tasks were published."
     cause = _cause(ending)
-    counts = [(tally.count(states.DONE), "was", ending.done_word)]
+    done = tally.count(states.DONE)
+    skipped = sum(tally.places[task] == states.DONE for task in ending.skipped)
+    counts = [(done - skipped, "was", ending.done_word), (skipped, "was", "apparently skipped")]
     counts += [(tally.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
     held = tally.count(states.IN_FLIGHT)
     holders = "the workers" if held > 1 and len(ending.finished) > 1 else "a worker"
@@ -92,7 +94,7 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
         parts = [f"{count:,} of {total:,} tasks {_agree(verb, count)} {words}"]
         parts += [f"{count:,} {_agree(verb, count)} {words}" for count, verb, words in others]
         sentence = listed(parts)
-    if tally.count(states.DONE) == total:
+    if done - skipped == total:
         sentence += f" in {duration(ending.duration * speed_up)}"
         if total > 1 and not cause:
             sentence += _shares(ending.finished)

@@ -132,7 +132,8 @@ def _following(block: Sequence[ast.stmt], line: int) -> tuple[list[ast.stmt], bo
     if isinstance(statement, ast.Try):
         if not returns and any(_covers(step, line) for step in statement.body):
             later += statement.orelse
-        later += [step for step in statement.finalbody if step.lineno > line]
+        if statement.finalbody and statement.finalbody[0].lineno > line:
+            later += statement.finalbody
     for step in () if returns else block[position + 1 :]:
         later.append(step)
         if isinstance(step, ast.Return):

@@ -24,6 +24,7 @@ from labkit.tap.amqp_events import Delivered
 
 POLL_INTERVAL = 0.01  # seconds
 AT_ONCE = 0.005  # seconds, in which a callback hasn't waited for anything
+A_WHILE = 0.09  # seconds, which is nearly the time that the lessons give a dot
 NEXT_CALL_TIME = 0.25  # seconds in which pika calls the callback again if it has another message
 
 
@@ -55,6 +56,7 @@ class WorkRecorder:
         self._work: dict[int, _Work] = {}  # by number
         # The work that the callbacks have yet to return from, by consumer tag and delivery tag
         self._expected: dict[Program, dict[tuple[str, int], deque[_Work]]] = {}
+        self._slow_scripts: set[str] = set()  # those with a callback that has taken a while
         self._last_number = 0
         self._last_report = 0.0
         self._stopped = threading.Event()
@@ -172,9 +174,19 @@ class WorkRecorder:
         if failed or report["error"]:
             self._record(Kind.FAILED, work, report["error"] or None, report["time"], moment)
             return
+        note = RETURNED_AT_ONCE if self._seems_skipped(work, report["time"]) else None
+        self._record(Kind.FINISHED, work, note, report["time"], moment)
+
+    def _seems_skipped(self, work: _Work, end: float) -> bool:
+        """Return True if a callback took no time for a task with a cost, although it has taken a while before."""
+        seconds = end - (work.started or end)
+        script = self._scripts[work.program].name
+        if seconds > A_WHILE:
+            self._slow_scripts.add(script)
+        if seconds >= AT_ONCE or script not in self._slow_scripts:
+            return False
         task = self._ledger.task(work.task_id)
-        is_hasty = task is not None and task.cost and report["time"] - (work.started or 0.0) < AT_ONCE
-        self._record(Kind.FINISHED, work, RETURNED_AT_ONCE if is_hasty else None, report["time"], moment)
+        return task is not None and task.cost > 0
 
     def _record(self, kind: Kind, work: _Work, note: str | None, when: float, latest: float | None) -> None:
         if self._ledger.cleanup is None:

@@ -13,6 +13,7 @@ from typing import Any, TypeVar, cast
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
+from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
@@ -104,7 +105,20 @@ class RunFacts:
     @cached_property
     def times_processed(self) -> Counter[str]:
         """How often the lab saw a worker finish each task, by task ID. An acknowledgement alone doesn't count."""
-        return Counter(attempt.task_id for attempt in self.attempts if attempt.how == "finished")
+        times = Counter(attempt.task_id for attempt in self.attempts if attempt.how == "finished")
+        return times - Counter(event.task_id or "" for event in self.skips)
+
+    @cached_property
+    def skips(self) -> list[Event]:
+        """The events in which a program's callback returned at once, although it normally takes a while."""
+        if not any(record.probed for record in self.records.values()):
+            return []
+        return [event for event in self.finishes if event.note == RETURNED_AT_ONCE]
+
+    @cached_property
+    def only_skipped(self) -> set[str]:
+        """The IDs of the tasks that count as done, although no program seems to have worked on them to the end."""
+        return {event.task_id or "" for event in self.skips} - self.times_processed.keys()
 
     @cached_property
     def times_redelivered(self) -> Counter[str]:

@@ -22,8 +22,13 @@ def paces_of(facts: RunFacts) -> dict[str, float]:
     if not any(costs.values()):
         costs = dict.fromkeys(costs, 1.0)
     measured: defaultdict[str, list[float]] = defaultdict(list)
+    skipped = {(event.worker, event.task_id) for event in facts.skips}
     for attempt in facts.attempts:
-        if attempt.how == "finished" and costs[attempt.task_id]:
+        if (
+            attempt.how == "finished"
+            and costs[attempt.task_id]
+            and (attempt.worker, attempt.task_id) not in skipped
+        ):
             measured[attempt.worker].append((attempt.ended - attempt.started) / costs[attempt.task_id])
     return {worker: median(paces) for worker, paces in measured.items()}
 

@@ -108,6 +108,7 @@ class Ending:
         restarts: How often the broker came back after going down.
         repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
         interventions: What the lab did that may have affected the result.
+        skipped: The tasks that count as done, although a program seems to have skipped their work.
     """
 
     tally: Tally
@@ -118,6 +119,7 @@ class Ending:
     restarts: int
     repeated_deliveries: Mapping[int, int]
     interventions: Sequence[Intervention]
+    skipped: Sequence[int] = ()
 
 
 def tally_of(facts: RunFacts, sightings: Sightings) -> Tally:
@@ -159,6 +161,9 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
             if task_id in repeated
         },
         interventions=_notable_interventions(facts),
+        skipped=[
+            task for task, task_id in enumerate(facts.ledger.task_ids()) if task_id in facts.only_skipped
+        ],
     )
 
 

@@ -141,13 +141,21 @@ def _moment(facts: RunFacts, departure: Departure) -> str:
         if not acks:
             return f" before {own.they} had sent any acks"
         return f" after {own.they} had acknowledged {plural(acks, 'task')}"
-    started = [delivery for delivery in earlier if delivery.started is not None]
+    started = [
+        delivery
+        for delivery in earlier
+        if delivery.started is not None and delivery.started <= departure.time
+    ]
     if not started:
         return f" before {own.they} had started any tasks"
     running = sum(delivery.started is not None and not delivery.result for delivery in departure.held)
     if running and facts.conditions.any_pool([departure.worker]):
         return f" while {own.they} was processing {plural(running, 'task')}"
-    when = "during" if not started[-1].result and started[-1] in departure.held else "after"
+    last = started[-1]
+    is_running = not last.result and last in departure.held
+    if last.mode.probed:  # its work can outlast its channel and its connection
+        is_running = last.ended is None or last.ended >= departure.time
+    when = "during" if is_running else "after"
     noun = "task" if len({delivery.task for delivery in started}) == len(started) else "attempt"
     return f" {when} {own.their} {ordinal(len(started))} {noun}"
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from labkit.ledger import Outcome
+from labkit.results.explanation.leftover_causes import is_elsewhere
 from labkit.results.explanation.trails import Trail, trails_of
 from labkit.results.explanation.wording import all_of
 from labkit.results.facts import RunFacts
@@ -12,7 +13,9 @@ from labkit.words import listed
 
 _DONE = "{was} {done}"
 _UNACKNOWLEDGED = "{was} processed but never acknowledged"
-_REQUEUED = "{was} processed but went back to the queue unacknowledged"
+_REQUEUED = "went back to the queue after being processed"
+_SKIPPED = "{was} apparently skipped"
+_ELSEWHERE = "went to a queue that no worker uses"
 _PREDICATES = {
     Outcome.DONE: _DONE,
     Outcome.LOST: "{was} lost",
@@ -25,7 +28,7 @@ _PREDICATES = {
     Outcome.UNKNOWN: "can't be accounted for",
     Outcome.UNPUBLISHED: "{was} never published",
 }
-_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, _REQUEUED, *_PREDICATES.values()]))
+_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, _REQUEUED, _SKIPPED, _ELSEWHERE, *_PREDICATES.values()]))
 
 
 def ending(facts: RunFacts) -> str:
@@ -33,7 +36,7 @@ def ending(facts: RunFacts) -> str:
     total = facts.counts.total
     if not total:
         return "the lab didn't see any tasks"
-    counts = Counter(map(_predicate, facts.once(trails_of)))
+    counts = Counter(_predicate(facts, trail) for trail in facts.once(trails_of))
     done = facts.done_word.replace("done", "processed")
     parts = [
         (count, predicate.format(was="was" if count == 1 else "were", done=done))
@@ -53,7 +56,11 @@ def ending(facts: RunFacts) -> str:
     return listed([f"{count:,} of the {total:,} tasks {predicate}", *(f"{n:,} {text}" for n, text in others)])
 
 
-def _predicate(trail: Trail) -> str:
+def _predicate(facts: RunFacts, trail: Trail) -> str:
+    if trail.outcome is Outcome.DONE and trail.task_id in facts.only_skipped:
+        return _SKIPPED
+    if trail.outcome is Outcome.WAITING and is_elsewhere(facts, trail):
+        return _ELSEWHERE
     if trail.outcome is Outcome.IN_FLIGHT and trail.times_done:
         return _UNACKNOWLEDGED
     if trail.outcome is Outcome.WAITING and trail.times_done and trail.deliveries[-1].mode.probed:

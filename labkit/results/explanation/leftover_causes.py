@@ -42,24 +42,25 @@ def _consumed_queues(facts: RunFacts) -> set[str]:
     return {queue for worker in facts.workers for queue in subscriptions[worker].queues}
 
 
-def _is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
+def is_elsewhere(facts: RunFacts, trail: Trail) -> bool:
+    """Return True if a task was published to a queue that none of the workers subscribed to."""
     consumed = facts.once(_consumed_queues)
     return bool(consumed and trail.queue and not trail.deliveries) and trail.queue not in consumed
 
 
 def other_queues(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about the tasks that were waiting in a different queue than the workers'."""
-    if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if _is_elsewhere(facts, trail)]:
+    if waiting := [trail for trail in _with_outcome(facts, Outcome.WAITING) if is_elsewhere(facts, trail)]:
         queues = queue_names(trail.queue for trail in waiting)
         yield (
-            f"{plural(len(waiting), 'task is', 'tasks are')} waiting in {queues}, which has no workers;"
+            f"{plural(len(waiting), 'task is', 'tasks are')} waiting in {queues}, but"
             f" {names(facts.workers)} subscribed to {queue_names(facts.once(_consumed_queues))}"
         )
 
 
 def backlog(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about the tasks that were still in the workers' queues at the end."""
-    waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not _is_elsewhere(facts, trail)]
+    waiting = [trail for trail in _with_outcome(facts, Outcome.WAITING) if not is_elsewhere(facts, trail)]
     if not waiting or any(action.what is Action.END_LOOP for action in facts.ledger.actions):
         return
     queues = {trail.queue for trail in waiting}

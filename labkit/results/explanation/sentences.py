@@ -59,7 +59,7 @@ def _opening(facts: RunFacts, room: int) -> list[str]:
     if not events:
         return [sentence_case(outcome)]
     if len(events) == 1 and " and " not in events[0] + outcome:
-        is_unharmed = facts.counts.done == facts.counts.total > 0
+        is_unharmed = facts.counts.done == facts.counts.total > 0 and not facts.only_skipped
         return [f"{sentence_case(events[0])}, {'but' if is_unharmed else 'and'} {outcome}"]
     story = sentence_case(_joined(events))
     if room > 1:

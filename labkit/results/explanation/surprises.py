@@ -7,7 +7,6 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from labkit.ledger import Event, Kind
-from labkit.ledger.events import RETURNED_AT_ONCE
 from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names
 from labkit.results.facts import RunFacts
@@ -22,6 +21,10 @@ _CONNECTION_ERRORS = ("ConnectionClosed", "StreamLost", "ConnectionWrongState", 
 def mistakes(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence for each thing that went wrong inside a program."""
     yield from _exceptions(facts)
+    if facts.skips:
+        workers = [event.worker or "" for event in facts.skips]
+        tasks = _tasks(facts, facts.skips)
+        yield f"{_callback(workers)} returned at once for {tasks}, so it seems to have skipped the work"
     for methods, programs in _notices(facts, NoticeKind.SECOND_ANSWER).items():
         first, _, second = as_plain_text(methods).partition(" ")
         what = f"called `{first}` and then `{second}` for the same message"
@@ -44,12 +47,6 @@ def oddities(facts: RunFacts) -> Iterator[str]:
         yield (
             f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` was"
             " called after `basic_consume`"
-        )
-    if skipped := facts.once(skipped_work):
-        workers = [event.worker or "" for event in skipped]
-        yield (
-            f"{_callback(workers)} returned at once for {_tasks(facts, skipped)}, so it may have skipped the work;"
-            " the lab counts a task as processed when the callback is through with it"
         )
     for programs in _notices(facts, NoticeKind.STILL_PUBLISHING).values():
         yield f"The run ended while the producer, {names(programs)}, was still running, so the lab stopped it"
@@ -79,14 +76,6 @@ def slow_worker(facts: RunFacts) -> Iterator[str]:
         return
     factor = f"{paces[slowest] / paces[second]:,.1f}".removesuffix(".0")
     yield f"{name(slowest)} was slow, needing {factor} times as long as {rival} for the same work"
-
-
-def skipped_work(facts: RunFacts) -> list[Event]:
-    """Return the calls of a callback that were over at once, although others took a while."""
-    instant = [event for event in facts.finishes if event.note == RETURNED_AT_ONCE]
-    if not instant or not any(attempt.ended - attempt.started > MIN_SECONDS for attempt in facts.attempts):
-        return []
-    return instant
 
 
 def _exceptions(facts: RunFacts) -> Iterator[str]:
