@@ -83,7 +83,7 @@ def test_a_label_that_two_tasks_have_is_refused_and_speaking_ids_are_labels():
 
 
 def test_a_task_of_another_program_is_found_by_its_number():
-    assert task_history(foreign((0, None, "publish", 3)), "3").title == "Task #3"
+    assert task_history(foreign((0, None, "publish", 39)), "1").title == "Task #1"
 
 
 def test_the_histories_of_all_tasks_are_those_of_each():

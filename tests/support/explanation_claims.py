@@ -382,3 +382,20 @@ def imbalance(truth, busiest, most, idlest, least, who):
 @claim("(?:because )?the lab ran NAME at a lower speed")
 def slow_worker(truth, name):
     assert workers_that(truth, lambda worker: worker.speed < 1) == [name]
+
+
+# Surprises.
+
+
+@claim(
+    r"`prefetch_count=(\d+)` had no effect for WHO, because it only [a-z ,]+`auto_ack=True` there aren't any"
+)
+def ignored_prefetch(truth, count, who):
+    automatic = [worker for worker in truth.workers.values() if worker.ack == "automatic"]
+    same(who, [worker.name for worker in automatic if worker.prefetch == int(count)])
+
+
+@claim(r"WHO was slow, needing twice as long as (?:the next slowest worker|WHO) for the same work")
+def slow_worker(truth, who, rival):
+    same(who, [worker.name for worker in truth.workers.values() if worker.speed == 0.5])
+    assert rival is None or len(truth.workers) == 2
