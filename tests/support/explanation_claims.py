@@ -396,6 +396,6 @@ def ignored_prefetch(truth, count, who):
 
 
 @claim(r"WHO was slow, needing twice as long as (?:the next slowest worker|WHO) for the same work")
-def slow_worker(truth, who, rival):
+def slowest_worker(truth, who, rival):
     same(who, [worker.name for worker in truth.workers.values() if worker.speed == 0.5])
     assert rival is None or len(truth.workers) == 2

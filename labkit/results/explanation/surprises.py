@@ -75,7 +75,8 @@ def slow_worker(facts: RunFacts) -> Iterator[str]:
         yield f"{name(slowest)} was much slower than {rival}"
         return
     factor = f"{paces[slowest] / paces[second]:,.1f}".removesuffix(".0")
-    yield f"{name(slowest)} was slow, needing {'twice' if factor == '2' else f'{factor} times'} as long as {rival} for the same work"
+    how_much = "twice" if factor == "2" else f"{factor} times"
+    yield f"{name(slowest)} was slow, needing {how_much} as long as {rival} for the same work"
 
 
 def _exceptions(facts: RunFacts) -> Iterator[str]:

@@ -14,7 +14,8 @@ from support.waiting import FOREVER, until
 
 from labkit import tasks
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
-from labkit.lab import Lab, program_launcher
+from labkit.lab import Lab
+from labkit.programs import program_launcher
 from labkit.programs.output_reader import OutputReader
 from labkit.setup import bootstrap, progress
 
