@@ -54,7 +54,7 @@ class Experiment:
         self.producers: list[Producer] = []
         self.faults: list[Fault] = []
         self.programs = Programs(session, taps, self.ledger, self.workers)
-        self.process_queues: dict[Program, str] = {}  # what each worker process consumes from
+        self.process_queues: dict[Program, str] = {}  # of each worker process, and each program that polls
         self.process_slots: dict[str, int] = {}  # the concurrency of each worker process, by name
         self.sampler: LoadSampler | None = None
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
@@ -257,6 +257,7 @@ class Experiment:
         started = self.programs.start(command, count, consumers=consumers, use_tap=use_tap, **settings)
         if consumers is not None:
             self.use(consumers)
+            self.process_queues.update({one: consumers for one in started if self.programs.probes.polls(one)})
             self._start_sampler()
         return started
 

@@ -78,6 +78,8 @@ def _task_fields(ledger: Ledger, task_id: str) -> dict[str, Any]:
     optional["queue"] = ledger.routing.queue_of.get(task_id)
     optional["transient"] = task_id in ledger.routing.transient
     fields |= {name: value for name, value in optional.items() if value}
+    if task_id in ledger.routing.ttl_of:
+        fields["ttl"] = ledger.routing.ttl_of[task_id]
     if task_id in ledger.routing.priority_of:
         fields["message_priority"] = ledger.routing.priority_of[task_id]
     return fields
@@ -209,6 +211,8 @@ def _read_route(entry: dict[str, Any], routing: Routing) -> None:
     """Add to the routing how the task of a line was published, if the line says so."""
     persistent = not _field(entry, "transient", False)
     priority = _whole(entry, "message_priority", 0, MAX_PRIORITY)
+    if "ttl" in entry:
+        routing.ttl_of[entry["task"]] = _finite(entry["ttl"])
     if queue := _field(entry, "queue", ""):
         routing.add_task(entry["task"], queue, persistent, priority)
 

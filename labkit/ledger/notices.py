@@ -16,6 +16,8 @@ class NoticeKind(Enum):
     HANDS_OFF = "hands off"  # its callback may only pass messages on
     SECOND_ANSWER = "second answer"  # for one delivery: the two methods, such as "basic_ack basic_nack"
     LATE_PREFETCH = "late prefetch"  # basic_qos after basic_consume: the count
+    PREFETCH_ELSEWHERE = "prefetch elsewhere"  # basic_qos on a channel without a consumer: the count
+    POLLS = "polls"  # it calls basic_get instead of subscribing
     LATE_EXCEPTION = "late exception"  # in a callback that had finished and answered: the exception
 
 

@@ -96,6 +96,7 @@ class Routing:
     queue_of: dict[str, str] = field(default_factory=dict)  # by task id; of the first MAX_TASKS tasks
     transient: set[str] = field(default_factory=set)  # ids of tasks whose messages aren't persistent
     priority_of: dict[str, int] = field(default_factory=dict)  # by task id; of messages that have a priority
+    ttl_of: dict[str, float] = field(default_factory=dict)  # by task id; seconds, of messages that expire
     subscriptions: dict[str, Subscription] = field(default_factory=dict)  # by worker
     queues: dict[str, QueueSettings] = field(default_factory=dict)  # by name
 

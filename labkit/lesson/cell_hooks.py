@@ -190,8 +190,8 @@ class CellHooks:
         first_line = needed.source.strip().partition("\n")[0]
         if execution is not None and not execution.succeeded:
             advice = (
-                "An earlier cell didn't finish. Run it again and continue from there. That cell starts with this"
-                " line:"
+                "An earlier cell didn't finish. Fix any mistake that it reported, run it again, and continue from"
+                " there. That cell starts with this line:"
             )
         else:
             advice = (

@@ -73,7 +73,11 @@ def result(state: RunState, ending: Ending, speed_up: float) -> str:
     cause = _cause(ending)
     done = tally.count(states.DONE)
     skipped = sum(tally.places[task] == states.DONE for task in ending.skipped)
-    counts = [(done - skipped, "was", ending.done_word), (skipped, "was", "apparently skipped")]
+    done_word = ending.done_word
+    by_programs = all(worker.probed and not worker.automatic for worker in state.workers)
+    if by_programs and (tally.done_but_queued() or tally.done_but_held()):
+        done_word = "done and acknowledged"
+    counts = [(done - skipped, "was", done_word), (skipped, "was", "apparently skipped")]
     counts += [(tally.count(place), "was", words) for place, words in ELSEWHERE.items() if place != RETRYING]
     held = tally.count(states.IN_FLIGHT)
     holders = "the workers" if held > 1 and len(ending.finished) > 1 else "a worker"

@@ -81,7 +81,10 @@ class TaskLocations:
         may_report = just_began and worker.state == "connected" and not self._final and not log.overflowed
         if not log.reports_work and not may_report:
             slots = log.assign_slots(worker.running, size)
-            return WorkerTasks(slots, _waiting(held, slots), list(log.finished), log.finished_count)
+            count = (
+                worker.done if worker.probed else log.finished_count
+            )  # even if it still holds some of them
+            return WorkerTasks(slots, _waiting(held, slots), list(log.finished), count)
         sightings = self.sightings
         finished = []
         for delivery in log.expected:

@@ -102,7 +102,7 @@ def reconcile(
         return Reconciliation(True, _agreement(every, unknown_consumers))
     sentence = _disagreement(rows)
     if queues is not None and queues.agrees(every):
-        sentence += " The totals across all workers do match."
+        sentence += " The queues' own totals, which count all workers together, do match."
     return Reconciliation(False, sentence, tuple(rows))
 
 

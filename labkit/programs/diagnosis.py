@@ -29,6 +29,11 @@ KEEP_RUNNING = (
 )
 _MISSING_QUEUE = re.compile(r"NOT_FOUND - no queue '(.*?)' in vhost")
 _MISMATCH = re.compile(r"inequivalent arg '(?P<setting>.*?)' for queue '(?P<queue>.*?)' in vhost")
+# RabbitMQ closes a connection with these after it has accepted the login
+_REFUSED_COMMAND = re.compile(
+    r"NOT_IMPLEMENTED|COMMAND_INVALID|INTERNAL_ERROR|CHANNEL_ERROR|reuse consumer tag"
+)
+_RECEIVES = re.compile(r"consume\b|basic_get")
 _CONNECTION_ERRORS = re.compile(r"Connection|Connector|Probable|Authentication|Incompatible|gaierror")
 _CONNECTION_WORDS = re.compile(
     r"ECONNREFUSED|ACCESS.REFUSED|NOT.ALLOWED|connection refused|ConnectException|AMQPConnectionError"
@@ -56,7 +61,7 @@ class ProbedScript:
         self.name = script.name
         self.reports = ProbeReports(report_file)
         self._queue = queue
-        self._report_count = 0
+        self._report_count = -1
         self._diagnosis: Diagnosis | None = None
         self._source = script.read_text(encoding="utf-8-sig", errors="replace")
         self._tree = ast.Module([], [])
@@ -77,6 +82,15 @@ class ProbedScript:
             sitecustomize.REPORT_VARIABLE: str(self.reports.file),
             sitecustomize.WORK_VARIABLE: "1" if self.shows_work else "",
         }
+
+    @functools.cached_property
+    def _code_text(self) -> str:
+        return ast.unparse(self._tree)  # without comments
+
+    @property
+    def polls(self) -> bool:
+        """True if the script fetches its messages with ``basic_get`` instead of subscribing."""
+        return set(_RECEIVES.findall(self._code_text)) == {"basic_get"}
 
     @functools.cached_property
     def _is_self_contained(self) -> bool:
@@ -125,11 +139,21 @@ class ProbedScript:
             return Diagnosis(
                 f"{self.name} forgot to acknowledge a message: {report['function']}() returned without"
                 " calling basic_ack.",
-                "RabbitMQ is still waiting for the ack, so the task never counts as done. Make sure that"
-                f" {report['function']}() ends with channel.basic_ack(method.delivery_tag).",
+                "RabbitMQ is still waiting for the ack, and will deliver the message again when the worker exits."
+                f" Make sure that {report['function']}() ends with channel.basic_ack(method.delivery_tag).",
             )
         if report := reports.get("subscribed"):
             return self._wrong_subscription(report)
+        if (
+            self._queue
+            and self._tree.body
+            and self._is_self_contained
+            and not _RECEIVES.search(self._code_text)
+        ):
+            return Diagnosis(
+                f"{self.name} never subscribes to a queue.",
+                f"Call channel.basic_consume({self._queue!r}, work) before the program starts waiting.",
+            )
         return None
 
     def _exception(self, report: Report) -> Diagnosis:
@@ -197,6 +221,11 @@ class ProbedScript:
 def with_advice(traceback: Traceback) -> str:
     """Return a traceback's text, followed by the fix if the lab knows it."""
     advice = blocking_advice(traceback.text)
+    if "prefetch_size!=0" in traceback.text:
+        advice = (
+            "The first argument of basic_qos is prefetch_size, a limit in bytes that RabbitMQ doesn't support."
+            " Name the argument instead: channel.basic_qos(prefetch_count=1)."
+        )
     if mismatch := _MISMATCH.search(traceback.text):
         advice = _mismatch_advice(mismatch["queue"], mismatch["setting"])
     return f"{traceback.text}\n\n{advice}".rstrip()
@@ -251,6 +280,8 @@ def _missing_queue(name: str, missing: str, expected: str | None, evidence: str)
 def failed_to_connect(output: str) -> bool:
     """Return True if a program's output says that it couldn't connect or log in to a broker."""
     if traceback := last_traceback(output):
+        if _REFUSED_COMMAND.search(traceback.text):
+            return False
         return bool(_CONNECTION_ERRORS.search(traceback.short_name))
     return bool(_CONNECTION_WORDS.search(output))
 

@@ -294,7 +294,11 @@ class Programs:
 
     def _seen_subscribing(self, started: Program, queue: str) -> bool:
         clients = (client for tap in self._taps for client in tap.open)
-        return any(queue in client.consumers and started.has_process(client.pid) for client in clients)
+        # A program that polls never becomes a consumer, so it's ready once it has connected.
+        polls = self.probes.polls(started)
+        return any(
+            (polls or queue in client.consumers) and started.has_process(client.pid) for client in clients
+        )
 
     def _may_be_misdirected(self, started: Program) -> bool:
         """Return True if a program failed to connect, or may have connected to a different broker."""

@@ -104,6 +104,10 @@ class ProgramProbes:
     def __contains__(self, program: Program) -> bool:
         return program in self._scripts
 
+    def polls(self, program: Program) -> bool:
+        """Return True if a program is known to fetch its messages instead of subscribing."""
+        return program in self._scripts and self._scripts[program].polls
+
     def position(self, program: Program) -> str:
         """Return the lines that a program is running, each on a new line; "" if that isn't known."""
         script = self._scripts.get(program)
@@ -119,6 +123,10 @@ class ProgramProbes:
                 self._ledger.record_notice(NoticeKind.SECOND_ANSWER, program.name, methods)
             if report := reports.get("late prefetch"):
                 self._ledger.record_notice(NoticeKind.LATE_PREFETCH, program.name, str(report["count"]))
+            if report := reports.get("prefetch elsewhere"):
+                self._ledger.record_notice(NoticeKind.PREFETCH_ELSEWHERE, program.name, str(report["count"]))
+            if self.polls(program):
+                self._ledger.record_notice(NoticeKind.POLLS, program.name)
             if "subscribed" in reports and script.code.hands_off:
                 self._ledger.record_notice(NoticeKind.HANDS_OFF, program.name)
 

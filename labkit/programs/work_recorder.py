@@ -111,6 +111,11 @@ class WorkRecorder:
             work.was_released = True
             self._forget_if_over(work)
 
+    def has_exited(self, worker: str) -> bool:
+        with self._ledger.locked():
+            programs = [program for (name, _), program in self._consumers.items() if name == worker]
+            return bool(programs) and "exiting" in self._scripts[programs[-1]].reports.first
+
     def catch_up(self, moment: float | None = None) -> None:
         with self._ledger.locked():
             reports = []

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from itertools import chain
 from statistics import median
 
 from labkit.results.facts import RunFacts
 
-SAME_PACE = 1.25  # the ratio up to which two paces count as the same
-MIN_SECONDS = 0.05  # a shorter attempt is mostly overhead
+SAME_PACE = 0.15  # the share by which the times for the same task may differ
+MIN_SECONDS = 0.01  # a shorter attempt is mostly overhead
+NOISE = 0.05  # seconds that a busy computer can add to a task
 
 
 def has_programs(facts: RunFacts) -> bool:
@@ -16,21 +17,29 @@ def has_programs(facts: RunFacts) -> bool:
     return any(record.probed for record in facts.records.values())
 
 
-def paces_of(facts: RunFacts) -> dict[str, float]:
-    """Return the seconds that each worker typically spent on a dot. If no task has dots, a task counts as one."""
+def durations_of(facts: RunFacts) -> dict[float, dict[str, list[float]]]:
+    """Return how long each finished attempt took, by the task's cost and the worker. Skipped work is left out."""
     costs = {task.id: task.cost for task in facts.tasks}
-    if not any(costs.values()):
-        costs = dict.fromkeys(costs, 1.0)
-    measured: defaultdict[str, list[float]] = defaultdict(list)
     skipped = {(event.worker, event.task_id) for event in facts.skips}
+    durations: dict[float, dict[str, list[float]]] = {}
     for attempt in facts.attempts:
-        if (
-            attempt.how == "finished"
-            and costs[attempt.task_id]
-            and (attempt.worker, attempt.task_id) not in skipped
-        ):
-            measured[attempt.worker].append((attempt.ended - attempt.started) / costs[attempt.task_id])
-    return {worker: median(paces) for worker, paces in measured.items()}
+        if attempt.how == "finished" and (attempt.worker, attempt.task_id) not in skipped:
+            by_worker = durations.setdefault(costs[attempt.task_id], {})
+            by_worker.setdefault(attempt.worker, []).append(attempt.ended - attempt.started)
+    return durations
+
+
+def times_as_long(facts: RunFacts, worker: str, rival: str) -> float:
+    """Return how many times as long a worker took as its rival for tasks of the same cost; 0 if there are none.
+
+    A program needn't go by the dots, so tasks of different costs say nothing about its speed.
+    """
+    ratios = [
+        median(by_worker[worker]) / max(median(by_worker[rival]), MIN_SECONDS)
+        for by_worker in facts.once(durations_of).values()
+        if worker in by_worker and rival in by_worker and median(by_worker[worker]) > 2 * NOISE
+    ]
+    return median(ratios) if ratios else 0.0
 
 
 def difference_in_work(first: RunFacts, second: RunFacts) -> str:
@@ -40,13 +49,13 @@ def difference_in_work(first: RunFacts, second: RunFacts) -> str:
         return f"the first had {counts[0]:,} tasks and the second had {counts[1]:,}"
     if sorted(task.cost for task in first.tasks) != sorted(task.cost for task in second.tasks):
         return "their tasks had different lengths"
-    paces = [facts.once(paces_of).values() for facts in (first, second)]
-    if not ((has_programs(first) or has_programs(second)) and all(paces)):
+    if not (has_programs(first) or has_programs(second)):
         return ""
-    before, after = (median(own) for own in paces)
-    longest_task = max(task.cost for task in first.tasks) or 1.0
-    slow = max(before, after)
-    if slow * longest_task < MIN_SECONDS or slow <= SAME_PACE * min(before, after):
-        return ""
-    unit = "dot" if any(task.cost for task in first.tasks) else "task"
-    return f"a {unit} took {first.time_text(before)} in the first and {second.time_text(after)} in the second"
+    earlier = first.once(durations_of)
+    later = second.once(durations_of)
+    for cost in sorted(earlier.keys() & later.keys(), reverse=True):
+        before, after = (median(chain(*durations[cost].values())) for durations in (earlier, later))
+        if abs(before - after) > max(NOISE, SAME_PACE * min(before, after)):
+            times = f"{first.time_text(before)} in the first and {second.time_text(after)} in the second"
+            return f"the same task took {times}"
+    return ""

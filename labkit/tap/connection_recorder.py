@@ -91,6 +91,9 @@ class ConnectionRecorder:
         self.siblings.remove(self)
         if self._watcher is not None:
             self._watcher.catch_up(self.recorder.locked.moment)
+            if kind is Kind.CRASHED and self._watcher.has_exited(self.name):
+                kind = Kind.STOPPED
+                reason = "it exited without closing its connection"
         for tag, held in list(self.held.items()):
             not_due = self.due_times.get(tag, 0.0) > time.time()
             self._take_held(tag)

@@ -18,6 +18,7 @@ from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.evidence import FOREIGN_AUTO_ACK
 from labkit.ledger.ledger import MAX_GAPS
+from labkit.ledger.routing import MAX_TASKS
 from labkit.ledger.session import Session
 from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
@@ -56,6 +57,9 @@ class WorkWatcher(Protocol):
 
     def released(self, number: int, *, retried: bool, moment: float | None) -> None:
         """Take note that the broker no longer waits for this delivery's answer, just before the tap records that."""
+
+    def has_exited(self, worker: str) -> bool:
+        """Return True if this worker's program has reached its end, rather than crashed."""
 
     def catch_up(self, moment: float | None = None) -> None:
         """Record the work that has been done so far."""
@@ -314,6 +318,8 @@ class TrafficRecorder:
         self.added.add(task_id)
         if message.ttl is not None:
             self._expires[task_id] = time.monotonic() + message.ttl
+            if len(self.ledger.routing.ttl_of) < MAX_TASKS:
+                self.ledger.routing.ttl_of[task_id] = message.ttl
         with ignoring(TaskError):  # a body that the lab cannot read is a task of unknown cost
             task = parse(message.body, task_id, message.content_type)
             if len(task.body) > MOST_KEPT:

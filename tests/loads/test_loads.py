@@ -549,7 +549,7 @@ def test_the_sentence_states_the_size_and_the_reason_of_a_difference(load, settl
 def test_the_sentence_says_if_differences_cancel_out():
     ledger = recorded(*worked("a"), *worked("b"))
     loads = Loads({"a": Load("a", 1, 1, stale=True), "b": Load("b", 2, 2, stale=True)}, total=Load("", 6, 6))
-    assert loads.reconcile(ledger).sentence.endswith("The totals across all workers do match.")
+    assert loads.reconcile(ledger).sentence.endswith("all workers together, do match.")
 
 
 def test_loads_are_saved_and_loaded_as_plain_json():

@@ -78,6 +78,12 @@ MISTAKES = {
     "start_consuming": ({WAIT: "channel.start_consuming()"}, "AttributeError", "input("),
     "forgotten ack": ({ACK: ""}, "forgot to acknowledge", "basic_ack(method.delivery_tag)"),
     "exception": (TYPO, "raised NameError in work()", NAME_ERROR),
+    "prefetch size": (
+        {"channel.basic_consume": "channel.basic_qos(1)\nchannel.basic_consume"},
+        "crashed",
+        "prefetch_count=1",
+    ),
+    "no subscription": ({'channel.basic_consume("tasks", work)': ""}, "never subscribes", "basic_consume"),
     "syntax error": ({"body):": "body)"}, "has a syntax error", 'File "worker.py", line 7'),
     "missing queue": ({'consume("tasks"': 'consume("task"'}, "'task', which doesn't exist", "line 16"),
     "wrong queue": ({'"tasks"': '"task"'}, "'task', but this experiment uses 'tasks'", "line 16"),

@@ -4,6 +4,7 @@ import random
 from collections import Counter
 from pathlib import Path
 
+import pika
 import pytest
 from support.live_frames import Replay, bins
 from support.waiting import FOREVER, PATIENCE, until
@@ -225,6 +226,66 @@ def test_an_explanation_mentions_what_was_unusual(lab, start):
     assert "Ben was slow" in run.explain() and "`prefetch_count=3` had no effect" in run.explain()
     assert Run.load(run.save("run.jsonl")).explain() == run.explain()
     assert not difference_in_work(run.facts, run.facts)
+
+
+def test_a_worker_is_only_called_slow_if_it_needs_longer_for_the_same_tasks(lab, start):
+    start({**MODES["after"], "time.sleep(0.02)": "time.sleep(0.15)"})
+    lab.publish(
+        "tasks", [tasks.Task(f"t-{n}", b"task %d send" % n, cost=30 if n % 2 else 5) for n in range(4)]
+    )
+    run = lab.finish(timeout=PATIENCE)
+    assert run.counts.done == 4
+    assert "slow" not in run.explain()
+
+
+def test_a_worker_that_skips_a_task_that_is_done_has_not_repeated_it(lab, start):
+    skip = f"if not method.redelivered:\n        process(body)\n    {ACK}"
+    start({"BODY": skip, "time.sleep(0.02)": "time.sleep(0.1)"})
+    lab.taps[-1].swallow_ack("Ben")
+    lab.publish("tasks", [tasks.Task(f"t-{n}", b"task %d send" % n, cost=1) for n in (1, 2)])
+    run = lab.finish(timeout=PATIENCE)
+    assert len(run.ledger.finished_by("Ada")) == 2 and logged("Ben")[-1] == ("end", "2")
+    # On a busy computer, even a callback that does nothing can take too long to count as skipping.
+    assert run.counts.done_twice == 1 - len(run.facts.skips)
+    assert "repeated" not in run.explain()
+
+
+def test_a_program_that_reaches_its_end_has_not_crashed(lab, start):
+    (ada,) = start({"BODY": ACK, "input()": "while not os.path.exists('go'): time.sleep(0.01)"}, ["Ada"])
+    Path("go").touch()
+    assert ada.wait(FOREVER) == 0
+    until(lambda: lab.ledger.worker_records()["Ada"].state != "connected", "the tap to notice")
+    assert lab.ledger.worker_records()["Ada"].state == "stopped"
+
+
+def test_a_program_that_polls_takes_part_and_is_waited_for(lab, start):
+    poll = """while True:
+    method, properties, body = channel.basic_get("tasks")
+    if method:
+        work(channel, method, properties, body)
+    time.sleep(0.8)"""
+    start({"BODY": ACK, 'channel.basic_consume("tasks", work)\ninput()': poll}, ["Ada"])
+    publish(lab, ["send"] * 2)
+    run = lab.finish(timeout=PATIENCE)
+    assert run.counts.done == 2 and "`basic_get`" in run.explain()
+
+
+def test_a_limit_on_another_channel_is_pointed_out(lab, start):
+    start(
+        {"BODY": ACK, "channel.basic_consume": "connection.channel().basic_qos(0, 4)\nchannel.basic_consume"},
+        ["Ada"],
+    )
+    until(lambda: lab._experiment.programs.probes.position(lab.programs["Ada"]), "Ada to reach her last line")
+    assert "`prefetch_count=4` had no effect" in lab.finish(timeout=PATIENCE).explain()
+
+
+def test_messages_that_expire_are_not_blamed_on_anything_else(lab):
+    lab.queue("tasks")
+    with lab.tap() as parameters, pika.BlockingConnection(parameters) as connection:
+        connection.channel().basic_publish("", "tasks", "email 1", pika.BasicProperties(expiration="1"))
+        until(lambda: lab.ledger.counts().published and not lab.depth("tasks")[0], "the message to expire")
+        run = lab.finish(timeout=PATIENCE)
+    assert "`expiration`" in run.explain()
 
 
 PRODUCER = """\

@@ -399,3 +399,8 @@ def ignored_prefetch(truth, count, who):
 def slowest_worker(truth, who, rival):
     same(who, [worker.name for worker in truth.workers.values() if worker.speed == 0.5])
     assert rival is None or len(truth.workers) == 2
+
+
+@claim(r"With `prefetch_count=(\d+)`, each worker could hold (\d+) unacknowledged messages?")
+def common_limit(truth, count, held):
+    assert {worker.limit for worker in truth.workers.values()} == {int(count)} == {int(held)}

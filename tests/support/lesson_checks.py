@@ -53,7 +53,7 @@ def check_outputs(path, notebook):
         check_options(number_of(path), notebook)
     if number_of(path) in PLOT_LOADS:
         core_ids = {cell.id for cell in core(path).cells}
-        (chart,) = (cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
+        chart = next(cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
         assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data
     if number_of(path) == "01":
         (fetch,) = (cell for cell in cells if cell.id == "api-fetch")

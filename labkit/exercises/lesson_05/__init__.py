@@ -31,7 +31,9 @@ def prefetch_name(lab: Lab) -> str:
     if any(record.auto_ack for record in lab.ledger.worker_records().values()):
         return "auto-ack"
     counts = {subscription.prefetch for subscription in lab.ledger.routing.subscriptions.copy().values()}
-    return f"prefetch {listed([str(count) for count in sorted(counts)] or ['0'])}"
+    if not any(counts):
+        return "still no limit" if counts else "your worker"
+    return f"prefetch {listed([str(count) for count in sorted(counts)])}"
 
 
 @texts.exercise

@@ -70,6 +70,8 @@ class Probe:
         ] = {}  # the latest methods that were called, by channel and tag
         self._unlimited_channel: Any = None  # the last one that subscribed without a prefetch limit
         self._limited_channel: Any = None
+        self._unused_limit = 0  # the prefetch count of that channel, until it has a consumer
+        self._has_crashed = False
         self._subscribed_at: float | None = None
         self._has_answered = False
 
@@ -133,11 +135,20 @@ class Probe:
             if not self._reported["subscribed"]:
                 threading.Thread(target=self._report_positions, name="labkit probe", daemon=True).start()
             self._subscribed_at = time.monotonic()
-            self._unlimited_channel = None if channel is self._limited_channel else channel
+            self._note_subscription(channel)
             self._report("subscribed", queue=str(queue), auto_ack=bool(auto_ack), function=function, **place)
             return tag
 
         return basic_consume
+
+    def _note_subscription(self, channel: Any) -> None:
+        if channel is self._limited_channel:
+            self._unlimited_channel = None
+            self._unused_limit = 0
+            return
+        self._unlimited_channel = channel
+        if self._unused_limit and self._limited_channel.is_open:
+            self._report("prefetch elsewhere", count=self._unused_limit)
 
     def _wrap_qos(self, qos: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(qos)
@@ -150,6 +161,7 @@ class Probe:
             if count and channel is self._unlimited_channel and not settings.get("global_qos"):
                 self._report("late prefetch", count=count)
             self._limited_channel = channel if count else None
+            self._unused_limit = 0 if channel is self._unlimited_channel else count or 0
             return result
 
         return basic_qos
@@ -269,12 +281,15 @@ class Probe:
         error: BaseException,
         trace: TracebackType | None,
     ) -> None:
-        self._subscribed_at = None  # this isn't a clean exit
+        self._has_crashed = True
         if isinstance(error, BUGS):
             self._report("crash", traceback="".join(traceback.format_exception(error)))
         excepthook(error_class, error, trace)
 
     def _on_exit(self) -> None:
+        if self._has_crashed:
+            return
+        self._report("exiting")
         if self._subscribed_at is None or self._has_answered:
             return
         if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:

@@ -109,6 +109,11 @@ def _mixed_limits(sharing: Sharing) -> Iterator[str]:
     limited = [worker for worker in sharing.workers if sharing.prefetch(worker)]
     if sharing.has_one_queue and unlimited and limited:
         yield f"A prefetch limit applied to {names(limited)}, but not to {names(unlimited)}"
+    elif (
+        sharing.has_one_queue and len(limits := set(map(sharing.prefetch, sharing.workers))) == 1 and limited
+    ):
+        held = plural(min(limits), "unacknowledged message")
+        yield f"With `prefetch_count={min(limits)}`, each worker could hold {held}"
 
 
 def _latecomers(sharing: Sharing) -> str:

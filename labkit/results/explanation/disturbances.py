@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from math import inf, nextafter
 
 from labkit.faults import speed_factor
 from labkit.ledger import Kind
@@ -185,7 +186,11 @@ def _other_faults(facts: RunFacts) -> Iterator[Clause]:
             hits[_BY_THE_LAB[what]].setdefault(client, time)
     for deed in facts.interventions:
         if deed.action is Action.KILL and deed.effect is None:
-            hits[_BY_THE_LAB[deed.action]].setdefault(deed.client, deed.time)
+            # The tap can record the end of a connection that it had already doomed a moment after the kill.
+            ends = [left.time for left in facts.once(departures_of) if left.worker == deed.client]
+            hits[_BY_THE_LAB[deed.action]].setdefault(
+                deed.client, nextafter(max([deed.time, *ends[:1]]), inf)
+            )
     for event in facts.ledger.events({Kind.PAUSED}):
         hits["the lab froze {who}"].setdefault(event.worker or "", event.time)
     for fault in facts.faults:

@@ -6,7 +6,7 @@ from collections import Counter
 
 from labkit.ledger import Outcome
 from labkit.results.explanation.leftover_causes import is_elsewhere
-from labkit.results.explanation.trails import Trail, trails_of
+from labkit.results.explanation.trails import Removal, Trail, removals_of, trails_of
 from labkit.results.explanation.wording import all_of
 from labkit.results.facts import RunFacts
 from labkit.words import listed
@@ -16,6 +16,7 @@ _UNACKNOWLEDGED = "{was} processed but never acknowledged"
 _REQUEUED = "went back to the queue after being processed"
 _SKIPPED = "{was} apparently skipped"
 _ELSEWHERE = "went to a queue that no worker uses"
+_EXPIRED = "expired"
 _PREDICATES = {
     Outcome.DONE: _DONE,
     Outcome.LOST: "{was} lost",
@@ -28,7 +29,9 @@ _PREDICATES = {
     Outcome.UNKNOWN: "can't be accounted for",
     Outcome.UNPUBLISHED: "{was} never published",
 }
-_ORDER = list(dict.fromkeys([_DONE, _UNACKNOWLEDGED, _REQUEUED, _SKIPPED, _ELSEWHERE, *_PREDICATES.values()]))
+_ORDER = list(
+    dict.fromkeys([_DONE, _UNACKNOWLEDGED, _REQUEUED, _SKIPPED, _ELSEWHERE, _EXPIRED, *_PREDICATES.values()])
+)
 
 
 def ending(facts: RunFacts) -> str:
@@ -38,6 +41,8 @@ def ending(facts: RunFacts) -> str:
         return "the lab didn't see any tasks"
     counts = Counter(_predicate(facts, trail) for trail in facts.once(trails_of))
     done = facts.done_word.replace("done", "processed")
+    if counts[_REQUEUED] and not any(record.automatic for record in facts.records.values()):
+        done = "processed and acknowledged"
     parts = [
         (count, predicate.format(was="was" if count == 1 else "were", done=done))
         for predicate in _ORDER
@@ -56,9 +61,15 @@ def ending(facts: RunFacts) -> str:
     return listed([f"{count:,} of the {total:,} tasks {predicate}", *(f"{n:,} {text}" for n, text in others)])
 
 
+def _expired(facts: RunFacts) -> set[Trail]:
+    return set(facts.once(removals_of).get(Removal.EXPIRED, ()))
+
+
 def _predicate(facts: RunFacts, trail: Trail) -> str:
     if trail.outcome is Outcome.DONE and trail.task_id in facts.only_skipped:
         return _SKIPPED
+    if trail.outcome is Outcome.UNKNOWN and trail in facts.once(_expired):
+        return _EXPIRED
     if trail.outcome is Outcome.WAITING and is_elsewhere(facts, trail):
         return _ELSEWHERE
     if trail.outcome is Outcome.IN_FLIGHT and trail.times_done:

@@ -113,9 +113,14 @@ def unseen_work(facts: RunFacts) -> Iterator[str]:
     """Yield sentences about workers whose acknowledgements say nothing about their work."""
     handed_over = [delivery for delivery in facts.once(deliveries_of) if delivery.end == Kind.HANDED_OVER]
     if handed_over:
+        workers = receivers(facts, handed_over)
+        killed = {left.worker for left in notable_departures(facts) if left.action is Action.KILL}
+        doubt = "nothing shows whether the work was done"
+        if gone := [worker for worker in workers if worker in killed]:
+            doubt = f"whatever {names(gone)} hadn't finished is lost, although the lab can't tell how much that was"
         yield (
-            f"{names(receivers(facts, handed_over))} used `auto_ack=True`, so RabbitMQ deleted each message as soon as"
-            " it was delivered, and nothing shows whether the work was done"
+            f"{names(workers)} used `auto_ack=True`, so RabbitMQ deleted each message as soon as it was delivered,"
+            f" and {doubt}"
         )
     # For tasks that take no time, an immediate acknowledgement is what a correct worker sends, too.
     hasty = history_of(facts).early_acks

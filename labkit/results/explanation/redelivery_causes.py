@@ -115,7 +115,7 @@ def _dropped_acks(facts: RunFacts) -> Iterator[str]:
         for departure in facts.once(departures_of)
         if departure.dropped_ack
         for delivery in departure.held
-        if trails[delivery.task].outcome is Outcome.DONE
+        if trails[delivery.task].outcome is Outcome.DONE and not delivery.mode.probed
     ]
     if held:
         tasks = words_for(facts, trails_behind(facts, held))

@@ -50,6 +50,10 @@ _SENTENCES = {
         "RabbitMQ hadn't confirmed {tasks} when it went down, so there was no guarantee that {tasks.they} had reached"
         " the disk"
     ),
+    Removal.EXPIRED: (
+        "{tasks.subject} had an `expiration`, and RabbitMQ removes a message that is still in the queue when that"
+        " time is up, even if it's persistent"
+    ),
     Removal.QUEUE_EMPTIED: "A client purged or deleted the queue that held {tasks}",
     Removal.REFUSED: "RabbitMQ didn't accept {tasks} from the producer",
     Removal.UNKNOWN: "The lab can't tell why {tasks} left the queue",

@@ -6,25 +6,35 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 
+from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind
 from labkit.ledger.notices import NoticeKind
 from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names
 from labkit.results.facts import RunFacts
-from labkit.results.pace import MIN_SECONDS, has_programs, paces_of
+from labkit.results.pace import has_programs, times_as_long
 from labkit.words import listed
 
 MAX_ERRORS = 2  # kinds of exception that get a sentence each
 SLOW = 1.4  # times as long as the next slowest worker
+MAX_FACTOR = 10  # beyond that, the faster worker's time is too short to measure well
+MAX_COMPARED = 20  # workers
 _CONNECTION_ERRORS = ("ConnectionClosed", "StreamLost", "ConnectionWrongState", "ChannelWrongState")
 
 
 def mistakes(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence for each thing that went wrong inside a program."""
     yield from _exceptions(facts)
-    if facts.skips:
-        workers = [event.worker or "" for event in facts.skips]
-        tasks = _tasks(facts, facts.skips)
-        yield f"{_callback(workers)} returned at once for {tasks}, so it seems to have skipped the work"
+    if needless := [event for event in facts.skips if event.task_id not in facts.only_skipped]:
+        tasks = _tasks(facts, needless)
+        yield (
+            f"{_callback([event.worker or '' for event in needless])} returned at once for {tasks}, which"
+            f" {tasks.was} processed on another delivery, so it seems to have avoided a duplicate"
+        )
+    if undone := [event for event in facts.skips if event.task_id in facts.only_skipped]:
+        yield (
+            f"{_callback([event.worker or '' for event in undone])} returned at once for {_tasks(facts, undone)},"
+            " so it seems to have skipped work that nobody had finished"
+        )
     for methods, programs in _notices(facts, NoticeKind.SECOND_ANSWER).items():
         first, _, second = as_plain_text(methods).partition(" ")
         what = f"called `{first}` and then `{second}` for the same message"
@@ -48,34 +58,52 @@ def oddities(facts: RunFacts) -> Iterator[str]:
             f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` was"
             " called after `basic_consume`"
         )
+    for count, programs in _notices(facts, NoticeKind.PREFETCH_ELSEWHERE).items():
+        yield (
+            f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` and"
+            " `basic_consume` were called on different channels"
+        )
+    for programs in _notices(facts, NoticeKind.POLLS).values():
+        yield f"{names(programs)} asked for each message with `basic_get`, to which no prefetch limit applies"
     for programs in _notices(facts, NoticeKind.STILL_PUBLISHING).values():
         yield f"The run ended while the producer, {names(programs)}, was still running, so the lab stopped it"
     for programs in _notices(facts, NoticeKind.HANDS_OFF).values():
         yield (
-            f"{_callback(programs)} appears to hand each message to a thread or an inbox, so the lab can't see"
-            " when the work itself ends"
+            f"{_callback(programs)} appears to pass each message on to another thread or loop, so the lab"
+            " can't see when the work itself ends"
         )
 
 
 def slow_worker(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence if one worker needed much longer for the same work than the others."""
-    speeds = facts.conditions.speeds
-    paces = {worker: 1 / speeds[worker] for worker in facts.workers if worker in speeds}
-    is_measured = has_programs(facts)
-    if is_measured:
-        paces = facts.once(paces_of)
-    if len(paces) < 2 or speeds != facts.conditions.final_speeds:
+    workers = facts.workers
+    if len(workers) < 2:
         return
-    slowest, second, *others = sorted(paces, key=paces.__getitem__, reverse=True)
-    longest_task = max((task.cost for task in facts.tasks), default=0.0) or 1.0
-    if paces[slowest] < SLOW * paces[second] or (is_measured and paces[slowest] * longest_task < MIN_SECONDS):
+    speeds = facts.conditions.final_speeds
+    if has_programs(facts) and len(workers) <= MAX_COMPARED:
+        factors = {
+            worker: min(times_as_long(facts, worker, rival) for rival in workers if rival != worker)
+            for worker in workers
+        }
+    elif speeds.keys() >= set(workers) and all(speed_factor(fault.kind) == 1 for fault in facts.faults):
+        slowest, second, *_ = sorted(workers, key=speeds.__getitem__)
+        factors = {slowest: speeds[second] / speeds[slowest]}
+        # A script can change a worker's speed in the middle of a run.
+        measured = min(times_as_long(facts, slowest, second), MAX_FACTOR)
+        if not facts.records[slowest].delivered or (
+            measured and measured * SLOW < min(factors[slowest], MAX_FACTOR)
+        ):
+            return
+    else:
         return
-    rival = "the next slowest worker" if others else name(second)
-    if paces[second] * longest_task < MIN_SECONDS / 10:
-        yield f"{name(slowest)} was much slower than {rival}"
+    slowest = max(factors, key=factors.__getitem__)
+    if factors[slowest] < SLOW:
         return
-    factor = f"{paces[slowest] / paces[second]:,.1f}".removesuffix(".0")
+    rival = "the next slowest worker" if len(workers) > 2 else names(set(workers) - {slowest})
+    factor = f"{factors[slowest]:.1f}".removesuffix(".0")
     how_much = "twice" if factor == "2" else f"{factor} times"
+    if factors[slowest] > MAX_FACTOR:
+        how_much = f"over {MAX_FACTOR} times"
     yield f"{name(slowest)} was slow, needing {how_much} as long as {rival} for the same work"
 
 

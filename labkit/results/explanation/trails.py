@@ -35,6 +35,7 @@ class Removal(Enum):
     NON_DURABLE_QUEUE = auto()
     TRANSIENT_MESSAGE = auto()
     UNCONFIRMED = auto()
+    EXPIRED = auto()
     QUEUE_LIMIT = auto()
     QUEUE_EMPTIED = auto()
     REFUSED = auto()
@@ -143,6 +144,12 @@ def _removal_by_broker(facts: RunFacts, trail: Trail) -> Removal:
     if trail.exit_note.endswith((" was purged", " was deleted")):
         return Removal.QUEUE_EMPTIED
     settings = trail.settings
+    expiry = trail.published + facts.ledger.routing.ttl_of.get(trail.task_id, inf)
+    is_fragile = trail.transient or (settings is not None and not settings.durable)
+    if expiry <= trail.exit_time < inf and not (
+        is_fragile and _outage_between(facts, trail.published, expiry)
+    ):
+        return Removal.EXPIRED
     if settings is None:
         return Removal.UNKNOWN
     returns = sum(
