@@ -61,6 +61,12 @@ def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
     left_at = max((curve.gone_at or series.duration for curve in series.workers.values()), default=0.0)
     was_down = any(not sample.loads and not sample.api_depth for sample in run.loads.samples[2:])
     if _known_seconds(series) < (left_at - joined_at - run.facts.downtime) / 4 and not was_down:
+        if len(series.workers) < len(run.facts.workers) or any(
+            curve.gone_at for curve in series.workers.values()
+        ):
+            return (
+                "Most of the run has no data on the workers. RabbitMQ only reports on channels that are open."
+            )
         return (
             "This broker refreshed its statistics too slowly, so most of the run has no data on the workers"
             ". Use longer tasks, or check collect_statistics_interval on the broker."
@@ -182,7 +188,7 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
     totals = {load.delivered for load in run.loads.final.values()}
     if len(totals) == 1 and 0 not in totals and _has_totals(run):
         return f"Despite equal totals, {title}"
-    return title
+    return f"For a time, {title}"
 
 
 def _highest_load(run: ChartInput, series: LoadSeries) -> str:

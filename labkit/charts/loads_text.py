@@ -116,8 +116,17 @@ def sentence(run: ChartInput) -> str:
         if others := rest[MOST_NAMED - 1 :]:
             clauses.append(f"{plural(len(others), 'other worker')} held {total(others).unacknowledged:,}")
         sentences.append(f"At the end, {listed(clauses)}.")
-    if gone := [called(load.worker) for load in rows if run.loads.is_gone(load)]:
-        sentences.append(f"{some(gone, MOST_NAMED)} disconnected before the run ended.")
+    gone = [load.worker for load in rows if run.loads.is_gone(load)]
+    records = run.facts.records
+    connected = [
+        name
+        for name in gone
+        if name in records and records[name].probed and records[name].state == "connected"
+    ]
+    if left := [called(name) for name in gone if name not in connected]:
+        sentences.append(f"{some(left, MOST_NAMED)} disconnected before the run ended.")
+    if connected:
+        sentences.append(f"{some(list(map(called, connected)), MOST_NAMED)} had no open channel at the end.")
     if unknown := _unknown(run):
         sentences.append(f"There are no totals for {some(unknown, MOST_NAMED)}.")
     if reconciliation := _reconciliation(run):

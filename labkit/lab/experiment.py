@@ -108,9 +108,13 @@ class Experiment:
             self._start_sampler()
 
     def _tapped_queues(self) -> set[str]:
-        """Return the queues that the measured clients consume from, and those in which their tasks are waiting."""
-        waiting = self.ledger.message_ids.largest_counts().keys() & self.ledger.routing.queues.copy()
-        return self._taps.measured_queues() | waiting
+        """Return the queues that the measured clients consume from, and if no task went there, the tasks' queues."""
+        consumed = self._taps.measured_queues()
+        used = self.ledger.message_ids.largest_counts().keys() & self.ledger.routing.queues.copy()
+        is_astray = used and {*consumed, *self.queues}.isdisjoint(
+            self.ledger.routing.queue_of.copy().values()
+        )
+        return consumed | used if is_astray else consumed
 
     # --- who takes part ---------------------------------------------------------------------
 

@@ -53,6 +53,11 @@ INTO_ITSELF = (
     " dead-letters into itself"  # ends the note of a REQUEUED event: the task was rejected in that queue
 )
 NO_SUCH_QUEUE = "there was no such queue"  # the note of a RETURNED event that the producer never heard of
+# The note of a REQUEUED event that the worker caused without rejecting the message
+RELEASED = "the worker closed its channel or called basic_recover"
+WORK_CAME_FIRST = (
+    "the work was done before the ack"  # the note of a FINISHED event that comes just after the ack
+)
 RETURNED_AT_ONCE = (
     "the callback returned at once"  # the note of a FINISHED event whose work seems to be missing
 )

@@ -15,6 +15,8 @@ class NoticeKind(Enum):
     STILL_PUBLISHING = "still publishing"  # when the run ended
     HANDS_OFF = "hands off"  # its callback may only pass messages on
     SECOND_ANSWER = "second answer"  # for one delivery: the two methods, such as "basic_ack basic_nack"
+    SECOND_SUBSCRIPTION = "second subscription"  # while the first was still active: the queue
+    SAME_BODY = "same body"  # in all of the run's messages, none of which has an ID; it names no program
     LATE_PREFETCH = "late prefetch"  # basic_qos after basic_consume: the count
     PREFETCH_ELSEWHERE = "prefetch elsewhere"  # basic_qos on a channel without a consumer: the count
     POLLS = "polls"  # it calls basic_get instead of subscribing

@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 
 from labkit.ledger.event_log import Columns
-from labkit.ledger.events import RETURNED_AT_ONCE, Kind, Outcome
+from labkit.ledger.events import RETURNED_AT_ONCE, WORK_CAME_FIRST, Kind, Outcome
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 
@@ -269,12 +269,15 @@ class TaskStates:
             worker.automatic += 1
         else:
             _STEPS[kind](self, worker, tag, delivery, kind, at)
+            if note == WORK_CAME_FIRST and delivery.acked_early:
+                delivery.acked_early = False
+                delivery.end = _ACKNOWLEDGED
 
     def _take_back(self, worker: WorkerRecord, key: int, kind: int, at: float) -> None:
         """Requeue a delivery without interrupting the work on it."""
         delivery = worker.held.pop(key)
         delivery.end = kind
-        delivery.taken_back = True
+        delivery.taken_back = at
         if not delivery.result:
             worker.leftovers[key] = delivery
         if delivery.started is None:

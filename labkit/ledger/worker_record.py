@@ -44,7 +44,7 @@ class Delivery:
         mode: How much the lab could see of the worker at the time.
         lane: For a foreign worker, a number that tells its concurrent tasks apart.
         skipped: True if a program's callback returned at once, although it normally takes a while.
-        taken_back: True if the broker requeued it without being asked, from a program that may still process it.
+        taken_back: When the broker requeued it without a rejection, from a program that may still process it.
     """
 
     __slots__ = (
@@ -84,7 +84,7 @@ class Delivery:
         self.result = 0  # Kind.FINISHED or Kind.FAILED, once the work is over
         self.end = 0  # the Kind of event that took it from the worker; 0 while it is held
         self.skipped = False
-        self.taken_back = False
+        self.taken_back: float | None = None
 
     @property
     def status(self) -> str:

@@ -147,6 +147,8 @@ def _remarks(state: RunState, ending: Ending) -> str:
         most = max(deliveries.values())
         how = f"delivered {most:,} times" if len(deliveries) == 1 and most > 2 else "redelivered"
         remarks += f"; {_tasks_were(state, list(deliveries))} {how}"
+    if ending.afterward:
+        remarks += f"; afterward, {lab_did(ending.afterward)}"
     return remarks
 
 

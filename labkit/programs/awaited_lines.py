@@ -66,7 +66,9 @@ class AwaitedLine:
         line = _WORKER_LINE.fullmatch(self.text)
         if line and line["task"] and (reason := self._why_unavailable(line["task"], ledger)):
             what = f"This experiment waits for {self.name} to print {self.text!r}, but {reason}."
-            return Diagnosis(what, f"Change wait_for() to a task that {self.name} receives.")
+            return Diagnosis(
+                what, f"Change wait_for() to a task that {self.name} receives, or start {self.name} first."
+            )
         if is_over:
             return self._still_waiting("There are no tasks left to process.")
         return None

@@ -68,6 +68,13 @@ class CallbackCode:
         """Return True if a callback has more to do after an ack. ``lines`` are its stack then, innermost first."""
         return any(self._work_after(line, line == lines[-1]) for line in lines)
 
+    def work_precedes(self, lines: Sequence[int]) -> bool:
+        """Return True if a callback may have done something before an ack. ``lines`` are as in ``work_follows``."""
+        places = [
+            (function, line) for line in lines for function in self._functions if _covers(function, line)
+        ]
+        return any(call.lineno < line for function, line in places for call in _calls(function))
+
     def _resolve(self, callback: ast.expr | None) -> list[Function]:
         if isinstance(callback, ast.Lambda):
             return [callback]

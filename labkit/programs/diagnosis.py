@@ -226,6 +226,8 @@ def with_advice(traceback: Traceback) -> str:
             "The first argument of basic_qos is prefetch_size, a limit in bytes that RabbitMQ doesn't support."
             " Name the argument instead: channel.basic_qos(prefetch_count=1)."
         )
+    if re.search(r"positional arguments? but 4 were given", traceback.text):
+        advice = "pika always calls the callback with four arguments: channel, method, properties and body."
     if mismatch := _MISMATCH.search(traceback.text):
         advice = _mismatch_advice(mismatch["queue"], mismatch["setting"])
     return f"{traceback.text}\n\n{advice}".rstrip()

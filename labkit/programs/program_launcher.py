@@ -25,6 +25,8 @@ from labkit.errors import (
     WaitTimeoutError,
 )
 from labkit.ledger import Ledger
+from labkit.ledger.notices import NoticeKind
+from labkit.ledger.task_identity import is_generated
 from labkit.log import ignoring
 from labkit.programs import program_environment, program_lookup
 from labkit.programs.diagnosis import diagnose_output, failed_to_connect
@@ -38,6 +40,7 @@ from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
 from labkit.tap import TapParameters, TcpProxy
 from labkit.tap.names import PROGRAM_AT_ONCE, PROGRAM_NAME
+from labkit.tap.traffic_recorder import MOST_KEPT
 from labkit.waiting import becomes_true
 from labkit.words import plural
 
@@ -265,7 +268,9 @@ class Programs:
 
         def all_consume() -> bool:
             nonlocal before, consumers
-            if (consumers := self._consumers(queue)) >= before + len(started):
+            consumers = self._consumers(queue)
+            # The count alone can mislead, because one of them may have subscribed twice.
+            if consumers >= before + len(started) and not any(map(self.probes.has_yet_to_subscribe, started)):
                 return True
             # The count stays the same if another worker crashes just as this one subscribes.
             if all(self._seen_subscribing(copy, queue) for copy in started):
@@ -371,6 +376,11 @@ class Programs:
         self.probes.record_notices()
         for program in self.launched:
             self._actions.record_state(program)
+        task_ids = self._ledger.task_ids() if self.launched else []
+        if len(task_ids) > 1 and all(map(is_generated, task_ids)):
+            bodies = {task.body if (task := self._ledger.task(task_id)) else None for task_id in task_ids}
+            if len(bodies) == 1 and 0 < len(bodies.pop() or b"") < MOST_KEPT:
+                self._ledger.record_notice(NoticeKind.SAME_BODY, "")
 
     def state(self) -> str:
         """Return a sentence that says what each program does; "" if there is none."""

@@ -104,6 +104,14 @@ class ProgramProbes:
     def __contains__(self, program: Program) -> bool:
         return program in self._scripts
 
+    def has_yet_to_subscribe(self, program: Program) -> bool:
+        """Return True if the probe would have seen this program subscribe, and hasn't."""
+        script = self._scripts.get(program)
+        if script is None or not script.shows_work:
+            return False
+        script.reports.read()
+        return "subscribed" not in script.reports.first
+
     def polls(self, program: Program) -> bool:
         """Return True if a program is known to fetch its messages instead of subscribing."""
         return program in self._scripts and self._scripts[program].polls

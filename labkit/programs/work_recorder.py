@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from operator import itemgetter
 
 from labkit.ledger import Kind, Ledger
-from labkit.ledger.events import RETURNED_AT_ONCE
+from labkit.ledger.events import RETURNED_AT_ONCE, WORK_CAME_FIRST
 from labkit.ledger.notices import NoticeKind
 from labkit.ledger.session import Session
 from labkit.programs.diagnosis import ProbedScript
@@ -25,6 +25,7 @@ from labkit.tap.amqp_events import Delivered
 POLL_INTERVAL = 0.01  # seconds
 AT_ONCE = 0.005  # seconds, in which a callback hasn't waited for anything
 A_WHILE = 0.09  # seconds, which is nearly the time that the lessons give a dot
+AFTERTHOUGHT = 0.25  # of the time before an ack
 NEXT_CALL_TIME = 0.25  # seconds in which pika calls the callback again if it has another message
 
 
@@ -38,7 +39,7 @@ class _Work:
     number: int  # in the ledger
     is_held: bool  # the broker is waiting for an answer
     started: float | None = None
-    is_answered: bool = False
+    answer: Report | None = None  # if the callback has acknowledged or rejected it
     has_result: bool = False
     has_returned: bool = False
     was_released: bool = False
@@ -162,7 +163,7 @@ class WorkRecorder:
 
     def _record_answer(self, work: _Work, report: Report, moment: float | None) -> None:
         """Record the result now if the answer is the callback's last step, as it is in a correct worker."""
-        work.is_answered = True
+        work.answer = report
         if report["error"] or not report["is_ack"]:
             self._record_result(work, report, moment, failed=True)
         elif not self._scripts[work.program].code.work_follows(report["lines"]):
@@ -176,11 +177,23 @@ class WorkRecorder:
     ) -> None:
         work.has_result = True
         work.undecided = None
-        if failed or report["error"]:
+        work_came_first = report["kind"] == "ended" and self._came_first(work, report["time"])
+        # An ack that raises, because the connection is gone, doesn't undo the work before it.
+        if failed or (report["error"] and not (work_came_first and report["outage"])):
             self._record(Kind.FAILED, work, report["error"] or None, report["time"], moment)
             return
-        note = RETURNED_AT_ONCE if self._seems_skipped(work, report["time"]) else None
+        note = WORK_CAME_FIRST if work_came_first else None
+        if self._seems_skipped(work, report["time"]):
+            note = RETURNED_AT_ONCE
         self._record(Kind.FINISHED, work, note, report["time"], moment)
+
+    def _came_first(self, work: _Work, end: float) -> bool:
+        """Return True if the code after a callback's ack turned out to be an afterthought, such as writing a log."""
+        if work.answer is None or not self._scripts[work.program].code.work_precedes(work.answer["lines"]):
+            return False
+        before: float = work.answer["time"] - (work.started or end)
+        after: float = end - work.answer["time"]
+        return after < max(A_WHILE, AFTERTHOUGHT * before)
 
     def _seems_skipped(self, work: _Work, end: float) -> bool:
         """Return True if a callback took no time for a task with a cost, although it has taken a while before."""
@@ -224,7 +237,7 @@ class WorkRecorder:
 
     def _is_pending(self, work: _Work, between_calls: bool) -> bool:
         if work.has_returned:
-            return work.is_answered or self._scripts[work.program].code.answers_elsewhere
+            return work.answer is not None or self._scripts[work.program].code.answers_elsewhere
         # Once the broker has taken a message back, pika may or may not still pass it to the callback.
         return (
             work.started is not None or between_calls or (bool(work.session.mode) and not work.was_released)

@@ -86,6 +86,13 @@ class RunFacts:
         return self.ledger.makespan()
 
     @cached_property
+    def all_done_at(self) -> float:
+        """The ledger's time at which the last task finished, or infinity if some task never did."""
+        if not 0 < self.counts.done == self.counts.total:
+            return inf
+        return (self.first_task or 0.0) + self.makespan
+
+    @cached_property
     def start(self) -> float:
         """The ledger's time at which there was first both a task and a connected worker."""
         first_connection = next((event.time for event in self.ledger.events({Kind.CONNECTED})), 0.0)

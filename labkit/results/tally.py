@@ -108,6 +108,7 @@ class Ending:
         restarts: How often the broker came back after going down.
         repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
         interventions: What the lab did that may have affected the result.
+        afterward: The restarts that the lab began only after every task was done.
         skipped: The tasks that count as done, although a program seems to have skipped their work.
     """
 
@@ -119,6 +120,7 @@ class Ending:
     restarts: int
     repeated_deliveries: Mapping[int, int]
     interventions: Sequence[Intervention]
+    afterward: Sequence[Intervention] = ()
     skipped: Sequence[int] = ()
 
 
@@ -138,6 +140,8 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
         and deed.time - facts.start == facts.connections[deed.client].disconnects[-1].time
     }
     repeated = facts.repeated_deliveries
+    deeds = _notable_interventions(facts)
+    afterward = [deed for deed in deeds if deed.effect is Kind.BROKER_DOWN and deed.time > facts.all_done_at]
     return Ending(
         tally=tally_of(facts, sightings),
         done_word=Evidence.WORK.value if all_observed else facts.done_word,
@@ -154,13 +158,14 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
             and record.name not in ended_by_lab
             and (not record.work_hidden or record.name in sightings.programs)
         ],
-        restarts=facts.restarts,
+        restarts=max(0, facts.restarts - len(afterward)),
         repeated_deliveries={
             task: repeated[task_id]
             for task, task_id in enumerate(facts.ledger.task_ids())
             if task_id in repeated
         },
-        interventions=_notable_interventions(facts),
+        interventions=[deed for deed in deeds if deed not in afterward],
+        afterward=afterward,
         skipped=[
             task for task, task_id in enumerate(facts.ledger.task_ids()) if task_id in facts.only_skipped
         ],

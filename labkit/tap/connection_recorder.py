@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from labkit.ledger import Kind, Ledger
-from labkit.ledger.events import INTO_ITSELF
+from labkit.ledger.events import INTO_ITSELF, RELEASED
 from labkit.ledger.evidence import (
     FOREIGN,
     FOREIGN_AUTO_ACK,
@@ -19,6 +19,7 @@ from labkit.ledger.evidence import (
     foreign_mode,
     mode_of,
 )
+from labkit.ledger.notices import NoticeKind
 from labkit.ledger.routing import Subscription
 from labkit.tap import amqp_events
 from labkit.tap.attempts import attempt_in
@@ -28,7 +29,6 @@ from labkit.tap.traffic_recorder import HeldDelivery, TrafficRecorder, WorkWatch
 
 MOST_REVOCABLE = 200  # answers, and publishes, that the broker may turn out not to have read
 NOT_DUE = "the broker requeued it before it was due"
-RELEASED = "the worker closed its channel or called basic_recover"
 SIBLING_ENDED = "the broker requeued it when one of the worker's connections closed"
 
 
@@ -145,6 +145,8 @@ class ConnectionRecorder:
                 self.recorder.request_topology()
             if not self._is_watched(event.tag, event.automatic):
                 self._update_mode()
+            elif sum(consumer.queue == event.queue for consumer in self.consumers.values()) > 1:
+                self.recorder.ledger.record_notice(NoticeKind.SECOND_SUBSCRIPTION, self.name, event.queue)
 
     def _is_watched(self, consumer: str, automatic: bool) -> bool:
         """Return True if a probe shows this client's work, and if so, record how the client acknowledges."""

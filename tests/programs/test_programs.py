@@ -234,7 +234,7 @@ def test_the_tutorials_worker_reads_the_brokers_address_from_its_environment(lab
     started = [
         one
         for name, code in codes.items()
-        for one in lab.program(script(code, name), arguments=[queue], consumers=queue)
+        for one in lab.program(script(code, name), arguments=[queue], consumers=queue, tap=tapped)
     ]
     assert [one.name for one in started] == [f"{name}-1" for name in codes]
     assert lab.depth(queue)[1] == len(codes)
@@ -464,7 +464,10 @@ def test_a_program_has_its_given_name_in_the_ledger_and_does_one_task_at_a_time_
     queue = lab.queue("named")
     go_ahead = tmp_path / "go-ahead"
     with lab.tap():
-        lab.program(script(code), arguments=[queue, str(go_ahead)], names=["Ada"], consumers=queue)
+        # A list gets no probe, which would show the work itself.
+        lab.program(
+            [sys.executable, script(code)], arguments=[queue, str(go_ahead)], names=["Ada"], consumers=queue
+        )
         lab.publish(queue, tasks.equal(3))
         until(lambda: lab.ledger.counts().in_flight == 3, "Ada to hold all three tasks")
         go_ahead.touch()

@@ -250,6 +250,35 @@ def test_a_worker_that_skips_a_task_that_is_done_has_not_repeated_it(lab, start)
     assert "repeated" not in run.explain()
 
 
+@pytest.mark.parametrize(
+    ("rest", "is_early"), [("log.flush(); log.fileno()", False), ("time.sleep(1.5)", True)]
+)
+def test_an_ack_is_only_early_if_real_work_follows_it(lab, start, rest, is_early):
+    start({"BODY": f"process(body)\n    {ACK}\n    {rest}", "time.sleep(0.02)": "time.sleep(2)"}, ["Ada"])
+    publish(lab, ["send"])
+    (delivery,) = lab.finish(timeout=PATIENCE).ledger.deliveries()
+    assert (delivery.status, delivery.acked_early) == ("finished", is_early)
+
+
+def test_a_second_subscription_and_a_closed_channel_are_pointed_out(lab, start):
+    subscribe = 'channel.basic_consume("tasks", work)\n'
+    gate = "while not os.path.exists('go'):\n        time.sleep(0.01)"
+    start({"BODY": f"{gate}\n    channel.close()", subscribe: subscribe * 2}, ["Ada"])
+    until(lambda: lab.depth("tasks")[1] == 2, "both subscriptions")
+    publish(lab, ["send"])
+    Path("go").touch()
+    until(lambda: lab.ledger.delivered_to("Ada") and lab.ledger.counts().waiting, "the task to be requeued")
+    text = lab.finish(timeout=PATIENCE).explain()
+    assert "more than once" in text and "closed a channel" in text
+
+
+def test_a_producer_whose_channel_was_closed_is_pointed_out(lab):
+    with lab.tap() as parameters, pika.Connection(parameters) as connection:
+        connection.channel().basic_publish("tasks", "", "email 1")
+        until(lab.ledger.closures, "RabbitMQ to close the channel")
+        assert "404" in lab.finish(timeout=PATIENCE).explain()
+
+
 def test_a_program_that_reaches_its_end_has_not_crashed(lab, start):
     (ada,) = start({"BODY": ACK, "input()": "while not os.path.exists('go'): time.sleep(0.01)"}, ["Ada"])
     Path("go").touch()

@@ -115,9 +115,11 @@ def crash(truth, who, verb, moment):
     left(truth, "crashed", who, moment)
 
 
-@claim("(?:the lab )?restarted RabbitMQ")
-def restart(truth):
+@claim("(?:the lab )?restarted RabbitMQ( after the last task was done)?")
+def restart(truth, is_late):
     assert truth.restarts
+    times = [action.time for action in truth.actions if action.what.value == "restart broker"]
+    assert not is_late or max(times) >= truth.last_finish
 
 
 FATE = "(?:processed but never acknowledged|processed|acknowledged|lost|dead-lettered|left in the queue)"

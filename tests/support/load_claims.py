@@ -178,7 +178,8 @@ def _are_totals(record, text):
 
 
 TITLES = {
-    r"(Despite equal totals, )?(\S+) held at least (\d+) tasks while (\S+) held (?:none|at most (\d+))": _is_imbalance,
+    r"(?:For a time, |(Despite equal totals, ))"
+    r"(\S+) held at least (\d+) tasks while (\S+) held (?:none|at most (\d+))": _is_imbalance,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
     r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept nothing to redeliver": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,

@@ -66,7 +66,7 @@ def rejections_of(facts: RunFacts) -> set[Delivery]:
         delivery
         for delivery in facts.once(deliveries_of)
         if delivery.end == Kind.REQUEUED
-        and not delivery.taken_back
+        and delivery.taken_back is None
         and (
             delivery.result == Kind.FAILED
             or (ledger.task_id(delivery.task), workers[delivery.worker], delivery.ended) in rejected
@@ -152,7 +152,7 @@ def _assign_deliveries(facts: RunFacts, by_worker: defaultdict[str, list[Departu
             latest = inf
         elif delivery.end == Kind.REQUEUED and delivery not in rejections:
             candidates = by_worker[worker]
-            latest = (delivery.ended or 0.0) + CLOSING_TIME
+            latest = (delivery.taken_back or delivery.ended or 0.0) + CLOSING_TIME
         else:
             continue
         position = bisect_left(candidates, delivery.delivered, key=attrgetter("time"))

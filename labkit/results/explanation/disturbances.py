@@ -71,6 +71,8 @@ def _outages(facts: RunFacts) -> Iterator[Clause]:
         clause = "RabbitMQ went down" if deed is None else _BY_THE_LAB[deed.action]
         if facts.first_task is not None and down < facts.first_task:
             clause += " before the first task"
+        elif down > facts.all_done_at:
+            clause += " after the last task was done"
         by_cause[clause].append(down)
     for clause, moments in by_cause.items():
         yield moments[0], clause if len(moments) == 1 else f"{clause} {times(len(moments))}"

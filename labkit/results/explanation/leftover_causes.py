@@ -151,6 +151,6 @@ def lucky_acks(facts: RunFacts) -> Iterator[str]:
     else:
         habit = "acknowledged tasks before doing the work"
         if early[0].mode.probed:  # a callback may have done part of it
-            habit = "acknowledged tasks before the work was done"
+            habit = "acknowledged tasks while the callback still had more to do"
         tasks = f"every task {they} had acknowledged"
     yield f"{names(workers)} {habit}, but nothing was lost because {they} finished {tasks}"

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from labkit.ledger import Kind, Outcome
+from labkit.ledger.events import RELEASED
 from labkit.ledger.evidence import Evidence
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.worker_record import Delivery
@@ -70,6 +71,28 @@ def returns(facts: RunFacts) -> Iterator[str]:
         yield f"RabbitMQ put {tasks} back in the queue, because {reason}"
 
 
+def releases(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence about the tasks that went back because a worker closed its channel but stayed connected."""
+    released = {
+        (event.task_id, event.worker)
+        for event in facts.ledger.events({Kind.REQUEUED})
+        if event.note == RELEASED
+    }
+    departed = {delivery for departure in facts.once(departures_of) for delivery in departure.held}
+    workers = facts.ledger.workers
+    deliveries = [
+        delivery
+        for delivery in (facts.once(deliveries_of) if released else ())
+        if (facts.ledger.task_id(delivery.task), workers[delivery.worker]) in released
+        and delivery not in departed
+    ]
+    if deliveries:
+        yield (
+            f"{names(receivers(facts, deliveries))} closed a channel or called `basic_recover` while holding"
+            f" {words_for(facts, trails_behind(facts, deliveries))}, which RabbitMQ then requeued"
+        )
+
+
 def duplicates(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence about the work that was done more than once."""
     trails = [trail for trail in facts.once(trails_of) if trail.times_done > 1]
@@ -104,7 +127,7 @@ def duplicates(facts: RunFacts) -> Iterator[str]:
 
 
 def _is_after(delivery: Delivery, departure: Departure) -> bool:
-    return delivery.taken_back and (delivery.ended or 0.0) > departure.time
+    return delivery.taken_back is not None and (delivery.ended or 0.0) > departure.time
 
 
 def _dropped_acks(facts: RunFacts) -> Iterator[str]:

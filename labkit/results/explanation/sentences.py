@@ -22,6 +22,7 @@ _TROUBLES = (
     removal_causes.removals,
     removal_causes.survivals,
     redelivery_causes.requeues,
+    redelivery_causes.releases,
     redelivery_causes.returns,
     redelivery_causes.duplicates,
     redelivery_causes.starvation,

@@ -9,11 +9,14 @@ from collections.abc import Iterator
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind
 from labkit.ledger.notices import NoticeKind
-from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names
+from labkit.results.explanation.departures import departures_of
+from labkit.results.explanation.disturbances import MAX_REASON_LENGTH
+from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names, queue_names
 from labkit.results.facts import RunFacts
 from labkit.results.pace import has_programs, times_as_long
-from labkit.words import listed
+from labkit.words import called, listed
 
+CONNECTION_FORCED = 320  # the reply code of a shutdown
 MAX_ERRORS = 2  # kinds of exception that get a sentence each
 SLOW = 1.4  # times as long as the next slowest worker
 MAX_FACTOR = 10  # beyond that, the faster worker's time is too short to measure well
@@ -41,6 +44,12 @@ def mistakes(facts: RunFacts) -> Iterator[str]:
         if first == second == "basic_ack":
             what = "acknowledged the same message twice"
         yield f"{names(programs)} {what}, but each delivery can only be answered once"
+    for queue, programs in _notices(facts, NoticeKind.SECOND_SUBSCRIPTION).items():
+        yield (
+            f"{names(programs)} subscribed to {queue_names([queue])} more than once, and every call to"
+            " `basic_consume` adds a consumer with its own turn and its own prefetch limit"
+        )
+    yield from _closed_producers(facts)
     for error, programs in _notices(facts, NoticeKind.EXITED).items():
         if error.startswith("exit status"):
             yield f"{names(programs)} ended with {as_plain_text(error)}"
@@ -54,8 +63,9 @@ def oddities(facts: RunFacts) -> Iterator[str]:
     """Yield a sentence for each setting that had no effect, and for other things that are easy to overlook."""
     yield from _ignored_prefetch(facts)
     for count, programs in _notices(facts, NoticeKind.LATE_PREFETCH).items():
+        whose = "on the first subscription of" if _notices(facts, NoticeKind.SECOND_SUBSCRIPTION) else "for"
         yield (
-            f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` was"
+            f"`prefetch_count={as_plain_text(count)}` had no effect {whose} {names(programs)}, because `basic_qos` was"
             " called after `basic_consume`"
         )
     for count, programs in _notices(facts, NoticeKind.PREFETCH_ELSEWHERE).items():
@@ -63,6 +73,10 @@ def oddities(facts: RunFacts) -> Iterator[str]:
             f"`prefetch_count={as_plain_text(count)}` had no effect for {names(programs)}, because `basic_qos` and"
             " `basic_consume` were called on different channels"
         )
+    if _notices(facts, NoticeKind.SAME_BODY):
+        yield "Every message had exactly the same body"
+    if facts.ledger.downtimes() and (stranded := _stranded(facts)):
+        yield f"The outage closed the connection of {names(stranded)}, and there was no new one by the end of the run"
     for programs in _notices(facts, NoticeKind.POLLS).values():
         yield f"{names(programs)} asked for each message with `basic_get`, to which no prefetch limit applies"
     for programs in _notices(facts, NoticeKind.STILL_PUBLISHING).values():
@@ -122,6 +136,25 @@ def _exceptions(facts: RunFacts) -> Iterator[str]:
         yield f"Other tasks failed with {listed([f'`{as_plain_text(error)}`' for error in others])}"
     for error, programs in _notices(facts, NoticeKind.LATE_EXCEPTION).items():
         yield f"{_callback(programs)} raised `{as_plain_text(error)}` after it had answered RabbitMQ"
+
+
+def _closed_producers(facts: RunFacts) -> Iterator[str]:
+    """Yield a sentence if RabbitMQ refused something that a client other than a worker did."""
+    for closure in facts.ledger.closures():
+        if closure.name not in facts.records and closure.code not in (0, CONNECTION_FORCED):
+            reason = called(as_plain_text(closure.code_and_reason), MAX_REASON_LENGTH)
+            yield f"RabbitMQ closed a {closure.what} of {name(closure.name)} with the error {reason}"
+            return
+
+
+def _stranded(facts: RunFacts) -> list[str]:
+    """Return the programs whose last connection ended in an outage."""
+    last = {departure.worker: departure for departure in facts.once(departures_of)}
+    return [
+        worker
+        for worker, departure in last.items()
+        if departure.in_outage and facts.records[worker].probed and facts.records[worker].state != "connected"
+    ]
 
 
 def _ignored_prefetch(facts: RunFacts) -> Iterator[str]:
