@@ -125,7 +125,8 @@ class RunFacts:
     @cached_property
     def only_skipped(self) -> set[str]:
         """The IDs of the tasks that count as done, although no program seems to have worked on them to the end."""
-        return {event.task_id or "" for event in self.skips} - self.times_processed.keys()
+        skipped = (event.task_id or "" for event in self.skips)
+        return {task_id for task_id in skipped if task_id not in self.times_processed}
 
     @cached_property
     def times_redelivered(self) -> Counter[str]:

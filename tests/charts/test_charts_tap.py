@@ -129,7 +129,7 @@ def test_the_timeline_distinguishes_a_killed_program_from_a_swallowed_acknowledg
     assert f"{name} disconnected unexpectedly at" in sentence
     assert "lab dropped an ack" in sentence
     assert (
-        "Task #1 was redelivered, and the lab can't tell whether the work had already been done." in sentence
+        "Task 0 was redelivered, and the lab can't tell whether the work had already been done." in sentence
     )
     assert "crash" not in sentence
     assert (
