@@ -2,8 +2,10 @@
 
 import sys
 
+import nbformat
 import pytest
 from support.exercise_answers import accepted, refused, variant
+from support.lessons import FOLDER
 from support.waiting import until
 
 from labkit import management, tasks
@@ -89,6 +91,12 @@ def test_the_stub_is_not_attempted(stub):
 @pytest.mark.parametrize("right", [[2, 13], (13, 2), {2, 13}, [2, 13, 13]])
 def test_the_two_lines_may_be_given_in_any_order(right):
     assert lesson_02.risky.check(right).mark is Mark.RIGHT
+
+
+def test_the_lesson_shows_the_program_that_the_checker_means():
+    cells = nbformat.read(FOLDER / "02_lost_messages.ipynb", as_version=4).cells
+    (question,) = (cell.source for cell in cells if cell.id == "turn")
+    assert "\n".join(line.rstrip() for line in lesson_02.program.splitlines()) in question
 
 
 def test_the_given_program_loses_letters_and_emails_by_exactly_the_two_lines(lab):

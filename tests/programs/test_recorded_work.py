@@ -369,3 +369,9 @@ def test_a_built_in_worker_can_be_looked_up_like_a_program(lab):
     assert lab.programs["Ben"] is ben
     with pytest.raises(KeyError, match="'Ben'"):
         lab.programs["Bem"]
+
+
+def test_tab_completion_offers_the_everyday_calls(lab):
+    offered = [name for name in dir(lab) if not name.startswith("_")]
+    assert {"queue", "workers", "program", "publish", "finish", "run"} <= set(offered)
+    assert len(offered) <= 30 and "abandon" not in offered

@@ -4,6 +4,7 @@ import functools
 import re
 
 import pytest
+from IPython.core.formatters import DisplayFormatter
 from support.explanation_claims import CHECKS, check_explanation
 from support.simulated_experiments import Experiment
 
@@ -126,3 +127,13 @@ def test_the_cleanup_in_a_run_from_an_earlier_release_is_left_out():
     run = recorded("08-pager")
     assert run.counts.waiting == 60
     assert "held 60 messages" in run.explain() and "queue" not in run.explain()
+
+
+def test_a_notebook_shows_a_runs_explanation_without_quotes_and_with_its_names_as_text():
+    events = [(0, Kind.CONNECTED, None, "<b>", "manual"), (1, Kind.PUBLISHED, "t-1", None, None)]
+    run = Run("<i>", Ledger.from_events([*events, (2, Kind.CRASHED, None, "<b>", None)]))
+    for shown in (run, run.explain()):
+        formats, _ = DisplayFormatter().format(shown)
+        assert formats["text/plain"].endswith(run.explain())
+        assert "&lt;b&gt; crashed" in formats["text/html"] and "<i>" not in formats["text/html"]
+    assert DisplayFormatter().format([run])[0]["text/plain"] == repr([run])
