@@ -52,6 +52,11 @@ class CallbackCode:
                 stores.update(node.names)
             elif isinstance(node, ast.Subscript | ast.Attribute) and isinstance(node.ctx, ast.Store):
                 stores.add(_root(node))
+        # A callback that collects messages in a global list does their work in a later call.
+        shared = {node.id for node in self._outside(ast.Name) if isinstance(node, ast.Name)} & stores
+        loops = (node for node in self._inside if isinstance(node, ast.For | ast.comprehension))
+        if any(_root(loop.iter) in shared for loop in loops):
+            return True
         return any(self._is_drained(loop, stores) for loop in self._outside(ast.While, ast.For))
 
     @property

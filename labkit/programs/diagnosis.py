@@ -154,7 +154,22 @@ class ProbedScript:
                 f"{self.name} never subscribes to a queue.",
                 f"Call channel.basic_consume({self._queue!r}, work) before the program starts waiting.",
             )
+        if self._queue and (prompt := self._prompt_before_subscribing()):
+            return Diagnosis(
+                f"{self.name} waits for input before it subscribes, so it never receives a message.",
+                f"Move this line below basic_consume:{self._quote({'file': self.name, 'line': prompt})}",
+            )
         return None
+
+    def _prompt_before_subscribing(self) -> int:
+        """Return the line of a top-level ``input()`` that comes before every subscription, or 0 if there is none."""
+        for statement in self._tree.body:
+            code = ast.unparse(statement)
+            if _RECEIVES.search(code) or not self._is_self_contained:
+                break
+            if code.startswith("input("):
+                return statement.lineno
+        return 0
 
     def _exception(self, report: Report) -> Diagnosis:
         traceback = last_traceback(report["traceback"]) or Traceback("an exception", report["traceback"])
@@ -169,6 +184,12 @@ class ProbedScript:
                 f"{self.name} consumes from the queue {report['queue']!r}, but this experiment uses"
                 f" {self._queue!r}.",
                 f"Use {self._queue!r} in both queue_declare and basic_consume.{self._quote(report)}",
+            )
+        coroutines = (node.name for node in ast.walk(self._tree) if isinstance(node, ast.AsyncFunctionDef))
+        if report["function"] in coroutines:
+            return Diagnosis(
+                f"{self.name} defines {report['function']}() with async def, but pika never awaits a callback.",
+                "None of the function's code runs. Remove the word async, or use an asyncio client such as aio-pika.",
             )
         callback = self._function(report["function"])
         if not report["auto_ack"] or callback is None:

@@ -251,7 +251,15 @@ class Program:
                 do="Resume it with thaw() first, or kill it.",
             )
         self._send(signal_name)
-        self.wait(timeout)
+        try:
+            self.wait(timeout)
+        except WaitTimeoutError as error:
+            raise WaitTimeoutError(
+                f"{self.name} is still {self.state} {timeout:g} s after {signal_name}.",
+                do="It ignores the signal, or is taking its time to shut down. Pass a longer timeout, or call kill()."
+                f" {error.do}",
+                limit=timeout,
+            ) from None
 
     def freeze(self) -> None:
         """Suspend the program and all its children with SIGSTOP. It keeps its connections and its tasks.

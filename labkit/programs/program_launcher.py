@@ -36,6 +36,7 @@ from labkit.programs.program_lookup import console_python
 from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learners_program
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
+from labkit.programs.suspicions import Suspicions
 from labkit.setup import bootstrap, paths
 from labkit.setup.ca_file import for_any_client
 from labkit.tap import TapParameters, TcpProxy
@@ -265,6 +266,7 @@ class Programs:
     ) -> None:
         """Return when the broker shows a consumer more for each of them than ``before``."""
         consumers = before
+        suspicions = Suspicions()
 
         def all_consume() -> bool:
             nonlocal before, consumers
@@ -281,7 +283,9 @@ class Programs:
                 if one.exit_code is not None:
                     raise self._early_exit(one, environment, queue)
             self.probes.raise_if_broken()
-            return False
+            # One that has canceled its consumer or closed its connection since then won't ever be counted.
+            have_left = all(self.probes.has_subscribed(copy, queue) for copy in started)
+            return suspicions.has_lasted(queue, have_left, EARLY_EXIT_TIME)
 
         with self._session.reuse_connections():
             in_time = becomes_true(all_consume, timeout, poll=POLL_INTERVAL)

@@ -112,6 +112,14 @@ class ProgramProbes:
         script.reports.read()
         return "subscribed" not in script.reports.first
 
+    def has_subscribed(self, program: Program, queue: str) -> bool:
+        """Return True if a program is known to have subscribed to this queue, even if it has left since."""
+        script = self._scripts.get(program)
+        if script is None:
+            return False
+        script.reports.read()
+        return bool(script.reports.first.get("subscribed", {}).get("queue") == queue)
+
     def polls(self, program: Program) -> bool:
         """Return True if a program is known to fetch its messages instead of subscribing."""
         return program in self._scripts and self._scripts[program].polls

@@ -183,7 +183,7 @@ class WorkRecorder:
             self._record(Kind.FAILED, work, report["error"] or None, report["time"], moment)
             return
         note = WORK_CAME_FIRST if work_came_first else None
-        if self._seems_skipped(work, report["time"]):
+        if self._seems_skipped(work, report["time"]) and not report.get("published"):
             note = RETURNED_AT_ONCE
         self._record(Kind.FINISHED, work, note, report["time"], moment)
 

@@ -26,6 +26,8 @@ def script(body, rest="", callback="work"):
         (script("done.append(body)", "while True:\n    print(len(done))"), True),
         (script("inbox.append(body)", "while True:\n    send(inbox.pop())"), False),
         (script("inbox[1] = body", "def step():\n    send(inbox[1])\nwhile True:\n    step()"), False),
+        (script("batch.append(body)\nfor email in batch:\n    send(email)", "batch = []"), False),
+        (script("parts = []\nparts.append(body)\nfor part in parts:\n    send(part)"), True),
         (script("inbox.put(body)"), False),
         (script("later(body)", "def later(body):\n    pool.submit(send, body)"), False),
         (script("send(body)", callback="inbox.put"), False),

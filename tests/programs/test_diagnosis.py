@@ -84,6 +84,12 @@ MISTAKES = {
         "prefetch_count=1",
     ),
     "no subscription": ({'channel.basic_consume("tasks", work)': ""}, "never subscribes", "basic_consume"),
+    "prompt first": (
+        {"channel.basic_consume": "input()\nchannel.basic_consume"},
+        "before it subscribes",
+        "line 16",
+    ),
+    "coroutine": ({"def work": "async def work"}, "never awaits", "async"),
     "syntax error": ({"body):": "body)"}, "has a syntax error", 'File "worker.py", line 7'),
     "missing queue": ({'consume("tasks"': 'consume("task"'}, "'task', which doesn't exist", "line 16"),
     "wrong queue": ({'"tasks"': '"task"'}, "'task', but this experiment uses 'tasks'", "line 16"),

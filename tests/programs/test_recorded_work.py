@@ -279,6 +279,12 @@ def test_a_producer_whose_channel_was_closed_is_pointed_out(lab):
         assert "404" in lab.finish(timeout=PATIENCE).explain()
 
 
+def test_a_worker_that_leaves_right_after_subscribing_is_not_waited_for(lab, start):
+    (ada,) = start({"BODY": ACK, "input()": "connection.close()\ninput()"}, ["Ada"], timeout=PATIENCE)
+    until(lambda: lab.ledger.worker_records()["Ada"].state == "stopped", "Ada's connection to close")
+    assert ada.state == "running"
+
+
 def test_a_program_that_reaches_its_end_has_not_crashed(lab, start):
     (ada,) = start({"BODY": ACK, "input()": "while not os.path.exists('go'): time.sleep(0.01)"}, ["Ada"])
     Path("go").touch()

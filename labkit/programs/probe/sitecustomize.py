@@ -192,7 +192,7 @@ class Probe:
                     error.__traceback__ = error.__traceback__.tb_next
                 raise
             else:
-                self._report_work("ended", call, error="")
+                self._report_work("ended", call, error="", published=call.has_published)
                 if not call.is_answered and channel.is_open:
                     self._report("unanswered", function=name)
             finally:

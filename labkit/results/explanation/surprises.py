@@ -83,7 +83,7 @@ def oddities(facts: RunFacts) -> Iterator[str]:
         yield f"The run ended while the producer, {names(programs)}, was still running, so the lab stopped it"
     for programs in _notices(facts, NoticeKind.HANDS_OFF).values():
         yield (
-            f"{_callback(programs)} appears to pass each message on to another thread or loop, so the lab"
+            f"{_callback(programs)} appears to pass each message on to other code or a later call, so the lab"
             " can't see when the work itself ends"
         )
 
