@@ -215,7 +215,7 @@ def test_arguments_and_output_arrive_unchanged():
 
 def test_stopping_a_program_that_ignores_sigterm_times_out(start):
     one = start(IGNORES_SIGTERM)
-    with pytest.raises(WaitTimeoutError, match=r"one is still running after 0\.2 s") as error:
+    with pytest.raises(WaitTimeoutError, match=r"one is still running 0\.2 s after SIGTERM") as error:
         one.stop(0.2)
     assert error.value.limit == 0.2 and "ready" in error.value.do
     assert one.state == "running"
