@@ -80,7 +80,7 @@ def test_a_changed_experiment_gets_its_real_outcome_without_a_verdict(execute):
 def test_an_outcome_cell_that_no_longer_fits_explains_the_run(execute):
     execute("experiment", "derived", edit=('"Ada"', '"Cleo"'))
     explanation = execute("outcome").splitlines()[1]
-    assert repr(explanation) == execute("own", source="run.explain()")
+    assert explanation == execute("own", source="run.explain()")
 
 
 def test_an_error_after_the_outcome_was_shown_adds_nothing(execute):

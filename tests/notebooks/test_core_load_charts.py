@@ -32,7 +32,7 @@ def charted_runs(number, names, folder):
 
 @pytest.mark.parametrize(
     ("number", "names", "seconds"),
-    [("01", ["run"], 12), ("02", ["run"], 9), ("03", ["run"], 12), ("05", ["unlimited", "limited"], 8)],
+    [("01", ["run"], 12), ("02", ["run"], 9), ("03", ["run"], 9), ("05", ["unlimited", "limited"], 8)],
 )
 def test_a_core_experiment_suits_the_load_chart(number, names, seconds, broker, tmp_path):
     with LoadWatch() as machine:

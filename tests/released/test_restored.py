@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import nbformat
 import pika
 import pytest
+from labkit.clients.program import lesson_versions
 from PIL import Image
 from support.waiting import until
 
@@ -17,7 +18,6 @@ from labkit import exercises, handout, lesson, trial
 from labkit.alerts import Snapshot
 from labkit.charts import Chart
 from labkit.charts.chart import DPI, Style, empty_chart
-from labkit.clients.program import lesson_versions
 from labkit.exercises import failures, lesson_04, lesson_08, lesson_11
 from labkit.lab import Lab
 from labkit.ledger import Ledger

@@ -32,7 +32,8 @@ def serve(lab: Lab, program: str = "web.py") -> str:
 
 def start_server(lab: Lab, program: str = "web.py") -> str:
     """Start one process of the web application, and return its address."""
-    (web,) = lab.program(program, arguments=[ANY_PORT], tap=False)
+    # The application uses a tap only if one is already open.
+    (web,) = lab.program(program, arguments=[ANY_PORT], tap=bool(lab.taps))
     web.wait_for(LISTENING)
     port = re.findall(rf"{LISTENING}\S+:(\d+)", web.output)[0]
     return f"http://{LOOPBACK}:{port}"
