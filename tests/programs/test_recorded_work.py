@@ -101,7 +101,7 @@ def wait_for_ben(label):
     until(lambda: ("begin", str(label)) in logged("Ben"), f"Ben to begin task {label}")
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.night) for seed in range(1, 6))])
+@pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("mode", MODES)
 def test_the_record_matches_the_programs_own_log(lab, start, mode, seed):
     rng = random.Random(f"{mode} {seed}")
