@@ -145,14 +145,17 @@ def run_notebooks(
         finally:
             free.put_nowait(home)
 
+    other_tasks = asyncio.all_tasks(loop)
     running = [loop.create_task(run(path)) for path in paths]
     try:
         for task in running:
             yield loop.run_until_complete(task)
     finally:
-        for task in running:
+        # nbclient leaves a cancelled cell's watchdog running, which fails noisily once the kernel is gone.
+        unfinished = asyncio.all_tasks(loop) - other_tasks
+        for task in unfinished:
             task.cancel()
-        loop.run_until_complete(asyncio.gather(*running, return_exceptions=True))
+        loop.run_until_complete(asyncio.gather(*running, *unfinished, return_exceptions=True))
         del loop.add_signal_handler  # other code in this thread shares the loop
 
 

@@ -1,5 +1,6 @@
 """``labkit report`` writes a page with the outputs of a lesson, which plays its runs and loads nothing."""
 
+import asyncio
 import os
 import re
 import sys
@@ -7,12 +8,14 @@ import sys
 import nbformat
 import psutil
 import pytest
+from jupyter_core.utils import ensure_event_loop
 from support.command_line import labkit_here
 from support.terminal import Program, labkit
 from support.waiting import until
 
 from labkit import live
 from labkit.handout import ExecutedNotebook, for_readers
+from labkit.handout.executed_notebook import run_notebooks
 from labkit.handout.page import page as report_page
 from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
 
@@ -125,6 +128,28 @@ def test_ctrl_c_ends_it_with_one_line(broker, notebook, tmp_path):
         assert report.end() == 130
         assert report.lines[-1] == "Interrupted." and report.lines[-2] == "Running mine…"
         until(lambda: not kernel.is_running(), "the kernel's end")
+
+
+def test_an_interrupted_run_leaves_no_task_that_could_fail_later(notebook, tmp_path):
+    begun = tmp_path / "begun"
+    path = notebook(f"import pathlib, time\npathlib.Path({str(begun)!r}).touch()\ntime.sleep(60)")
+    loop = ensure_event_loop(prefer_selector_loop=True)
+    earlier = asyncio.all_tasks(loop)
+    tasks = set()
+
+    def interrupt_the_cell():
+        if begun.exists():
+            tasks.update(asyncio.all_tasks(loop) - earlier)
+            raise KeyboardInterrupt
+        loop.call_later(0.01, interrupt_the_cell)
+
+    loop.call_soon(interrupt_the_cell)
+    with pytest.raises(KeyboardInterrupt):
+        list(run_notebooks([path]))
+    assert len(tasks) > 1 and all(task.done() for task in tasks)
+    assert sum(not task.cancelled() for task in tasks) <= 1, (
+        "only the notebook's own task catches the cancellation"
+    )
 
 
 @pytest.mark.parametrize("text", ["", '{"cells": [\n<<<<<<< HEAD\n', "[]"])
