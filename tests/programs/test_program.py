@@ -1,5 +1,6 @@
 """A program in a separate process: it is really killed, stopped and frozen, and never outlives its parent."""
 
+import contextlib
 import os
 import re
 import signal
@@ -7,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
 import pika
 import psutil
@@ -315,17 +317,27 @@ def test_a_file_that_the_system_cannot_start_raises_an_error(tmp_path):
     until(lambda: threading.active_count() == threads, "the reader's end")
 
 
+def open_files():
+    """Return the descriptor and the inode of each open file, pipe and socket. On Windows, the result is empty."""
+    files = set()
+    for entry in Path("/dev/fd").iterdir() if os.name == "posix" else ():
+        with contextlib.suppress(OSError):  # the listing's own descriptor
+            files.add((entry.name, os.fstat(int(entry.name)).st_ino))
+    return files
+
+
 def test_ended_programs_leave_no_process_thread_or_open_file(start):
-    me, threads = psutil.Process(), threading.active_count()
-    files = me.num_fds() if os.name == "posix" else me.num_handles()
-    children = me.children(recursive=True)
+    # Only new ones count: the garbage collector may close what earlier tests left behind at any time.
+    me = psutil.Process()
+    threads = set(threading.enumerate())
+    files = open_files()
+    children = set(me.children(recursive=True))
     for _ in range(5):
         start(WAITS).kill()
         start("print('ready')").wait(60)
-    assert me.children(recursive=True) == children, "zombies would be among them"
-    assert threading.active_count() == threads
-    if os.name == "posix":
-        assert me.num_fds() == files
+    assert not set(me.children(recursive=True)) - children, "zombies would be among them"
+    assert not set(threading.enumerate()) - threads
+    assert not open_files() - files
 
 
 @pytest.mark.parametrize("method", ["terminate", "kill"])
