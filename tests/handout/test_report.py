@@ -4,6 +4,8 @@ import asyncio
 import os
 import re
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import nbformat
 import psutil
@@ -60,6 +62,7 @@ def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broke
     page.goto((tmp_path / "index.html").as_uri())
     assert page.get_by_text("stopped early").count() == 1
     page.get_by_role("link", name="A short lesson").click()
+    page.wait_for_url("**/mine.html")  # until the whole page has loaded, because count() doesn't wait
     assert page.get_by_text("Ada <3 · ").count() == 1 and not page.get_by_text("1 check").count()
     assert page.get_by_text("You predicted").count() and page.get_by_text("Ben", exact=True).count()
     assert page.locator(".jp-OutputArea img:visible").count() == 1, "the chart, light or dark"
@@ -133,19 +136,21 @@ def test_ctrl_c_ends_it_with_one_line(broker, notebook, tmp_path):
 def test_an_interrupted_run_leaves_no_task_that_could_fail_later(notebook, tmp_path):
     begun = tmp_path / "begun"
     path = notebook(f"import pathlib, time\npathlib.Path({str(begun)!r}).touch()\ntime.sleep(60)")
-    loop = ensure_event_loop(prefer_selector_loop=True)
-    earlier = asyncio.all_tasks(loop)
     tasks = set()
 
-    def interrupt_the_cell():
+    def interrupt_the_cell(loop):
         if begun.exists():
-            tasks.update(asyncio.all_tasks(loop) - earlier)
+            tasks.update(asyncio.all_tasks(loop))
             raise KeyboardInterrupt
-        loop.call_later(0.01, interrupt_the_cell)
+        loop.call_later(0.01, interrupt_the_cell, loop)
 
-    loop.call_soon(interrupt_the_cell)
-    with pytest.raises(KeyboardInterrupt):
-        list(run_notebooks([path]))
+    def run_until_interrupted():
+        with closing(ensure_event_loop(prefer_selector_loop=True)) as loop, pytest.raises(KeyboardInterrupt):
+            loop.call_soon(interrupt_the_cell, loop)
+            list(run_notebooks([path]))
+
+    with ThreadPoolExecutor() as pool:  # Playwright may be running an event loop in this thread
+        pool.submit(run_until_interrupted).result()
     assert len(tasks) > 1 and all(task.done() for task in tasks)
     assert sum(not task.cancelled() for task in tasks) <= 1, (
         "only the notebook's own task catches the cancellation"

@@ -122,6 +122,7 @@ def test_the_reference_documents_every_public_name_and_method_once(site):
 def test_the_search_finds_a_method_whose_signature_fits_the_screen(site, page):
     page.goto(f"{site[1]}search.html?q=Lab.workers")
     page.get_by_role("link", name="labkit.lab.Lab.workers", exact=True).click()
+    page.wait_for_url("**/api/**")
     signature = page.locator('[id="labkit.lab.Lab.workers"]')
     assert "count: int," in signature.inner_text().splitlines()
     assert signature.evaluate("element => element.scrollWidth <= element.clientWidth")
