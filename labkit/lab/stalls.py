@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import time
 import traceback
 from collections import Counter
@@ -11,6 +10,7 @@ from pathlib import Path
 
 from labkit.clients.worker import Worker
 from labkit.ledger import Kind, Ledger, Outcome, WorkerRecord
+from labkit.programs.probe.sitecustomize import current_frames
 from labkit.programs.program_launcher import Programs
 from labkit.programs.tracebacks import LIBRARIES
 from labkit.words import duration, plural
@@ -84,8 +84,10 @@ def _holding(ledger: Ledger, record: WorkerRecord) -> str:
 
 def _position(worker: Worker) -> str:
     """Return the line of the user's handler that a built-in worker is running, on a new line; "" if there is none."""
-    frame = sys._current_frames().get(worker.ident or 0) if worker.is_alive() else None
-    for step in reversed(traceback.extract_stack(frame) if frame else []):
+    with current_frames() as frames:
+        frame = frames.get(worker.ident or 0) if worker.is_alive() else None
+        stack = list(traceback.extract_stack(frame)) if frame else []
+    for step in reversed(stack):
         if not step.filename.startswith((*LIBRARIES, _PACKAGE)):
             return f"\n  {Path(step.filename).name}, line {step.lineno}: {step.line}"
     return ""

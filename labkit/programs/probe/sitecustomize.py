@@ -9,8 +9,10 @@ or prints. It appends lines of JSON to a file: ``work_recorder`` turns those abo
 from __future__ import annotations
 
 import atexit
+import contextlib
 import dis
 import functools
+import gc
 import importlib.machinery
 import importlib.util
 import json
@@ -21,7 +23,7 @@ import time
 import traceback
 import uuid
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from types import FrameType, ModuleType, TracebackType
@@ -254,10 +256,9 @@ class Probe:
         reported: list[int] = []
         while True:
             time.sleep(POSITION_INTERVAL)
-            frames = sys._current_frames()
-            threads = [thread for thread in self._calls.copy() if thread in frames] or frames
-            lines = sorted({line for thread in threads for line in _script_lines(frames[thread])[:1]})
-            del frames
+            with current_frames() as frames:
+                threads = [thread for thread in self._calls.copy() if thread in frames] or frames
+                lines = sorted({line for thread in threads for line in _script_lines(frames[thread])[:1]})
             if lines != reported:
                 self._report("position", UNLIMITED, lines=lines)
                 reported = lines
@@ -294,6 +295,25 @@ class Probe:
             return
         if time.monotonic() - self._subscribed_at < EARLY_EXIT_TIME:
             self._report("early exit")
+
+
+@contextlib.contextmanager
+def current_frames() -> Iterator[dict[int, FrameType]]:
+    """Yield the innermost frame of each thread, by thread ID. The frames are only safe to use within the block.
+
+    Before Python 3.12, a garbage collection can begin in the middle of ``sys._current_frames`` or ``frame.f_back``, and
+    freeze or crash the process: https://github.com/python/cpython/issues/106883
+    """
+    was_enabled = gc.isenabled()
+    frames: dict[int, FrameType] = {}
+    try:
+        gc.disable()
+        frames = sys._current_frames()
+        yield frames
+    finally:
+        frames.clear()
+        if was_enabled:
+            gc.enable()
 
 
 def _describe(error: BaseException) -> str:
