@@ -120,7 +120,7 @@ class _Course:
     def _in_words(self, values: list[int]) -> str:
         peak = max(values)
         if not peak:
-            return "stayed at 0"
+            return "was 0 in every sample"
         peak_time = self.times[values.index(peak)]
         when = f"after {self.history.facts.time_text(peak_time)}" if peak_time else "at the start"
         return f"peaked at {peak:,} {when} and ended at {values[-1]:,}"

@@ -8,6 +8,7 @@ from labkit.charts import loads_peaks
 from labkit.charts.chart_input import ChartInput, run_names
 from labkit.charts.loads_text import incomplete_counters, interruption, is_unknown
 from labkit.charts.time_scale import TimeScale
+from labkit.ledger.notices import NoticeKind
 from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
@@ -44,6 +45,10 @@ def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
     real_time = TimeScale([run.facts]).real_time
     if run.loads.problem:
         return f"The management API stopped responding before the end. {run.loads.problem}"
+    if _all_poll(run) and not is_drawable(series):
+        return (
+            "A worker that polls with basic_get isn't a consumer, so the lab can't find its load in the API."
+        )
     if series.slow_statistics and series.duration < MIN_RUN_IF_SLOW:
         advice = "Make the run last" if series.has_origin else "Watch for"
         return (
@@ -72,6 +77,12 @@ def _sampling_problem(run: ChartInput, series: LoadSeries) -> str:
             ". Use longer tasks, or check collect_statistics_interval on the broker."
         )
     return ""
+
+
+def _all_poll(run: ChartInput) -> bool:
+    """Return True if every worker is a program that polls."""
+    polling = {notice.program for notice in run.facts.ledger.notices if notice.kind is NoticeKind.POLLS}
+    return bool(polling) and polling.issuperset(run.facts.workers)
 
 
 def finding(run: ChartInput, series: LoadSeries) -> str:

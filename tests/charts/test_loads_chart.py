@@ -20,6 +20,7 @@ from support.sampled_runs import (
 
 from labkit import charts
 from labkit.charts.loads_lanes import READY, UNACKED
+from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth
 from labkit.loads.series import LoadSeries
@@ -237,6 +238,13 @@ def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
 def test_the_picture_says_when_the_statistics_cannot_keep_up(run, caveat):
     chart = charts.loads(run())
     assert caveat in " ".join(" ".join(words(chart)).split()) and caveat in chart.sentence
+
+
+def test_the_broker_is_not_blamed_for_the_missing_loads_of_a_program_that_polls():
+    run = sampled(Ada=[SILENT] * 20)
+    run.ledger.record_notice(NoticeKind.POLLS, "Ada")
+    sentence = charts.loads(run).sentence
+    assert "basic_get" in sentence and "collect_statistics_interval" not in sentence
 
 
 @pytest.mark.parametrize("run", [no_limit, lambda: sampled(Ada=[4] * 40, age=DEFAULT_AGE)])
