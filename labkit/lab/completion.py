@@ -13,7 +13,7 @@ from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
-from labkit.lab.stalls import Stall, describe_holders
+from labkit.lab.stalls import Stall, describe_holders, describe_loop
 from labkit.loads import Loads
 from labkit.log import ignoring
 from labkit.programs.suspicions import show_warning
@@ -159,6 +159,8 @@ def _wait(
                 raise WaitTimeoutError(what, do=f"{experiment.state()}\n{advice}", limit=timeout)
             if timeout is None and stall.exceeds(STALL_TIMEOUT):
                 advice = "If a task really takes that long, pass a timeout in seconds, such as timeout=600."
+                if describe_loop(ledger):
+                    advice = "To end the loop, acknowledge the message, or reject it with requeue=False."
                 what = f"No task has finished for {stall.seconds:.0f} s, with {remaining}."
                 raise WaitTimeoutError(what, do=f"{experiment.state()}\n{advice}", limit=STALL_TIMEOUT)
             if progress and not warned and stall.exceeds(STALL_WARNING):

@@ -16,7 +16,7 @@ from labkit.programs.tracebacks import LIBRARIES
 from labkit.words import duration, plural
 
 MAX_NAMED = 4  # workers
-LOOP_DELIVERIES = 10  # of one task
+LOOP_REQUEUES = 3  # of one task
 _PACKAGE = str(Path(__file__).parents[1])
 
 
@@ -54,16 +54,22 @@ class Stall:
         return self.seconds >= limit + self._planned
 
 
-def describe_holders(ledger: Ledger, programs: Programs, workers: Sequence[Worker]) -> Iterator[str]:
-    """Yield a sentence about a redelivery loop, or else about each worker that holds tasks, with the line it's on."""
-    redeliveries = Counter(event.task_id or "" for event in ledger.events({Kind.REDELIVERED}))
-    for task_id, count in redeliveries.most_common(1):
-        if count >= LOOP_DELIVERIES and ledger.outcome(task_id) in (Outcome.WAITING, Outcome.IN_FLIGHT):
-            yield (
-                f"Task {ledger.label(task_id)} has been redelivered {count:,} times. A message that is requeued"
-                " (requeue=True is the default for basic_nack and basic_reject) comes straight back."
+def describe_loop(ledger: Ledger) -> str:
+    """Return which unfinished task keeps being requeued, and why that doesn't end; "" if there is none."""
+    requeues = Counter(event.task_id or "" for event in ledger.events({Kind.REQUEUED}))
+    for task_id, count in requeues.most_common():
+        if count >= LOOP_REQUEUES and ledger.outcome(task_id) in (Outcome.WAITING, Outcome.IN_FLIGHT):
+            return (
+                f"Task {ledger.label(task_id)} has been requeued {count:,} times. A requeued message goes back to a"
+                " worker, which starts on it again (requeue=True is the default for basic_nack and basic_reject)."
             )
-            return
+    return ""
+
+
+def describe_holders(ledger: Ledger, programs: Programs, workers: Sequence[Worker]) -> Iterator[str]:
+    """Yield a sentence about any redelivery loop, and one for each worker that holds tasks, with the line it's on."""
+    if loop := describe_loop(ledger):
+        yield loop
     positions = {name: programs.probes.position(program) for name, program in programs.by_name.items()}
     positions |= {worker.name: _position(worker) for worker in workers}
     holders = [record for record in ledger.worker_records().values() if record.held or record.running]

@@ -108,7 +108,8 @@ class Ending:
         restarts: How often the broker came back after going down.
         repeated_deliveries: How often each task was delivered, by task number, if it was more than once.
         interventions: What the lab did that may have affected the result.
-        afterward: The restarts that the lab began only after every task was done.
+        afterward: The restarts that the lab began only after every task was done, and the kills that came too late
+            to have caused the run's losses.
         skipped: The tasks that count as done, although a program seems to have skipped their work.
     """
 
@@ -142,6 +143,7 @@ def ending_of(facts: RunFacts, sightings: Sightings) -> Ending:
     repeated = facts.repeated_deliveries
     deeds = _notable_interventions(facts)
     afterward = [deed for deed in deeds if deed.effect is Kind.BROKER_DOWN and deed.time > facts.all_done_at]
+    afterward += _kills_after_the_losses(facts, deeds)
     return Ending(
         tally=tally_of(facts, sightings),
         done_word=Evidence.WORK.value if all_observed else facts.done_word,
@@ -179,6 +181,21 @@ def _notable_interventions(facts: RunFacts) -> list[Intervention]:
         ends.append((facts.first_task or 0.0) + facts.makespan)
     end = min(ends, default=inf)
     return [deed for deed in facts.interventions if deed.action is not Action.STOP or deed.time < end]
+
+
+def _kills_after_the_losses(facts: RunFacts, deeds: Sequence[Intervention]) -> list[Intervention]:
+    """Return the kills that came when every task was already done, or had failed and been deleted."""
+    counts = facts.counts
+    kills = [deed for deed in deeds if deed.effect is Kind.CRASHED]
+    if not (kills and counts.lost) or counts.done + counts.lost < counts.total:
+        return []
+    last_end = 0.0
+    for delivery in facts.ledger.deliveries():
+        is_deleted = delivery.acked_early or delivery.end in (Kind.ACKNOWLEDGED, Kind.REJECTED)
+        if delivery.ended is None or not (delivery.result and is_deleted):
+            return []
+        last_end = max(last_end, delivery.ended)
+    return [kill for kill in kills if kill.time > last_end]
 
 
 def _last_ends(facts: RunFacts) -> dict[int, int]:

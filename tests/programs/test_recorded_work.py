@@ -15,6 +15,7 @@ from labkit.lab import completion
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.notices import NoticeKind
 from labkit.results.pace import difference_in_work
+from labkit.results.tally import Sightings, ending_of
 
 WORKER = """\
 import functools, os, threading, time
@@ -190,6 +191,31 @@ def test_the_wait_lasts_while_tasks_finish_and_then_names_the_stuck_line(lab, st
     stall()
     until(lambda: "task 31" in (advice := stall()) and "silent.py, line 1" in advice, "the line of the loop")
     assert lab.ledger.counts().done == 30
+
+
+def test_a_slow_requeue_loop_is_named_instead_of_suggesting_a_longer_wait(lab, start, monkeypatch):
+    monkeypatch.setattr(completion, "STALL_TIMEOUT", 0.0)
+    nack = "channel.basic_nack(method.delivery_tag)"
+    start({"BODY": f"process(body)\n    time.sleep(1000 * (method.delivery_tag > 3))\n    {nack}"}, ["Ben"])
+    publish(lab, ["send"])
+    until(lambda: logged("Ben").count(("end", "1")) == 4, "the fourth attempt")
+    with pytest.raises(WaitTimeoutError) as raised:
+        lab.finish()
+    assert "requeued 3 times" in raised.value.do
+    assert "timeout=" not in raised.value.do
+
+
+@pytest.mark.parametrize(("last_action", "came_too_late"), [("raise", True), ("hang", False)])
+def test_a_kill_is_only_blamed_for_losses_that_it_could_have_caused(lab, start, last_action, came_too_late):
+    (ben,) = start(MODES["finally" if came_too_late else "before"], ["Ben"], diagnose=False)
+    publish(lab, ["raise", last_action])
+    wait_for_ben(2)
+    until(lambda: len(list(lab.ledger.events({Kind.ACKNOWLEDGED}))) == 2, "both acks")
+    ben.kill()
+    run = lab.finish()
+    ending = ending_of(run.facts, Sightings())
+    assert run.counts.lost == 2
+    assert (len(ending.afterward), len(ending.interventions)) == (came_too_late, not came_too_late)
 
 
 def test_progress_restarts_the_clock_of_a_stall(monkeypatch):
