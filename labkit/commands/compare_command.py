@@ -71,7 +71,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         action="append",
     )
     option("--latency TIME", "the one-way delay between the workers and the broker, such as 25ms or 0.025")
-    option("--focus F", "what the verdict focuses on: time, class, key, order or safety")
+    option("--focus F", "what the verdict focuses on: time, finish, class, key, order or safety")
     option(
         "--baseline S",
         "the strategy that the verdict compares the others with: its label, its --strategy value, or its position"
@@ -99,6 +99,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
     option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
+    how.add_argument("--details", action="store_true", help="print every measure, and what each one means")
     how.add_argument("--yes", action="store_true", help="don't ask for confirmation before a long comparison")
 
     instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
@@ -149,7 +150,7 @@ def _prefers_model(args: argparse.Namespace, settings: Mapping[str, Any]) -> boo
         if args.save is not None:  # before a long run, not after it
             arguments.create_folder(args.save, file_names(strategy.label for strategy in plan.strategies))
     if isinstance(plan, ComparisonPlan):
-        print_plan(plan)
+        print_plan(plan, details=args.details)
     if plan.shortage:
         say_wrapped(plan.shortage)
     if plan.is_too_long and not args.yes:
@@ -185,7 +186,7 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     ):
         # The estimate and any shortage of workers have already been printed.
         comparison = lab.compare(**settings, on_progress=lambda _: None)
-    print_results(comparison)
+    print_results(comparison, details=args.details)
     _save(comparison, args.save)
 
 
@@ -210,7 +211,7 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
             arguments.create_folder(args.save, file_names(labels, simulated=True))
     if args.simulate:
         say_wrapped(f"{plan.title}: {plan.description}")
-    print_results(comparison)
+    print_results(comparison, details=args.details)
     _save(comparison, args.save)
     if has_file(args):
         say(f"\n{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")

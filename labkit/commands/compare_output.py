@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan
 
 
-def print_plan(plan: ComparisonPlan) -> None:
+def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
     """Print what is about to be compared, and how."""
     from labkit.compare import SCENARIOS
 
@@ -32,7 +32,7 @@ def print_plan(plan: ComparisonPlan) -> None:
         say_wrapped(plan.in_turn)
 
 
-def print_results(comparison: Comparison) -> None:
+def print_results(comparison: Comparison, *, details: bool = False) -> None:
     """Print the table, the verdict and the meaning of each row."""
     table = comparison.table(shutil.get_terminal_size().columns)
     say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")

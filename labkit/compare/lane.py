@@ -148,6 +148,8 @@ class Lane:
             "in_turn": plan.ran_in_turn,
             "notes": self._notes,
         }
+        if plan.is_random:
+            run.about["random_workload"] = True
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)

@@ -77,6 +77,7 @@ class ComparisonPlan:
         baseline: The index of the strategy that was chosen as the baseline, or None for the first one.
         max_speed_up: The highest speed-up that the timers of all the strategies can follow.
         shortage: A sentence that says so if there are far too few workers to keep up. Otherwise, it is empty.
+        is_random: Whether the tasks were drawn at random, so that another seed would give different ones.
     """
 
     entries: tuple[Entry, ...]
@@ -95,6 +96,7 @@ class ComparisonPlan:
     baseline: int | None = None
     max_speed_up: float = math.inf
     shortage: str = ""
+    is_random: bool = False
 
     @property
     def is_too_long(self) -> bool:

@@ -18,7 +18,7 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, URGENT
 from labkit.tasks import Task
 
-Focus = Literal["time", "class", "key", "order", "safety"]
+Focus = Literal["time", "finish", "class", "key", "order", "safety"]
 FOCUSES: tuple[Focus, ...] = get_args(Focus)
 SECONDS_PER_DOT = 0.1
 # With four workers, the producer's hash and the consistent-hash exchange send each of these accounts to the same
@@ -38,8 +38,9 @@ class Scenario:
         description: A short description of the workload.
         make_tasks: A function that returns the tasks.
         strategies: The strategies to compare by default.
-        focus: What the verdict is about: the total ``"time"``, the waiting time by ``"class"`` or by ``"key"``, the
-            ``"order"`` of tasks with the same key, or ``"safety"``. An empty string leaves the choice to the verdict.
+        focus: What the verdict is about: the total ``"time"``, each task's time to ``"finish"``, the waiting time by
+            ``"class"`` or by ``"key"``, the ``"order"`` of tasks with the same key, or ``"safety"``. An empty string
+            leaves the choice to the verdict.
         speeds: The speed of each worker.
         seconds_per_dot: How long one dot takes, in seconds.
         latency: The network delay between the workers and the broker, in seconds each way.

@@ -78,6 +78,7 @@ def predicted(plan: ComparisonPlan) -> Comparison:
             "focus": plan.focus,
             "speed_up": plan.speed_up,
             "latency": plan.latency,
+            "random_workload": plan.is_random,
             "baseline": plan.baseline == number,
             "notes": [*plan.notes, *filter(None, [plan.shortage])],
         }
