@@ -97,6 +97,11 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     if verdict.focus == "order":
         columns = [*leading, _out_of_order(verdict), total_time, *tie_breakers]
         return [*columns, _tasks_per_worker(results)] if len(columns) < MAX_COLUMNS else columns
+    if verdict.focus == "finish":
+        timings = [
+            _times(verdict, measure, TIME) for measure in verdict.measures if measure.quantity == "finish"
+        ]
+        return [*leading, *timings, total_time, *tie_breakers]
     has_room = len(leading) + len(tie_breakers) + 1 < MAX_COLUMNS
     timings = [
         _times(verdict, measure, TIME, 1.3)

@@ -25,6 +25,7 @@ MAX_STRATEGIES_NAMED = 9
 # Each focus as a goal, in which {} stands for the favored group, and why the lab would assume that goal
 _GOALS = {
     "time": ("to finish the work quickly", ""),
+    "finish": ("to finish each task soon after it's published", ""),
     "safety": ("to finish every task exactly once", ", because a worker or the broker went down"),
     "class": ("to start {} promptly", ", because the tasks have classes"),
     "key": ("to serve {} promptly", ", because most of the load comes from {}"),

@@ -67,7 +67,7 @@ class Comparison:
 
     @property
     def focus(self) -> str:
-        """What the strategies are judged on, which is "time", "class", "key", "order" or "safety"."""
+        """What the strategies are judged on, which is "time", "finish", "class", "key", "order" or "safety"."""
         return self.verdict.focus
 
     @property

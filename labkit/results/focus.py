@@ -45,13 +45,14 @@ def requested_focus(results: Sequence[Result]) -> str:
 
 
 def focus_of(results: Sequence[Result]) -> str:
-    """Return "time", "class", "key", "order" or "safety": what the runs ask for, if their tasks can show it."""
+    """Return "time", "finish", "class", "key", "order" or "safety": what the runs ask for, if it applies."""
     if not results:
         return "time"
     facts = fullest(results)
     keys = grouped(facts.tasks, key_of)
     possible = {
         "time": True,
+        "finish": True,
         "safety": True,
         "class": len(grouped(facts.tasks, class_of)) > 1,
         "key": len(keys) > 1,

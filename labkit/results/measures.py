@@ -190,6 +190,7 @@ BURST_TIME = Measure(
     without_overhead=lambda result: median(result.facts.times_without_overhead.bursts or result.bursts),
 )
 WAIT_95 = task_measure("p95", "wait")
+FINISH_MEAN = task_measure("mean", "finish")
 FINISH_95 = task_measure("p95", "finish")
 LONGEST_WAIT = replace(task_measure("longest", "wait"), breaks_ties=True)
 FINISH_TIE_BREAKERS = [
@@ -229,6 +230,9 @@ def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) 
         if any(len(groups[0].task_ids(result)) >= MIN_TASKS_FOR_P95 for result in results):
             measures.append(group_measure("p95", results, groups[0]))
         return [*measures, TOTAL_TIME]
+    if focus == "finish":
+        has_p95 = any(result.total >= MIN_TASKS_FOR_P95 for result in results)
+        return [*measures, FINISH_MEAN, *([FINISH_95] if has_p95 else []), TOTAL_TIME]
     if focus == "order":
         return [*measures, OUT_OF_ORDER, TOTAL_TIME]
     measures.append(TOTAL_TIME)
