@@ -1,4 +1,4 @@
-"""Define the nine ready-made strategies. Python, ``labkit compare``, the playground and the website all use these."""
+"""Define the ready-made strategies. Python, ``labkit compare``, the playground and the website all use these."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ import functools
 import zlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from math import floor
+from random import Random
 from typing import Any
 
 from labkit import checks
 from labkit.clients.worker_settings import setting
 from labkit.compare import pika_lines
-from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout
+from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
 from labkit.compare.priorities import QUORUM_HIGH_PRIORITY
 from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
@@ -225,7 +227,7 @@ class QueuePerWorker(Strategy):
     )
 
     def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
-        return [f"{DEFAULT_QUEUE}.{number}" for number in range(1, workers + 1)]
+        return queue_per_worker(workers)
 
     def queue_for(self, task: Task, workers: int) -> str:
         # Not hash(), which differs from one Python process to the next.
@@ -236,7 +238,7 @@ class QueuePerWorker(Strategy):
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
         layout = super().layout(tasks, workers, broker)
-        if self.hashing == "producer":
+        if self.hashing == "producer" or layout.is_chosen_live:
             return layout
         if broker.has_hash_exchange is not False:
             return replace(layout, uses_hash_exchange=True)
@@ -327,6 +329,45 @@ class Polling(Strategy):
         )
 
 
+class RandomQueue(Strategy):
+    """Each worker has its own queue, and the producer picks one at random for every task."""
+
+    title = "random"
+
+    def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
+        # Not randrange(), which would double the time that the model takes.
+        return floor(random.random() * len(loads))
+
+
+class TwoChoices(Strategy):
+    """Each worker has its own queue, and the producer picks the shorter of two random queues for every task."""
+
+    title = "two choices"
+    controls = ("loads", "refresh", *Strategy.controls)
+
+    def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
+        count = len(loads)
+        first = floor(random.random() * count)
+        second = (first + 1 + floor(random.random() * (count - 1))) % count
+        return second if loads[second] < loads[first] else first
+
+
+class ShortestQueue(Strategy):
+    """Each worker has its own queue, and the producer picks the one with the fewest unfinished tasks."""
+
+    title = "shortest queue"
+    controls = TwoChoices.controls
+
+    def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
+        fewest = min(loads)
+        index = loads.index(fewest)
+        ties_to_skip = floor(random.random() * loads.count(fewest))
+        while ties_to_skip:
+            index = loads.index(fewest, index + 1)
+            ties_to_skip -= 1
+        return index
+
+
 RoundRobin().register("round-robin")
 Strategy(prefetch=1).register("prefetch")
 ConsumerPriorities(prefetch=1).register("consumer-priorities")
@@ -336,3 +377,6 @@ ReservedWorkers(prefetch=1).register("reserved-workers")
 QueuePerCustomer(prefetch=1).register("queue-per-customer")
 QueuePerWorker(prefetch=1).register("queue-per-worker")
 Polling().register("polling")
+RandomQueue(prefetch=1).register("random")
+TwoChoices(prefetch=1).register("two-choices")
+ShortestQueue(prefetch=1).register("shortest-queue")

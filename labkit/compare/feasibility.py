@@ -1,10 +1,12 @@
-"""Refuse a strategy that can't work with this workload, team or broker, before anything runs."""
+"""Refuse a strategy that can't work with this workload, team or broker, or that chooses an invalid queue."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import chain
+from random import Random
 from typing import Any
 
 from labkit import checks
@@ -19,7 +21,7 @@ from labkit.compare.layout import (
 )
 from labkit.compare.priorities import priority_notes
 from labkit.compare.strategy import Strategy
-from labkit.errors import LabError
+from labkit.errors import LabError, UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
 from labkit.words import brief, some
@@ -48,10 +50,7 @@ def checked_layout(
     except LabError:
         raise
     except Exception as error:  # the methods may be the user's
-        raise strategy.impossible(
-            f"failed with {type(error).__name__}: {checks.error_text(error)}",
-            do=f"Check the methods of {type(strategy).__name__}.",
-        ) from error
+        raise _failure(strategy, error, f"the methods of {type(strategy).__name__}") from error
     notes = list(priority_notes(strategy, layout, broker))
     single_active = any(arguments.get("x-single-active-consumer") for arguments in layout.queues.values())
     for role in layout.roles:
@@ -64,6 +63,35 @@ def checked_layout(
                 )
         notes += _unused_slots(strategy, role)
     return replace(layout, notes=(*layout.notes, *dict.fromkeys(notes)))
+
+
+def checked_chooser(
+    strategy: Strategy, seed: int
+) -> tuple[Callable[[Task, Sequence[int], Random], int], Random]:
+    """Return ``choose_queue`` and its generator. If the method is a user's, its mistakes raise UsageError."""
+    is_built_in = type(strategy).__module__.startswith("labkit.")
+    choose = strategy.choose_queue if is_built_in else partial(_checked_choice, strategy)
+    # With the bare seed, the choices would follow the numbers of a workload that was drawn with the same seed.
+    return choose, Random(f"routing {seed}")
+
+
+def _checked_choice(strategy: Strategy, task: Task, loads: Sequence[int], random: Random) -> int:
+    try:
+        index = strategy.choose_queue(task, list(loads), random)
+    except Exception as error:
+        raise _failure(strategy, error, f"{type(strategy).__name__}.choose_queue()") from error
+    if not checks.is_whole(index) or not 0 <= index < len(loads):
+        raise strategy.impossible(
+            f"returned {brief(index)} from choose_queue()",
+            do=f"Return the index of a queue: a whole number from 0 to {len(loads) - 1}.",
+        )
+    return int(index)
+
+
+def _failure(strategy: Strategy, error: Exception, suspect: str) -> UsageError:
+    return strategy.impossible(
+        f"failed with {type(error).__name__}: {checks.error_text(error)}", do=f"Check {suspect}."
+    )
 
 
 def _check_queues(strategy: Strategy, layout: Layout, max_queues: int) -> None:

@@ -13,6 +13,12 @@ MAX_QUEUES = 64
 MAX_SIMULATED_QUEUES = 10_000
 MAX_QUEUE_NAME = 200  # bytes; AMQP allows 255, and the lab adds a prefix
 MAX_PRIORITY = 255
+ROUTING_SEED = 1  # a race and the model draw the same random numbers for ``choose_queue``
+
+
+def queue_per_worker(workers: int) -> list[str]:
+    """Return the name of each worker's own queue."""
+    return [f"{DEFAULT_QUEUE}.{number}" for number in range(1, workers + 1)]
 
 
 def queue_type_of(arguments: Mapping[str, Any], default: str) -> str:
@@ -59,11 +65,15 @@ class Layout:
     uses_hash_exchange: bool = False  # the broker, not ``destinations``, then chooses each task's queue
     notes: tuple[str, ...] = ()  # sentences for the verdict
     worker_settings: tuple[Mapping[str, Any], ...] = ()  # of each worker; ``checked_layout`` adds them
+    is_chosen_live: bool = False  # ``choose_queue`` picks the queues, so ``destinations`` has only priorities
 
     @cached_property
     def distinct_destinations(self) -> list[Destination]:
-        """Each destination once, in order of first appearance."""
-        return list(dict.fromkeys(self.destinations.values()))
+        """Each possible destination once, in order of first appearance."""
+        distinct = list(dict.fromkeys(self.destinations.values()))
+        if self.is_chosen_live:
+            return [Destination(queue, priority) for queue in self.queues for _, priority in distinct]
+        return distinct
 
     @cached_property
     def roles(self) -> list[Role]:

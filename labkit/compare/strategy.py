@@ -6,12 +6,13 @@ import difflib
 import functools
 from collections.abc import Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
+from random import Random
 from typing import Any, ClassVar, Literal, get_args
 
 from labkit import checks
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
 from labkit.compare import pika_lines
-from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout
+from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout, queue_per_worker
 from labkit.errors import UsageError
 from labkit.tasks import Task
 from labkit.words import plural, prefetch_limit
@@ -53,8 +54,8 @@ class Strategy(TeamSettings):
     """A way of dispatching tasks to workers.
 
     A plain ``Strategy()`` is one queue with RabbitMQ's defaults. Use ``Strategy.named`` to get a built-in strategy. To
-    define your own, subclass this and override any of ``queue_for``, ``priority_for``, ``queue_arguments``,
-    ``queues_for`` and ``settings_for``.
+    define your own, subclass this and override any of ``queue_for``, ``choose_queue``, ``priority_for``,
+    ``queue_arguments``, ``queues_for`` and ``settings_for``.
 
     Attributes:
         prefetch: The maximum number of unacknowledged messages per consumer, or None for no limit.
@@ -68,6 +69,9 @@ class Strategy(TeamSettings):
         name: The name to show in tables and charts. By default, it is derived from the settings.
         workers: The number of workers, if it should differ from the rest of the comparison.
         speeds: One speed per worker, such as ``(1, 1, 0.5)``, as an alternative to ``workers``.
+        loads: Where ``choose_queue`` gets its loads: ``"exact"`` is the producer's own count of unfinished tasks, and
+            ``"api"`` is the management API's count of ready and unacknowledged messages.
+        refresh: How many seconds the producer keeps using the same loads. By default, it always uses the latest.
 
     Raises:
         UsageError: A setting is invalid or misspelled.
@@ -111,6 +115,21 @@ class Strategy(TeamSettings):
     speeds: tuple[float, ...] = setting(
         (), check=_team, parse=lambda text: tuple(map(float, text.split("/"))), example="1/1/0.5"
     )
+    loads: str = setting(
+        "exact",
+        "where the producer gets the loads: its own exact count, or the management API",
+        choices=("exact", "api"),
+        kw_only=True,
+    )
+    refresh: float = setting(
+        0.0,
+        "how many seconds the producer keeps using the same loads",
+        check=checks.seconds,
+        parse=float,
+        kind="a number",
+        example="1",
+        kw_only=True,
+    )
 
     def __init_subclass__(cls) -> None:
         _CLASSES[_saved_name(cls)] = cls
@@ -123,12 +142,33 @@ class Strategy(TeamSettings):
                 self.speeds,
                 f"Pass {plural(self.workers, 'speed')}, one per worker, or leave out workers=.",
             )
+        if (self.loads != "exact" or self.refresh) and not self._overrides("choose_queue"):
+            raise UsageError(
+                "The settings loads and refresh apply only to a strategy that routes by load.",
+                do="Use shortest-queue or two-choices, or override choose_queue().",
+                field="strategies",
+            )
 
     # --- override these to define a strategy -------------------------------------------------
 
     def queue_for(self, task: Task, workers: int) -> str:
-        """Return the name of the queue to publish this task to. ``workers`` is the number of workers."""
+        """Return the name of the queue to publish this task to. ``workers`` is the number of workers.
+
+        This is called for every task before the run. To decide during the run, override ``choose_queue`` instead.
+        """
         return DEFAULT_QUEUE
+
+    def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
+        """Return the index of the queue for this task, at the moment when the producer publishes it.
+
+        If you override this method, it replaces ``queue_for``, and by default each worker gets its own queue.
+
+        Args:
+            task: The task that is about to be published.
+            loads: The number of unfinished tasks in each queue, including those that its workers hold.
+            random: A seeded generator, for choices that can be repeated.
+        """
+        return 0
 
     def priority_for(self, task: Task) -> int | None:
         """Return the message priority of this task. A classic queue needs ``x-max-priority`` to honor it."""
@@ -140,7 +180,8 @@ class Strategy(TeamSettings):
 
     def queues_for(self, worker: int, queues: Sequence[str]) -> Sequence[str]:
         """Return the ``queues`` that a worker consumes from. Workers are numbered from 0."""
-        return queues
+        has_own_queue = self._overrides("choose_queue") and not self._overrides("queue_names")
+        return queues[worker : worker + 1] if has_own_queue else queues
 
     def settings_for(self, worker: int, speeds: Sequence[float]) -> dict[str, Any]:
         """Return the ``WorkerSettings`` to override for this worker, such as ``{"prefetch": 10}``.
@@ -153,6 +194,10 @@ class Strategy(TeamSettings):
 
     def queue_names(self, tasks: Sequence[Task], workers: int) -> list[str]:
         """Return the queues to declare. By default, these are the queues that ``queue_for`` picks for the tasks."""
+        if self._overrides("choose_queue"):
+            return queue_per_worker(workers)
+        if not self._overrides("queue_for"):
+            return [DEFAULT_QUEUE]
         return list(dict.fromkeys(self.queue_for(task, workers) for task in tasks))
 
     def layout(self, tasks: Sequence[Task], workers: int, broker: BrokerFeatures) -> Layout:
@@ -164,15 +209,27 @@ class Strategy(TeamSettings):
         queues = self.queue_names(tasks, workers)
         # Tasks share their destinations, because the model lays out a million of them for every size of team.
         destination = functools.lru_cache(maxsize=None, typed=True)(Destination)
+        is_chosen_live = self._overrides("choose_queue")
+        queue = queues[0] if is_chosen_live else DEFAULT_QUEUE
+        if self._overrides("queue_for") and not is_chosen_live:
+            destinations = {
+                task.id: destination(self.queue_for(task, workers), self.priority_for(task)) for task in tasks
+            }
+        elif self._overrides("priority_for"):
+            destinations = {task.id: destination(queue, self.priority_for(task)) for task in tasks}
+        else:
+            destinations = dict.fromkeys([task.id for task in tasks], Destination(queue))
         return Layout(
             queues={queue: self.queue_arguments(queue) for queue in queues},
-            destinations={
-                task.id: destination(self.queue_for(task, workers), self.priority_for(task)) for task in tasks
-            },
+            destinations=destinations,
             subscriptions=tuple(self.subscription(worker, queues) for worker in range(workers)),
+            is_chosen_live=is_chosen_live,
         )
 
     # --- how it runs -------------------------------------------------------------------------
+
+    def _overrides(self, method: str) -> bool:
+        return getattr(type(self), method) is not getattr(Strategy, method)
 
     def subscription(self, worker: int, queues: Sequence[str]) -> tuple[str, ...]:
         """Return the result of ``queues_for`` as a tuple, even if that result is a single name."""
@@ -232,6 +289,10 @@ class Strategy(TeamSettings):
             else:
                 words = {True: "", False: "no "}.get(value, f"{value} ")
                 parts.append(f"{words}{field.name.replace('_', ' ')}")
+        if self.loads == "api":
+            parts.append("API loads")
+        if self.refresh:
+            parts.append(f"refresh {self.refresh:g} s")
         if self.queue_type != "classic":
             parts.append(self.queue_type)
         if self.publish_first:

@@ -16,12 +16,15 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict, deque
+from collections.abc import Iterator
 from heapq import heappop, heappush, heapreplace
 from itertools import repeat
 from random import Random
 
 import numpy as np
 
+from labkit.compare.model.routing import Router
+from labkit.compare.model.shortcuts import shortcut
 from labkit.compare.model.sleepers import Sleepers
 from labkit.compare.model.topology import NO_LIMIT, Consumer, ModelQueue, Topology
 from labkit.results.simulated import Replayed, Seconds
@@ -44,6 +47,7 @@ def dispatch(
     redelivered: float = 0.0,
     subscribe_last: bool = False,
     seed: int = 1,
+    router: Router | None = None,
 ) -> Replayed:
     """Replay a workload.
 
@@ -55,11 +59,13 @@ def dispatch(
         redelivered: The share of deliveries that fail and are requeued. The result describes each task's last one.
         subscribe_last: Whether the consumers subscribe one after another once all tasks have been published.
         seed: The seed that decides which deliveries fail.
+        router: What chooses each task's queue on arrival, in place of the topology's routes.
     """
-    if not redelivered and not subscribe_last and _takes_strict_turns(topology):
-        return _in_strict_turns(topology, arrivals + latency, seconds)
+    is_plain = not redelivered and not subscribe_last
+    if is_plain and (replayed := shortcut(topology, arrivals, seconds, latency, router)):
+        return replayed
     simulation = _Simulation(topology, seconds, latency, redelivered, seed)
-    return simulation.run(arrivals, subscribe_last)
+    return simulation.run(arrivals, subscribe_last, router)
 
 
 class _Queue:
@@ -106,6 +112,7 @@ class _Simulation:
         self.events: list[tuple[float, int, int, int, int, int]] = []
         self.sleepers_of: dict[int, Sleepers] = {}
         self.next_polled = [0] * len(topology.workers)
+        self.ends: list[tuple[float, int]] | None = None  # see ``Router.ends``
         self._put_pollers_to_sleep()
 
     def places(self) -> range | list[int]:
@@ -115,10 +122,10 @@ class _Simulation:
             return range(self.count)
         return [task - priority * self.count for task, priority in enumerate(priorities)]
 
-    def run(self, arrivals: Seconds, subscribe_last: bool) -> Replayed:
+    def run(self, arrivals: Seconds, subscribe_last: bool, router: Router | None) -> Replayed:
         if subscribe_last:
             self._subscribe_after(float(arrivals[-1]))
-        routes = self.topology.routes
+        routes = self.topology.routes if router is None else self._chosen_routes(router, arrivals)
         queues = repeat(self.queues[0]) if routes is None else map(self.queues.__getitem__, routes)
         events = self.events
         for now, place, queue in zip(arrivals.tolist(), self.places(), queues, strict=False):
@@ -136,6 +143,13 @@ class _Simulation:
         started = np.array(self.started)
         finished = started + np.array(self.seconds) / np.array(self.speeds)[workers]
         return Replayed(np.array(self.delivered), started, finished, workers)
+
+    def _chosen_routes(self, router: Router, arrivals: Seconds) -> Iterator[int]:
+        self.ends = router.ends
+        choices = router.choices(arrivals)
+        for now in arrivals.tolist():
+            self._advance(now)
+            yield next(choices)
 
     def _subscribe_after(self, now: float) -> None:
         for queue in self.queues:
@@ -211,6 +225,8 @@ class _Simulation:
         heapreplace(slots, end)
         self.started[task] = start
         self.worker_of[task] = worker
+        if self.ends is not None:
+            heappush(self.ends, (end, queue.number))
         ack = (start if self.acks_early[worker] else end) + self.latency
         if self.redelivered and self.random() < self.redelivered:
             heappush(self.events, (ack, REQUEUE, worker, queue.number, place, 0))
@@ -264,29 +280,3 @@ class _Simulation:
         heappush(self.events, (is_free + self.latency, POLL, worker, 0, 0, 0))
         if sleepers.awaited is None and any(self.queues[number].waiting for number in polled):
             self._wake_one(sleepers, now)
-
-
-def _takes_strict_turns(topology: Topology) -> bool:
-    """Return True if one queue deals its tasks out to workers with one slot each, whatever they are doing."""
-    if len(topology.queues) > 1 or len(topology.queues[0].consumers) != 1:
-        return False
-    is_plain = all(worker.slots == 1 and not worker.polled_queues for worker in topology.workers)
-    return is_plain and all(limit == NO_LIMIT for _, limit in topology.queues[0].consumers[0].members)
-
-
-def _in_strict_turns(topology: Topology, delivered: Seconds, seconds: Seconds) -> Replayed:
-    """Return what the simulation would, but a worker at a time, which is dozens of times as fast."""
-    team = [worker for worker, _ in topology.queues[0].consumers[0].members]
-    started = np.empty(len(seconds))
-    finished = np.empty(len(seconds))
-    for position, worker in enumerate(team[: len(seconds)]):
-        own = slice(position, None, len(team))
-        work = seconds[own] / topology.workers[worker].speed
-        total = np.cumsum(work)
-        # The idle time up to a task is how far its delivery, or an earlier one, is ahead of the work before it.
-        idle = np.maximum.accumulate(delivered[own] - (total - work))
-        # Rounding must not start a task before its delivery, or before the previous one has finished.
-        finished[own] = np.maximum(idle + total, delivered[own])
-        started[own] = np.maximum(delivered[own], np.concatenate([[0.0], finished[own][:-1]]))
-    workers = np.resize(np.array(team, dtype=np.int64), len(seconds))
-    return Replayed(delivered, started, finished, workers)

@@ -103,7 +103,12 @@ def _unmodeled_parts(strategy: Strategy, layout: Layout) -> Iterator[str]:
         # They are ranked differently in 4.0 and in 4.3, and the model doesn't know the version.
         if priority is not None and queue_type_of(layout.queues[queue], strategy.queue_type) == "quorum":
             yield "message priorities on a quorum queue"
+    if layout.is_chosen_live and len({own.get("x-max-priority") for own in layout.queues.values()}) > 1:
+        yield "choose_queue() with a different x-max-priority per queue"
     for _, _, settings in layout.roles:
+        # The API stops counting a task when it is acknowledged, and the model when it is finished.
+        if strategy.loads == "api" and (settings["ack"] == "automatic" or settings["ack_when"] == "before"):
+            yield "loads=api with tasks that are acknowledged before they finish"
         yield from _unmodeled_settings(settings)
 
 

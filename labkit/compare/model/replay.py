@@ -7,8 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from labkit.compare.layout import Layout
+from labkit.compare.layout import ROUTING_SEED, Layout
 from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
+from labkit.compare.model.routing import Router
 from labkit.compare.model.topology import Topology
 from labkit.compare.strategy import Strategy
 from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
@@ -21,8 +22,14 @@ def replay(
     speeds: Sequence[float],
     workload: SimulatedWorkload,
     latency: float = BROKER_DELAY,
+    *,
+    seed: int = ROUTING_SEED,
 ) -> Replayed:
-    """Replay the workload. ``latency`` is how long a message takes between the broker and a worker."""
+    """Replay the workload.
+
+    ``latency`` is how long a message takes between the broker and a worker, and ``seed`` decides the random choices
+    of a strategy that overrides ``choose_queue``.
+    """
     topology = Topology.of(layout, workload.ids, speeds, workload.pace, strategy.queue_type)
     arrivals = workload.arrivals
     if strategy.publish_first:
@@ -33,6 +40,7 @@ def replay(
         workload.seconds,
         latency=latency,
         subscribe_last=strategy.publish_first,
+        router=Router(strategy, workload.tasks, len(layout.queues), seed) if layout.is_chosen_live else None,
     )
 
 

@@ -141,7 +141,7 @@ def _routes(
         highest = layout.queues[destination.queue].get("x-max-priority")
         priority = destination.priority or 0
         priority_of[destination] = min(priority, highest or 0) if checks.is_whole(highest) else priority
-    has_routes = any(queue_of.values())
+    has_routes = any(queue_of.values()) and not layout.is_chosen_live
     has_priorities = len(set(priority_of.values())) > 1
     if not has_routes and not has_priorities:
         return None, None
