@@ -19,9 +19,12 @@ from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
 from labkit.compare.turns import reason_for_turns
+from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.log import ignoring
 from labkit.tasks import Task
+from labkit.tasks.patterns import pattern_of
+from labkit.tasks.poisson_arrivals import POISSON, draw
 from labkit.words import duration, plural, some
 
 if TYPE_CHECKING:
@@ -202,11 +205,7 @@ def plan_comparison(
     from labkit.results.simulated import SimulatedWorkload
     from labkit.tasks.reading.recorded import RecordedWorkload
 
-    if scenario is None:
-        base = Scenario("", "", "", "", list, tuple(map(Strategy.named, DEFAULT_STRATEGIES)), focus="")
-        base = replace(base, speeds=(1.0,) * DEFAULT_WORKERS)
-    else:
-        base = scenario_of(scenario)
+    base = defaults_of(scenario)
     chosen = checked_strategies(base.strategies if strategies is None else strategies)
     baseline_index = _baseline(baseline, chosen)
     variants = [strategy.for_model() if simulated else (strategy, ()) for strategy in chosen]
@@ -221,13 +220,19 @@ def plan_comparison(
     )
     if pace and isinstance(workload, RecordedWorkload):
         pace = workload.seconds_per_dot(pace)
-    own_tasks = _tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
+    team = checked_team(workers, speeds, base.speeds)
+    pattern = pattern_of(workload)
+    is_fitted = False
+    if pattern is not None and pattern.name == POISSON and pace:
+        workload = draw(**pattern.options, dots_per_second=dots_per_second(chosen[0], team, pace))
+        is_fitted = True
+    own_tasks = checked_tasks(base.tasks() if workload is None and scenario is not None else workload, pace)
     own_tasks, notes = task_attributes.complete(own_tasks, chosen)
+    notes += capacity_note(chosen, team) if is_fitted else []
     notes += [note for _, differences in variants for note in differences]
     tasks = own_tasks
     if speed_up != 1:
         tasks = [replace(task, delay=task.delay / speed_up) for task in own_tasks]
-    team = _team(workers, speeds, base.speeds)
     latency = checks.number(
         "latency", base.latency if latency is None else latency, most=MAX_LATENCY, unit="seconds"
     )
@@ -277,7 +282,16 @@ def plan_comparison(
         baseline=baseline_index,
         max_speed_up=max_speed_up,
         shortage=shortage(own_workload, [(entry.layout, entry.speeds) for entry in entries]),
+        is_random=pattern is not None and pattern.is_random,
     )
+
+
+def defaults_of(scenario: Scenario | str | None) -> Scenario:
+    """Return the scenario that supplies whatever a comparison leaves out. Without a scenario, it has no tasks."""
+    if scenario is not None:
+        return scenario_of(scenario)
+    strategies = tuple(map(Strategy.named, DEFAULT_STRATEGIES))
+    return Scenario("", "", "", "", list, strategies, focus="", speeds=(1.0,) * DEFAULT_WORKERS)
 
 
 def _timers(entry: Entry, joins: int) -> timers.StrategyTimers:
@@ -337,7 +351,8 @@ def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:
     raise checks.refused("baseline", baseline, f"Name one of the strategies in the comparison: {choices}.")
 
 
-def _tasks(workload: Any, pace: float) -> list[Task]:
+def checked_tasks(workload: Any, pace: float) -> list[Task]:
+    """Return a list of tasks or costs, or a recorded workload, as tasks. UsageError for anything else."""
     # A file has seconds and not dots; a program has a pace of its own.
     if callable(recorded_tasks := getattr(workload, "tasks", None)):
         workload = recorded_tasks(pace) if pace else recorded_tasks()
@@ -355,7 +370,7 @@ def _tasks(workload: Any, pace: float) -> list[Task]:
     return tasks
 
 
-def _team(workers: Any, speeds: Any, default: Sequence[float]) -> list[float]:
+def checked_team(workers: Any, speeds: Any, default: Sequence[float]) -> list[float]:
     """Return the speed of each worker."""
     if speeds is None:
         return checks.workers(default if workers is None else workers)

@@ -27,6 +27,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from labkit.tasks.poisson_arrivals import poisson
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.task import (
     JOB_COST,
@@ -107,5 +108,5 @@ if not TYPE_CHECKING:
 __all__ = [
     "JOB_COST", "JSON", "MAX_COST", "MAX_COUNT", "TEXT", "WORKLOADS", "ReadingError", "Recipe", "RecordedWorkload",
     "Task", "alternating", "arithmetic", "bursts", "dots", "equal", "fresh_id", "from_costs", "from_text", "growing",
-    "job", "random", "read", "recipe", "steady", "timed", "workload",
+    "job", "poisson", "random", "read", "recipe", "steady", "timed", "workload",
 ]  # fmt: skip

@@ -45,11 +45,11 @@ def parse_costs(text: str, seconds_per_dot: float = SECONDS_PER_DOT) -> list[flo
     return costs
 
 
-def parse_option(name: str, text: str, seconds_per_dot: float, *, in_seconds: bool) -> float:
-    """Return a duration that was typed for a workload's option, either ``in_seconds`` or in whole dots.
+def parse_option(name: str, text: str, seconds_per_dot: float, *, in_seconds: bool, whole: bool = True) -> float:
+    """Return a duration that was typed for a workload's option, either ``in_seconds`` or in dots.
 
     Raises:
-        UsageError: If the text isn't a single duration, or doesn't amount to whole dots.
+        UsageError: If the text isn't a single duration, or doesn't amount to whole dots although ``whole`` is set.
     """
     try:
         (_, count, value), *others = (
@@ -61,7 +61,7 @@ def parse_option(name: str, text: str, seconds_per_dot: float, *, in_seconds: bo
         ) from error
     if others or count != 1:
         raise checks.refused(name, text, "Use a single duration, such as 2s.")
-    if in_seconds:
+    if in_seconds or not whole:
         return value
     if not value.is_integer():
         raise checks.refused(name, text, f"Use a multiple of one dot, which takes {seconds_per_dot:g} s.")

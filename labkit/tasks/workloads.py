@@ -7,8 +7,11 @@ from dataclasses import dataclass, replace
 from random import Random
 from secrets import token_hex
 from statistics import median_low
+from typing import Any
 
 from labkit import checks
+from labkit.tasks.patterns import remembered
+from labkit.tasks.poisson_arrivals import poisson
 from labkit.tasks.task import (
     MAX_COST,
     MAX_COUNT,
@@ -75,6 +78,7 @@ def _task_costing(cost: float, number: int) -> Task:
     return timed(cost)
 
 
+@remembered
 def equal(count: int, cost: int = 1) -> list[Task]:
     """Return ``count`` tasks that each cost ``cost`` dots.
 
@@ -88,6 +92,7 @@ def equal(count: int, cost: int = 1) -> list[Task]:
     return workload([checks.whole("cost", cost, 0)] * _count(count))
 
 
+@remembered
 def growing(count: int, first: int = 1, step: int = 1) -> list[Task]:
     """Return ``count`` tasks whose costs start at ``first`` dots and grow by ``step`` dots each time.
 
@@ -106,6 +111,7 @@ def growing(count: int, first: int = 1, step: int = 1) -> list[Task]:
     return workload(first + step * index for index in range(count))
 
 
+@remembered
 def alternating(count: int, heavy: int = 5, light: int = 1) -> list[Task]:
     """Return ``count`` tasks whose costs alternate between ``heavy`` and ``light`` dots, starting with ``heavy``.
 
@@ -120,6 +126,7 @@ def alternating(count: int, heavy: int = 5, light: int = 1) -> list[Task]:
     return workload(pair[index % 2] for index in range(_count(count)))
 
 
+@remembered
 def random(count: int, seed: int, low: int = 1, high: int = 10) -> list[Task]:
     """Return ``count`` tasks with random costs from ``low`` to ``high`` dots, inclusive.
 
@@ -139,6 +146,7 @@ def random(count: int, seed: int, low: int = 1, high: int = 10) -> list[Task]:
     return workload(generator.randint(low, high) for _ in range(_count(count)))
 
 
+@remembered
 def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
     """Return tasks that are published in bursts.
 
@@ -156,12 +164,13 @@ def bursts(count: int, size: int, pause: float, cost: int = 1) -> list[Task]:
         [0.0, 0.0, 1.5, 0.0]
     """
     size, pause = checks.whole("size", size, 1), checks.seconds("pause", pause)
-    tasks = equal(count, cost)
+    tasks = list(equal(count, cost))
     for index in range(size, len(tasks), size):
         tasks[index] = replace(tasks[index], delay=pause)
     return tasks
 
 
+@remembered
 def steady(count: int, every: float, cost: int = 1) -> list[Task]:
     """Return tasks that are published one at a time, at a steady rate.
 
@@ -202,8 +211,8 @@ def _count(value: object) -> int:
 
 # ---------------------------------------------------------------- all of them, with their options
 
-SECONDS = ("pause", "every")  # options in seconds; all others are whole numbers
-DOTS = ("cost", "first", "step", "heavy", "light", "low", "high")
+SECONDS = ("pause", "every")  # options in seconds
+DOTS = ("cost", "first", "step", "heavy", "light", "low", "high", "mean")
 
 
 @dataclass(frozen=True)
@@ -218,18 +227,18 @@ class Recipe:
     """
 
     make: Callable[..., list[Task]]
-    example: Mapping[str, float]
+    example: Mapping[str, Any]
 
     @property
     def name(self) -> str:
         """The name of the function in ``labkit.tasks``."""
         return self.make.__name__
 
-    def __call__(self, **options: float) -> list[Task]:
+    def __call__(self, **options: Any) -> list[Task]:
         """Create the workload. Raise UsageError for an unknown option or an invalid value."""
         return self.make(**{**self.example, **self.known(options)})
 
-    def known(self, options: Mapping[str, float]) -> Mapping[str, float]:
+    def known(self, options: Mapping[str, Any]) -> Mapping[str, Any]:
         """Check that the workload supports all of these options, and return them.
 
         Raises:
@@ -238,7 +247,7 @@ class Recipe:
         checks.setting_names(f"The workload {self.name}", options, self.example, "option")
         return options
 
-    def code(self, options: Mapping[str, float] | None = None) -> str:
+    def code(self, options: Mapping[str, Any] | None = None) -> str:
         """Return the Python code that creates the workload with these options, such as "tasks.equal(24, cost=2)"."""
         count, *others = ({**self.example, **(options or {})}).items()
         return f"tasks.{self.name}({', '.join([f'{count[1]!r}', *(f'{name}={value!r}' for name, value in others)])})"
@@ -254,6 +263,7 @@ WORKLOADS: dict[str, Recipe] = {
         Recipe(random, {"count": 24, "seed": 1, "low": 1, "high": 10}),
         Recipe(bursts, {"count": 24, "size": 6, "pause": 1.0, "cost": 2}),
         Recipe(steady, {"count": 24, "every": 0.2, "cost": 2}),
+        Recipe(poisson, {"count": 200, "mean": 1, "utilization": 0.8, "durations": "exponential", "seed": 1}),
     )
 }
 
@@ -311,11 +321,11 @@ def from_text(text: str, *, seconds_per_dot: float = SECONDS_PER_DOT) -> list[Ta
         return from_costs(text, seconds_per_dot=seconds_per_dot)
     name, _, rest = text.partition(":")
     chosen = recipe(name.strip())
-    options: dict[str, float] = {}
+    options: dict[str, float | str] = {}
     for part in rest.split(",") if rest.strip() else ():
         key, _, value = (piece.strip() for piece in part.partition("="))
         chosen.known({key: 0})
-        options[key] = option_value(key, value, seconds_per_dot)
+        options[key] = value if key == "durations" else option_value(key, value, seconds_per_dot)
     return chosen(**options)
 
 
@@ -327,8 +337,10 @@ def is_duration_option(name: str, text: str) -> bool:
 def option_value(name: str, text: str, seconds_per_dot: float) -> float:
     """Return the number or the duration that was typed for an option, in the option's own unit."""
     if is_duration_option(name, text):
-        return parse_option(name, text, seconds_per_dot, in_seconds=name in SECONDS)
+        return parse_option(name, text, seconds_per_dot, in_seconds=name in SECONDS, whole=name != "mean")
     try:
+        if name == "utilization" and text.endswith("%"):
+            return float(text[:-1]) / 100
         return float(text) if "." in text else int(text)
     except ValueError as error:
         raise checks.refused(name, text, f"Use a number, such as {name}=5.") from error
