@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.artist import Artist
-from matplotlib.collections import PolyCollection
 from matplotlib.lines import Line2D
 
 from labkit.charts import timeline_text
@@ -27,7 +26,8 @@ from labkit.charts.comparison_frame import (
     time_scale,
 )
 from labkit.charts.text_metrics import names_in, shorten, width_of
-from labkit.charts.timeline_rows import GROUND, lane_counts, merge_neighbours
+from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, pooling_note, widened
+from labkit.charts.timeline_rows import GROUND, lane_counts
 from labkit.charts.timeline_styles import CROSS, STYLES, style_of
 from labkit.charts.trouble_text import crash_word
 from labkit.ledger import Span
@@ -45,7 +45,6 @@ FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewid
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
 POOL_MARGIN = 0.05  # the share of a pool's row that stays empty above and below its slots
-MAX_SINGLE_BARS = 3000  # of one style; beyond this, neighbors are drawn as one
 MAX_NUMBERED = 60  # tasks in a run whose bars show their numbers
 MAX_TALL_SLOTS = 4  # a larger pool shares the height of this many
 MAX_TALL_BANDS = {False: 5, True: 4}  # strategies with two lines for their names, full-size and compact
@@ -88,6 +87,11 @@ class _Band(NamedTuple):
         top += margin + step * (lane or 0)
         return top, top + step
 
+    def bars(self, spans: Sequence[Span]) -> Bars:
+        """Return the place of each span's bar."""
+        edges = {place: self.bar_edges(*place) for place in {(span.worker, span.lane) for span in spans}}
+        return np.array([(span.started, span.ended, *edges[span.worker, span.lane]) for span in spans])
+
     @property
     def fault_lines(self) -> list[float]:
         """Where the faults without a mark of their own go. A fault's time counts from the first task."""
@@ -121,6 +125,9 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     bars = [_by_style(band, comparison.focus, palette) for band in bands]
     sentence = " ".join(with_names(runs, map(timeline_text.sentence, histories)))
     chart = framed(comparison, comparison.headline, sentence, FROM_WORKERS, compact)
+    end = max(0.001, *(history.end for history in histories))
+    if not compact:
+        chart.footnote(pooling_note(histories, end))
     chart.key(_key(bands, [*palette.values(), *(style for styles in bars for style in styles)]))
     (panel,) = chart.panels()
     min_band = TWO_LINES if len(bands) <= MAX_TALL_BANDS[compact] else MIN_BAND_HEIGHT
@@ -134,7 +141,7 @@ def comparison_timeline(comparison: Comparison, *, compact: bool = False) -> Cha
     lanes = max((count for band in bands for count in band.lanes.values()), default=1)
     row_height = max(ROW_HEIGHT, SLOT_HEIGHT * min(lanes, MAX_TALL_SLOTS))
     chart.arrange(max(TWO_LINES, row_height * rows) * len(bands), min_band * len(bands))
-    end = _draw(panel, bands, bars)
+    _draw(panel, bands, bars, end)
     time_scale(comparison).set_ticks(panel, end)
     chart.playable_runs = runs
     return chart
@@ -213,14 +220,13 @@ def _has_line(fault: FaultRecord) -> bool:
     return fault.kind not in ("crash", "outage")
 
 
-def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]]) -> float:
-    """Draw the bands, and return where the longest one ends, in real seconds."""
+def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[Span]]], end: float) -> None:
+    """Draw the bands. The longest one ends at ``end``, in real seconds."""
     width, height = panel.inches
     row_height = height / len(bands) * BAND_FILL / bands[0].rows
     has_text = row_height >= TEXT_LINE
     workers = [name for band in bands for name in band.history.workers]
     left = min(WORKER_NAME_WIDTH, max(map(width_of, workers))) + 2 * LABEL_GAP if has_text else 0.0
-    end = max(0.001, *(band.history.end for band in bands))
     # The longest band and its label fill the width; a shorter one may have a longer label.
     per_inch = max(
         max(band.history.end, 0.001) / (width - left - LABEL_GAP - width_of(band.end_label, bold=True))
@@ -232,8 +238,10 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
         history = band.history
         lane_height = row_height / max(band.lanes.values(), default=1)
         panel.barh(band.number, history.end, BAND_FILL, facecolor=FAINT, linewidth=0, zorder=0)
+        boxes = {style: band.bars(spans) for style, spans in by_style.items()}
+        for style, separate in pool_thin_bars(panel, boxes, end).items():
+            _draw_bars(panel, style, widened(separate, MIN_BAR_WIDTH * per_inch, end), per_inch, lane_height)
         for style, spans in by_style.items():
-            _draw_bars(panel, band, style, spans, per_inch, lane_height)
             if lane_height >= TEXT_LINE and band.result.total <= MAX_NUMBERED:
                 _write_numbers(panel, band, style, spans, per_inch)
         _draw_faults(panel, band, row_height)
@@ -243,7 +251,6 @@ def _draw(panel: Panel, bands: Sequence[_Band], bars: Sequence[dict[Style, list[
                 history.workers, names_in(history.workers, WORKER_NAME_WIDTH), strict=True
             ):
                 panel.write(0, sum(band.edges(worker)) / 2, name, right=-LABEL_GAP, ha="right", color=GREY)
-    return end
 
 
 def _draw_end(panel: Panel, band: _Band) -> None:
@@ -257,25 +264,14 @@ def _draw_end(panel: Panel, band: _Band) -> None:
     panel.label(end, band.number, band.end_label, weight="bold", color=ALARM, bbox=GROUND)
 
 
-def _draw_bars(
-    panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float, lane_height: float
-) -> None:
-    start = np.array([span.started for span in spans])
-    stop = np.maximum([span.ended for span in spans], start + MIN_BAR_WIDTH * per_inch)
-    edges = {place: band.bar_edges(*place) for place in {(span.worker, span.lane) for span in spans}}
-    top, bottom = np.array([edges[span.worker, span.lane] for span in spans]).T
-    typical_width = float(np.median(stop - start)) / per_inch
-    if len(spans) > MAX_SINGLE_BARS:
-        start, stop, first = merge_neighbours(start, stop, top, MIN_BAR_WIDTH * per_inch)
-        top = top[first]
-        bottom = bottom[first]
+def _draw_bars(panel: Panel, style: Style, bars: Bars, per_inch: float, lane_height: float) -> None:
+    typical_width = float(np.median(bars[:, 1] - bars[:, 0])) / per_inch
     look = style.patch_style()
     if typical_width < MIN_OUTLINED_BAR or lane_height < MIN_OUTLINED_SLOT:
         look.update(linewidth=0, hatch="")
-    corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
     # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
     on_top = typical_width < MIN_OUTLINED_BAR or style.hatch or style is OVERTAKEN
-    panel.add_collection(PolyCollection(list(corners), zorder=2.5 if on_top else 2, **look), autolim=False)
+    draw_bars(panel, bars, zorder=2.5 if on_top else 2, **look)
 
 
 def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span], per_inch: float) -> None:

@@ -14,6 +14,7 @@ from labkit.charts.colours import GREY
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.charts.text_metrics import LARGE, fit, names_in, width_of
 from labkit.charts.time_scale import TimeScale
+from labkit.charts.timeline_ink import pooling_note
 from labkit.charts.timeline_rows import LOWEST_ROW, MAX_TALL_SLOTS, TimelineRows, worker_rows
 from labkit.charts.timeline_styles import CROSS, STYLES, styles_in
 from labkit.charts.trouble_text import crash_label
@@ -98,6 +99,7 @@ def timeline(runs: Runs | Comparison, *, compact: bool = False) -> Chart:
         panel.tick_params(labelbottom=panel is panels[-1])
     if not compact:
         panels[-1].foot("Time since the first task was published")
+        chart.footnote(pooling_note(histories, end))
     chart.key(_key(histories))
     has_lanes = any(len(place.lanes) > 1 for places in rows for place in places.values())
     legible_scale = LEGIBLE_LANE_SCALE if has_lanes else LEGIBLE_SCALE

@@ -10,11 +10,12 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 import numpy as np
-from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.collections import LineCollection
 
-from labkit.charts.chart import BROKER_DOWN, Panel
+from labkit.charts.chart import BROKER_DOWN, Panel, Style
 from labkit.charts.colours import ALARM, GREY, PALE, PAPER, ink_on
 from labkit.charts.text_metrics import width_of
+from labkit.charts.timeline_ink import Bars, draw_bars, pool_thin_bars, widened
 from labkit.charts.timeline_styles import CROSS, PAUSED, STYLES, style_of, waited
 from labkit.charts.trouble_text import early_ack_note, pause_word
 from labkit.ledger import Span
@@ -34,13 +35,13 @@ LOWEST_FOOTED_BAR = (
     0.28  # a lower bar is hatched all over, because a foot would be too thin to show the pattern
 )
 THINNEST_GAP = 0.006  # between two bars that are not drawn as one
+MIN_BAR_WIDTH = 0.01
 MOST_LANES = 5  # the last one shows everything that would lie in further lanes
 MAX_TALL_SLOTS = 8  # a larger pool shares the height of this many lanes
 MAX_EMPTY_SLOTS = 16  # of a larger pool, only the slots that were used are drawn
 LANE_GAP = 0.02  # inches above and below a bar in a lane
 MAX_GAP_SHARE = 0.1  # of a thin lane's height
 MIN_OUTLINED_LANE = 0.05  # inches; an outline would cover a lower bar
-MOST_SINGLE_BARS = 3000  # beyond, neighbours are drawn as one: they are thinner than a pixel
 MOST_LABELS = 1500  # numbers on bars; more of them are too small to read
 MOST_CLICKABLE = 1000  # bars
 MOST_CLOSURE_TEXTS = 50  # a client that fails again and again has thousands of closed channels
@@ -133,12 +134,17 @@ class TimelineRows:
                 x, side = (self.reach, "right") if width_of(note) > self.panel.inches[0] else (0, "left")
                 self.panel.write(x, row.note, note, color=ALARM, zorder=4, ha=side)
         bars = []
+        boxes = {}
         for style, spans in by_style.items():
             if STYLES[style].thin:
                 self._draw_marks(style, spans)
             else:
-                self._draw_bars(style, spans)
+                boxes[STYLES[style]] = np.array(
+                    [(span.started, span.ended, *self._lane(span)) for span in spans]
+                )
                 bars += spans
+        for bar_style, separate in pool_thin_bars(self.panel, boxes, self.reach).items():
+            self._draw_bars(bar_style, separate)
         for name, start, stop in history.paused:
             lanes = self.rows[name].lanes
             self._boxes([start], [stop], [lanes[0][0]], [lanes[-1][1]], **PAUSED, zorder=3)
@@ -191,35 +197,25 @@ class TimelineRows:
 
     def _boxes(self, start: Any, stop: Any, top: Any, bottom: Any, **style: Any) -> None:
         """Draw many boxes of one style at once; their edges are arrays."""
-        corners = np.stack([start, top, start, bottom, stop, bottom, stop, top], axis=1).reshape(-1, 4, 2)
-        self.panel.add_collection(PolyCollection(list(corners), **{"zorder": 2, **style}), autolim=False)
+        draw_bars(self.panel, np.column_stack([start, stop, top, bottom]), **style)
 
     def _lane(self, span: Span) -> tuple[float, float]:
         return self.rows[span.worker].lanes[span.lane or 0]
 
-    def _draw_bars(self, name: str, spans: Sequence[Span]) -> None:
-        start = np.array([span.started for span in spans])
+    def _draw_bars(self, look: Style, bars: Bars) -> None:
         # A task can fail instantly, and its bar must not disappear under the next one.
-        is_failure = name in ("failed", "rejected", "delayed")
-        min_width = 2 * MARK_WIDTH if is_failure else THINNEST_GAP
-        stop = np.maximum([span.ended for span in spans], start + min_width * self.second)
-        top, bottom = np.array([self._lane(span) for span in spans]).T
-        if len(spans) > MOST_SINGLE_BARS:
-            start, stop, first = merge_neighbours(start, stop, top, THINNEST_GAP * self.second)
-            top, bottom = top[first], bottom[first]
-        style, width = STYLES[name].patch_style(), np.median(stop - start) / self.second
+        is_failure = look in (STYLES["failed"], STYLES["rejected"], STYLES["delayed"])
+        min_width = 2 * MARK_WIDTH if is_failure else MIN_BAR_WIDTH
+        start, stop, top, bottom = widened(bars, min_width * self.second, self.reach).T
+        style = look.patch_style()
         if is_failure:
             style["zorder"] = 2.5
-        if name in ("finished", "acknowledged") and width < 0.06:
-            style["linewidth"] = 0.0 if width < 0.02 else 0.3
         if np.median(bottom - top) * self.scale < MIN_OUTLINED_LANE:
             style["linewidth"] = 0.0
         if not style["hatch"]:
             self._boxes(start, stop, top, bottom, **style)
             return
-        self._boxes(
-            start, stop, top, bottom, **{**style, "hatch": "", "edgecolor": STYLES[name].edge or PAPER}
-        )
+        self._boxes(start, stop, top, bottom, **{**style, "hatch": "", "edgecolor": look.edge or PAPER})
         foot = {**style, "facecolor": "none", "hatch": style["hatch"] + style["hatch"][0], "linewidth": 0}
         hatch_top = [self._hatch_top(*edges) for edges in zip(top, bottom, strict=True)]
         self._boxes(start, stop, hatch_top, bottom, **foot)
@@ -277,9 +273,11 @@ class TimelineRows:
         if spans:
             start = np.array([span.delivered for span in spans])
             stop = np.array([span.ended if span.lane is None else span.started for span in spans])
-            start, stop, _ = merge_neighbours(start, stop, start * 0, THINNEST_GAP * self.second)
-            edges = (np.full(len(start), edge) for edge in row.waiting)
-            self._boxes(start, stop, *edges, **STYLES["waiting"].patch_style())
+            start, stop = merge_neighbours(start, stop, 0.0)
+            bars = np.column_stack([start, stop, np.tile(row.waiting, (len(start), 1))])
+            for look, separate in pool_thin_bars(self.panel, {STYLES["waiting"]: bars}, self.reach).items():
+                visible = widened(separate, MIN_BAR_WIDTH * self.second, self.reach)
+                draw_bars(self.panel, visible, **look.patch_style())
 
     def _draw_hidden(self, row: WorkerRow, spans: Sequence[Span]) -> None:
         """Draw in the last lane everything for which there is no lane, with the number of tasks."""
@@ -287,7 +285,7 @@ class TimelineRows:
             return
         started, ended = (np.array([getattr(span, at) for span in spans]) for at in ("started", "ended"))
         top, bottom = row.lanes[-1]
-        starts, stops, _ = merge_neighbours(started, ended, started * 0, THINNEST_GAP * self.second)
+        starts, stops = merge_neighbours(started, ended, THINNEST_GAP * self.second)
         for start, stop in zip(starts, stops, strict=True):
             self._boxes([start], [stop], [top], [bottom], **STYLES["held"].patch_style())
             moments = started[(started >= start) & (started <= stop)]
@@ -417,16 +415,10 @@ class TimelineRows:
         return spans[following].started if following < len(spans) else math.inf
 
 
-def merge_neighbours(start: Any, stop: Any, row: Any, gap: float) -> tuple[Any, Any, Any]:
-    """Merge bars of the same row with less than ``gap`` seconds between them.
-
-    Return their new starts and ends, and the index of the first bar in each.
-    """
-    order = np.lexsort((start, row))
-    start, stop, row = start[order], stop[order], row[order]
-    reach = np.maximum.accumulate(stop + row * 1e9) - row * 1e9  # the offset keeps the rows apart
-    new = np.ones(len(start), dtype=bool)
-    new[1:] = (row[1:] != row[:-1]) | (start[1:] > reach[:-1] + gap)
-    first = np.flatnonzero(new)
-    last = np.append(first[1:] - 1, len(start) - 1)
-    return start[first], reach[last], order[first]
+def merge_neighbours(start: Any, stop: Any, gap: float) -> tuple[Any, Any]:
+    """Merge bars with at most ``gap`` seconds between them, and return their new starts and ends."""
+    order = np.argsort(start)
+    start = start[order]
+    reach = np.maximum.accumulate(stop[order])
+    is_last = np.append(start[1:] > reach[:-1] + gap, True)
+    return start[np.roll(is_last, 1)], reach[is_last]

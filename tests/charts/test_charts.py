@@ -637,11 +637,9 @@ def test_a_large_timeline_merges_its_bars_and_its_work_grows_linearly():
 
 
 def test_neighbouring_bars_thinner_than_a_pixel_are_merged_but_gaps_are_kept():
-    start = np.array([0.0, 1.0, 5.0, 0.0, 0.5])
-    stop = np.array([1.0, 2.0, 6.0, 3.0, 0.6])
-    row = np.array([0.0, 0.0, 0.0, 1.0, 1.0])
-    merged = [array.tolist() for array in merge_neighbours(start, stop, row, 0.1)]
-    assert merged == [[0, 5, 0], [2, 6, 3], [0, 2, 3]], "starts, ends, and the first bar of each"
+    start = np.array([0.0, 3.05, 5.0, 0.5])
+    stop = np.array([3.0, 4.0, 6.0, 0.6])
+    assert [array.tolist() for array in merge_neighbours(start, stop, 0.1)] == [[0, 5], [4, 6]]
 
 
 # Backlog.
