@@ -30,7 +30,7 @@ ANYTHING = (
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise
-    *("compare/saving.py", "watch/report_files.py"),  # charts
+    *("compare/saving.py", "compare/studies/study.py", "watch/report_files.py"),  # charts
     *("compare/planning.py", "compare/simulation.py"),  # NumPy, which the judge must start without
     *("tasks/__init__.py", "compare/compare.py", "exercises/shared/recorded_runs.py"),  # pandas and charts
 )

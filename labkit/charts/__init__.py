@@ -13,6 +13,7 @@ from labkit.charts.backlog_chart import backlog
 from labkit.charts.chart import Chart, to_bytes
 from labkit.charts.comparison_chart import comparison
 from labkit.charts.comparison_set import comparison_charts
+from labkit.charts.curves_chart import curves
 from labkit.charts.detection_chart import detection
 from labkit.charts.effects_chart import effects
 from labkit.charts.failover_chart import failover
@@ -29,6 +30,7 @@ __all__ = [
     "backlog",
     "comparison",
     "comparison_charts",
+    "curves",
     "detection",
     "effects",
     "failover",

@@ -7,6 +7,8 @@ examples:
   labkit compare --workload "5,1,5,1" --fault crash:worker-1@0.3
   labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
   labkit compare --workload jobs.csv --workers 40 --simulate
+  labkit compare --workers 4 --vary utilization=0.3,0.5,0.7,0.8,0.9
+  labkit compare --workload random --seeds 10
   labkit compare --code priority-queue
 
 To choose a strategy, give a name from --list, some settings, or both, as in
@@ -17,8 +19,8 @@ and speeds=1/1/0.5.
 A workload can be a list of task costs in dots ("5,1,5,1" or "12x10 60x0.2"), a
 list of durations with a unit ("2s, 500ms", or "12x1.5s" for twelve tasks), a
 file with one row per task, or a built-in workload: equal, growing, alternating,
-random, bursts or steady. Put a built-in workload's settings after a colon, as
-in alternating:count=20,heavy=8.
+random, bursts, steady or poisson. Put a built-in workload's settings after a
+colon, as in alternating:count=20,heavy=8 or poisson:mean=50ms,durations=pareto.
 """
 
 from __future__ import annotations
@@ -29,8 +31,15 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labkit.commands import arguments, long_comparison
-from labkit.commands.compare_output import print_catalog, print_code, print_plan, print_results, say_wrapped
+from labkit.commands import arguments, compare_study, long_comparison
+from labkit.commands.compare_output import (
+    print_catalog,
+    print_code,
+    print_plan,
+    print_results,
+    print_saved,
+    say_wrapped,
+)
 from labkit.commands.compare_settings import DEFAULT_WORKLOAD, has_file, settings_of
 from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.commands.reading_options import add_reading, add_speeds
@@ -78,6 +87,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " counting from 1 (default: the first)",
     )
     option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.above_zero)
+
+    curves = parser.add_argument_group("curves and chance (the default workload is then poisson)")
+    option = partial(arguments.add_option, curves)
+    option(
+        "--vary NAME=V,V,...",
+        "compare at each of these values of utilization, workers, latency, or a numeric setting of the strategies or"
+        " the workload",
+        action="append",
+    )
+    option(
+        "--seeds N",
+        "repeat with N random seeds, and name a winner only if the difference is significant (default with --vary:"
+        " 10, if there is randomness and the model can simulate it)",
+        arguments.positive,
+    )
 
     how = parser.add_argument_group("how to run it")
     option = partial(arguments.add_option, how)
@@ -133,7 +157,9 @@ def run(args: argparse.Namespace) -> int:
         if args.simulate:
             long_comparison.refuse_race_options(args)
         settings = settings_of(args)
-    if args.simulate or _prefers_model(args, settings):
+    if args.vary or args.seeds:
+        compare_study.run(args, settings)
+    elif args.simulate or _prefers_model(args, settings):
         _simulate(args, settings)
     else:
         _race(args, settings)
@@ -187,7 +213,7 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         # The estimate and any shortage of workers have already been printed.
         comparison = lab.compare(**settings, on_progress=lambda _: None)
     print_results(comparison, details=args.details)
-    _save(comparison, args.save)
+    _save(comparison, args.save, args.details)
 
 
 def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
@@ -212,12 +238,12 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     if args.simulate:
         say_wrapped(f"{plan.title}: {plan.description}")
     print_results(comparison, details=args.details)
-    _save(comparison, args.save)
+    _save(comparison, args.save, args.details)
     if has_file(args):
         say(f"\n{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
 
 
-def _save(comparison: Comparison, folder: Path | None) -> None:
+def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:
     from labkit.compare import save
 
     if folder is None:
@@ -225,4 +251,4 @@ def _save(comparison: Comparison, folder: Path | None) -> None:
     with waiting("Saving"):
         paths = save(comparison, folder)
     arguments.remember_files(paths)
-    say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
+    print_saved(paths, details=details)

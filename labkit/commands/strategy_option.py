@@ -80,6 +80,9 @@ def _run_file(path: Path, module_name: str) -> ModuleType:
         exec(compile(source, path, "exec", dont_inherit=True), vars(module))
     except (Exception, SystemExit) as error:
         raise _failed(path, error) from error
+    finally:
+        # A study's other processes can't import the module. Without this entry, they are sent the class itself.
+        del sys.modules[module_name]
     return module
 
 

@@ -2,12 +2,15 @@
 
 Start with ``Lab.compare``. A ``Strategy`` decides how tasks reach workers, and a ``Scenario`` supplies the tasks, the
 workers and any faults. ``STRATEGIES`` and ``SCENARIOS`` hold the built-in ones by name. ``simulate`` gives the
-same kind of result without a broker, for workloads that are too long to run.
+same kind of result without a broker, for workloads that are too long to run, and ``study`` repeats a comparison
+across seeds and across the values of one setting.
 """
 
 # `planning` validates a comparison, `race` runs it with one `lane` per strategy, and `measurement` scores each run.
 # `model` predicts a run, for the estimate in a plan and for `simulation`.
 # `worker_pool` starts a lane's workers. `fault_clock` decides when a fault happens, and `fault_targets` applies it.
+
+from typing import TYPE_CHECKING
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.compare.compare import compare
@@ -20,7 +23,16 @@ from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.simulation import simulate
 from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
+from labkit.lazy import lazy_attributes
 from labkit.results.comparison import Comparison, Result
+
+if TYPE_CHECKING:
+    from labkit.compare.studies.study import Study, study
+else:
+    # Studies load NumPy and joblib, which every Lab and the judge would otherwise wait for.
+    __getattr__ = lazy_attributes(
+        __name__, {name: f"labkit.compare.studies.study:{name}" for name in ("Study", "study")}
+    )
 
 __all__ = [
     "SCENARIOS",
@@ -35,10 +47,12 @@ __all__ = [
     "Result",
     "Scenario",
     "Strategy",
+    "Study",
     "compare",
     "file_names",
     "measure",
     "plan_comparison",
     "save",
     "simulate",
+    "study",
 ]

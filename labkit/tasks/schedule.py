@@ -60,6 +60,12 @@ class Schedule:
         return max(bounds)
 
 
+def slot_speeds(speeds: Sequence[float], slots: Sequence[int]) -> list[float]:
+    """Return the speed of each slot, in the order in which RabbitMQ fills them: one per worker in turn."""
+    team = list(zip(speeds, slots, strict=True))
+    return [speed for turn in range(max(slots)) for speed, count in team if turn < count]
+
+
 def jain(values: Sequence[float]) -> float:
     """Return Jain's fairness index of the values: from 1/n (one has everything) to 1 (all are equal)."""
     largest = max(values)

@@ -45,7 +45,9 @@ def parse_costs(text: str, seconds_per_dot: float = SECONDS_PER_DOT) -> list[flo
     return costs
 
 
-def parse_option(name: str, text: str, seconds_per_dot: float, *, in_seconds: bool, whole: bool = True) -> float:
+def parse_option(
+    name: str, text: str, seconds_per_dot: float, *, in_seconds: bool, whole: bool = True
+) -> float:
     """Return a duration that was typed for a workload's option, either ``in_seconds`` or in dots.
 
     Raises:

@@ -1,0 +1,225 @@
+"""``curves``: show when each strategy wins, with one line per strategy across the values of a setting."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+from matplotlib.lines import Line2D
+from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
+
+from labkit.charts.chart import Chart, Panel
+from labkit.charts.colours import BLUE, GREEN, INK, OCHRE, PALE, PAPER, PURPLE, SKY, VERMILLION
+from labkit.charts.text_metrics import FONT, SMALL, fit, names_in, width_of
+from labkit.results.curves import tables, text
+from labkit.results.curves.chance import Samples
+from labkit.results.curves.curves import Curves
+from labkit.results.phrases import one_line, quoted
+from labkit.words import listed
+
+COLOURS = (BLUE, VERMILLION, GREEN, PURPLE, OCHRE, SKY)  # dark enough for text
+DASHES = ("-", "--", "-.", ":")  # tell lines apart in print, and where they coincide
+HEIGHT = 3.6  # inches of the panel
+MIN_HEIGHT = 2.7
+LABEL_HEIGHT = 0.25  # inches
+LABEL_WIDTH = 3.0  # inches
+MAX_NOTES = 2  # below the chart; its description has them all
+LOG_FROM = 40  # the ratio of the largest to the smallest value from which the setting's axis is logarithmic
+DWARFING = 12  # a line that gets this many times as high as another would flatten it on a linear axis
+MARKS: dict[str, dict[str, Any]] = {
+    "backlog never settles": {
+        "marker": "^",
+        "markersize": 12,
+        "markerfacecolor": PAPER,
+        "markeredgewidth": 2,
+    },
+    "some tasks not done": {"marker": "x", "markersize": 12, "markeredgewidth": 3},
+    "short race on RabbitMQ": {"marker": "o", "markersize": 9, "markeredgecolor": INK},
+    "model on the race's tasks": {"marker": "_", "markersize": 18, "markeredgewidth": 2},
+}
+UNSETTLED, INCOMPLETE, MEASURED, PREDICTED = MARKS
+
+
+def curves(study: Curves) -> Chart:
+    """Draw the result of ``labkit.compare.study``: each strategy's line with its 95% confidence band.
+
+    If the study has only one value, each strategy gets a bar instead.
+    """
+    chart = Chart(text.headline(study), _description(study))
+    # By strategy, value, and then the mean and its bounds
+    numbers = np.array([[point.estimates[study.quantity.column] for point in row] for row in study.points])
+    heading, unit = tables.unit_for(study.quantity, float(np.nanmax(numbers[:, :, 0], initial=0.0)))
+    numbers = numbers.transpose(1, 0, 2) / unit
+    (panel,) = chart.panels()
+    has_lines = len(study.axis.values) > 1
+    marks = list(_marks(study, numbers[:, :, 0], unit))
+    for meaning, position, strategy, height in marks:
+        place = (study.axis.values[position], height) if has_lines else (height, strategy)
+        style = {"color": _colour(strategy) if has_lines else INK, **_mark_style(meaning, has_lines)}
+        panel.plot(*place, clip_on=False, zorder=4, **style)
+    top = np.nanmax([*numbers[:, :, 0].flat, *(height for *_, height in marks)], initial=0.0) or 1.0
+    intervals = (
+        f"; {'bands' if has_lines else 'whiskers'} are 95% confidence intervals" if study.seeds > 1 else ""
+    )
+    chart.footnote(
+        " ".join([study.description, f"{text.source(study)}{intervals}.", *study.notes[:MAX_NOTES]])
+    )
+    if meanings := [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]:
+        chart.key(Line2D([], [], color=INK, label=name, **_mark_style(name, has_lines)) for name in meanings)
+    if not has_lines:
+        _draw_bars(panel, study, numbers[:, 0], top)
+        panel.foot(heading)
+        return chart.arrange(max(1.0, 0.5 * len(study.labels)))
+    _draw_lines(panel, study, numbers)
+    is_logarithmic = _scale_heights(panel, numbers, top)
+    panel.head(heading + (" (log scale)" if is_logarithmic else ""), weight="normal")
+    _scale_values(panel, study)
+    min_height = max(MIN_HEIGHT, LABEL_HEIGHT * len(study.labels))
+    _label_lines(panel, study, numbers[:, -1, 0], min_height)
+    return chart.arrange(max(HEIGHT, min_height), min_height)
+
+
+def _colour(strategy: int) -> str:
+    return COLOURS[strategy % len(COLOURS)]
+
+
+def _mark_style(meaning: str, has_lines: bool) -> dict[str, Any]:
+    upright = {"marker": "|"} if meaning == PREDICTED and not has_lines else {}
+    return {**MARKS[meaning], "linestyle": "", **upright}
+
+
+def _marks(study: Curves, means: Samples, unit: float) -> Iterator[tuple[str, int, int, float]]:
+    """Yield the meaning, position, strategy and height of everything that is drawn on top of the lines."""
+    for position, points in enumerate(study.points):
+        for strategy, point in enumerate(points):
+            if not point.settles:
+                yield UNSETTLED, position, strategy, means[strategy, position]
+            if not point.complete:
+                yield INCOMPLETE, position, strategy, means[strategy, position]
+    for dot in study.dots:
+        if dot.is_comparable:
+            yield PREDICTED, dot.position, dot.strategy, dot.predicted / unit
+            yield MEASURED, dot.position, dot.strategy, dot.measured / unit
+
+
+def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> None:
+    means, lows, highs = numbers.T
+    panel.rows([one_line(label) for label in study.labels], 1.03 * np.nanmax([top, *np.fmin(highs, 3 * top)]))
+    panel.barh(range(len(means)), means, 0.7, color=[_colour(row) for row in range(len(means))], alpha=0.55)
+    panel.hlines(range(len(means)), lows, highs, INK, linewidth=2)
+    panel.xaxis.set_major_locator(MaxNLocator(6))
+    panel.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:,g}"))
+    panel.grid(axis="x", color=PALE)
+
+
+def _draw_lines(panel: Panel, study: Curves, numbers: Samples) -> None:
+    values = study.axis.values
+    for strategy, line in enumerate(numbers):
+        means, lows, highs = line.T
+        colour = _colour(strategy)
+        panel.fill_between(values, lows, highs, color=colour, alpha=0.18, linewidth=0)
+        dashes = DASHES[strategy % len(DASHES)]
+        panel.plot(values, means, color=colour, linestyle=dashes, linewidth=2.6, clip_on=False)
+    panel.grid(color=PALE)
+
+
+def _scale_heights(panel: Panel, numbers: Samples, top: float) -> bool:
+    """Set the vertical axis, and return True if it is logarithmic."""
+    means = numbers[:, :, 0]
+    peaks = np.nan_to_num(means).max(axis=1)
+    typical = np.median(np.nan_to_num(means), axis=1)
+    is_dwarfed = peaks.max() > DWARFING * peaks.min() or peaks.max() > 4 * DWARFING * typical.max()
+    is_logarithmic = bool(is_dwarfed and np.nanmin(means, initial=1.0) > 0)
+    # Two or three seeds can give a band that would flatten every line.
+    ceiling = 1.04 * np.nanmax([top, *np.fmin(numbers[:, :, 2], 1.5 * top).flat])
+    if is_logarithmic:
+        panel.set_yscale("log")
+        panel.set_ylim(np.nanmin(means) / 1.6, 1.2 * ceiling)
+        panel.yaxis.set_major_locator(LogLocator(subs=(1, 3) if top < 300 * np.nanmin(means) else (1,)))
+        panel.yaxis.set_minor_locator(NullLocator())
+    else:
+        panel.set_ylim(0, ceiling)
+        panel.yaxis.set_major_locator(MaxNLocator(5, steps=[1, 2, 5, 10]))
+    panel.yaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:,g}"))
+    return is_logarithmic
+
+
+def _scale_values(panel: Panel, study: Curves) -> None:
+    axis = study.axis
+    values = np.array(axis.values, dtype=float)
+    is_logarithmic = (
+        values[0] > 0 and values[-1] >= LOG_FROM * values[0] and np.median(values) < values[-1] / 4
+    )
+    if is_logarithmic:
+        panel.set_xscale("log")
+        panel.xaxis.set_minor_locator(NullLocator())
+    panel.margins(x=0.02)
+    places = np.log(values) if is_logarithmic else values
+    room = (max(width_of(axis.text(value)) for value in axis.values) + 0.12) / (9 - _label_width(study))
+    shown = [len(values) - 1]
+    for position in range(len(values) - 2, -1, -1):
+        if places[shown[-1]] - places[position] >= room * np.ptp(places):
+            shown.append(position)
+    panel.set_xticks(values[shown], [axis.text(axis.values[position]) for position in shown])
+    has_placeholder = any("N" in label.replace(",", " ").split() for label in study.labels)
+    remarks = ", ".join(["N"] * has_placeholder + ["log scale"] * bool(is_logarithmic))
+    heading = f"{axis.heading} ({remarks})" if remarks else axis.heading
+    panel.set_xlabel(heading, fontsize=SMALL, color=INK, family=FONT, parse_math=False)
+
+
+def _label_width(study: Curves) -> float:
+    return min(LABEL_WIDTH, max(width_of(label) for label in study.labels)) + 0.4
+
+
+def _label_lines(panel: Panel, study: Curves, ends: Samples, inches: float) -> None:
+    """Write each strategy's label next to the end of its line, with a connector where it had to move."""
+    to_share = panel.transScale + panel.transLimits
+    shares = [float(np.nan_to_num(to_share.transform((study.axis.values[-1], end))[1])) for end in ends]
+    order = sorted(range(len(ends)), key=shares.__getitem__)
+    labels = [one_line(label) for label in study.labels]
+    lines = [fit(label, LABEL_WIDTH) for label in labels]
+    if sum(map(len, lines)) * LABEL_HEIGHT > inches:
+        lines = [[name] for name in names_in(labels, LABEL_WIDTH)]
+    heights = [len(lines[strategy]) * LABEL_HEIGHT / inches for strategy in order]
+    for strategy, place in zip(
+        order, _spread([shares[strategy] for strategy in order], heights), strict=True
+    ):
+        colour = _colour(strategy)
+        panel.annotate(
+            "\n".join(lines[strategy]),
+            (0.985, shares[strategy]),
+            (1.04, place),
+            xycoords="axes fraction",
+            va="center",
+            color=colour,
+            fontsize=SMALL,
+            family=FONT,
+            parse_math=False,
+            arrowprops={"arrowstyle": "-", "color": colour, "linewidth": 0.8, "relpos": (0, 0.5)},
+        )
+
+
+def _spread(places: Sequence[float], heights: Sequence[float]) -> list[float]:
+    """Move ascending labels of these heights just far enough that they don't overlap, within 0 to 1."""
+    gaps = [(lower + upper) / 2 for lower, upper in pairwise(heights)]
+    spread = [max(places[0], heights[0] / 2)]
+    for place, gap in zip(places[1:], gaps, strict=True):
+        spread.append(max(place, spread[-1] + gap))
+    spread[-1] = min(spread[-1], 1.0)
+    for index in reversed(range(len(gaps))):
+        spread[index] = min(spread[index], spread[index + 1] - gaps[index])
+    return spread
+
+
+def _description(study: Curves) -> str:
+    sentences = [study.description, f"{text.source(study)}."]
+    for points in study.points[:1] + study.points[1:][-1:]:
+        values = [
+            f"{text.amount(study, point.estimates[study.quantity.column].mean)} with {quoted(point.strategy)}"
+            for point in points
+        ]
+        place = f"{study.axis.heading} {study.axis.text(points[0].value)}: the" if study.axis.name else "The"
+        sentences.append(f"{place} {study.quantity.noun} is {listed(values)}.")
+    return " ".join(filter(None, [*sentences, text.broker_check(study), *text.warnings(study), *study.notes]))

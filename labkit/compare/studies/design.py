@@ -1,0 +1,333 @@
+"""Check the settings of a study, and work out the comparison at each value and seed."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from labkit import checks, tasks
+from labkit.compare import planning
+from labkit.compare.description import describe
+from labkit.compare.faults import Fault
+from labkit.compare.model import refusals
+from labkit.compare.scenarios import FOCUSES, Focus, Scenario
+from labkit.compare.strategy import Strategy
+from labkit.compare.studies import varied
+from labkit.compare.studies.quantities import deciding_quantity
+from labkit.compare.utilization import at_utilization, capacity_note, dots_per_second
+from labkit.errors import UsageError
+from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
+from labkit.tasks import Task, poisson_arrivals
+from labkit.tasks.patterns import Pattern, pattern_of
+from labkit.tasks.poisson_arrivals import POISSON
+from labkit.tasks.reading.recorded import RecordedWorkload
+from labkit.words import duration, listed, plural
+
+DEFAULT_SEEDS = 10
+SIMULATED_TASKS = 5000  # unless the workload has a count
+MAX_SEEDS = 1000
+MAX_STRATEGIES = 12
+MAX_TASKS = 300_000_000  # of all runs together, which takes a laptop about ten minutes
+OTHER_WORKLOADS_COST = 10  # times as much as poisson per task
+RUN_COST = 1000  # in tasks, for setting up a run
+PROBE_TASKS = 200  # are enough to check the settings of a poisson workload
+# The warm-up is at least a tenth of the measured tasks, and at most twice as many.
+MIN_WARM_UP = 0.1
+MAX_WARM_UP = 2.0
+RELAXATIONS = (
+    4  # an M/M/1 queue forgets that it started empty after about utilization / (1 - utilization)² tasks
+)
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The comparison at one value and seed.
+
+    Attributes:
+        warm_up: How many of the first tasks don't count.
+        utilization: The utilization that the arrivals were timed for, or NaN if they weren't.
+    """
+
+    strategies: tuple[Strategy, ...]
+    tasks: list[Task]
+    team: tuple[float, ...]
+    pace: float
+    latency: float
+    faults: tuple[Fault, ...]
+    focus: str
+    warm_up: int = 0
+    utilization: float = math.nan
+
+    def arguments(self) -> dict[str, Any]:
+        """Return the arguments of ``compare`` and ``plan_comparison``."""
+        return {
+            "strategies": self.strategies,
+            "workload": self.tasks,
+            "speeds": self.team,
+            "seconds_per_dot": self.pace,
+            "latency": self.latency,
+            "faults": self.faults,
+            "focus": self.focus or None,
+        }
+
+
+@dataclass(frozen=True)
+class Design:
+    """Everything that a study is going to do. It is small, unless it has a list of tasks, and can be pickled.
+
+    Attributes:
+        base: The comparison before anything is varied. It has no tasks if they are generated from ``pattern``.
+        follows: Whether each strategy has the varied setting.
+        obstacle: Why the model can't simulate the study, or None if it can.
+        quantity: The measure that decides who wins.
+        model_notes: Sentences about what the model assumes for these strategies.
+    """
+
+    base: Setup
+    pattern: Pattern | None
+    axis: Axis
+    follows: tuple[bool, ...]
+    seeds: int = 1
+    obstacle: UsageError | None = None
+    title: str = ""
+    quantity: Quantity = AVERAGE_WAIT
+    model_notes: tuple[str, ...] = ()
+
+    @property
+    def is_poisson(self) -> bool:
+        """True for the poisson workload, which is the only one that has a steady state to warm up to."""
+        return self.pattern is not None and self.pattern.name == POISSON
+
+    @property
+    def has_random_tasks(self) -> bool:
+        """True if each seed has its own tasks."""
+        return self.pattern is not None and self.pattern.is_random
+
+    @property
+    def has_random_routing(self) -> bool:
+        """True if a strategy may choose its queues at random."""
+        return any(type(own).choose_queue is not Strategy.choose_queue for own in self.base.strategies)
+
+    @property
+    def labels(self) -> tuple[str, ...]:
+        """The label of each strategy's line."""
+        return varied.line_labels(self.base.strategies, self.axis.name, self.follows)
+
+    def setup(self, value: float, seed: int, max_tasks: int = refusals.MAX_TASKS) -> Setup:
+        """Return the comparison at this value. Seeds count from 0, and ``max_tasks`` shortens a poisson workload."""
+        setup = self._without_tasks(value)
+        options = self._options(value)
+        if self.has_random_tasks:
+            options["seed"] += seed
+        # The arrivals follow the number of workers, but not a strategy's own varied setting.
+        capacity = dots_per_second(self.base.strategies[0], setup.team, setup.pace)
+        if self.is_poisson:
+            warm_up, count = self._poisson_size(value)
+            options["count"] = min(warm_up + count, max_tasks)
+            drawn = poisson_arrivals.draw(**options, dots_per_second=capacity)
+            return replace(setup, tasks=drawn, warm_up=warm_up, utilization=options["utilization"])
+        if self.pattern is not None:
+            setup = replace(setup, tasks=list(tasks.recipe(self.pattern.name)(**options)))
+        if self.axis.name != "utilization":
+            return setup
+        utilization = poisson_arrivals.checked_utilization(value)
+        return replace(
+            setup, tasks=at_utilization(setup.tasks, utilization, capacity), utilization=utilization
+        )
+
+    def _without_tasks(self, value: float) -> Setup:
+        name = self.axis.name
+        if name == "workers":
+            speed = self.base.team[0]
+            return replace(self.base, team=(speed,) * len(checks.workers(checks.whole(name, value, 1))))
+        if name == "latency":
+            return replace(
+                self.base, latency=checks.number(name, value, most=planning.MAX_LATENCY, unit="seconds")
+            )
+        strategies = tuple(
+            varied.with_value(strategy, name, value) if follows else strategy
+            for strategy, follows in zip(self.base.strategies, self.follows, strict=True)
+        )
+        return replace(self.base, strategies=strategies)
+
+    def _options(self, value: float) -> dict[str, Any]:
+        options = dict(self.pattern.options) if self.pattern else {}
+        if self.axis.name in options:
+            options[self.axis.name] = value
+        return options
+
+    def _poisson_size(self, value: float) -> tuple[int, int]:
+        """Return the number of tasks in the warm-up, and the number of those that are measured after it."""
+        count = checks.whole("count", self._options(value)["count"], 1, refusals.MAX_TASKS)
+        if self.base.faults:
+            return 0, count  # the faults would happen during the warm-up
+        wanted = max(MIN_WARM_UP * count, 0 if self.obstacle else self._settling_tasks(value))
+        return int(min(wanted, MAX_WARM_UP * count, refusals.MAX_TASKS - count)), count
+
+    def _settling_tasks(self, value: float) -> float:
+        """Return how many tasks it takes until a queue per worker no longer reflects its empty start."""
+        utilization = poisson_arrivals.checked_utilization(self._options(value)["utilization"])
+        workers = len(self._without_tasks(value).team)
+        return RELAXATIONS * workers * utilization / (1 - utilization) ** 2 if utilization < 1 else math.inf
+
+    def tasks_at(self, value: float) -> int:
+        """Return how many tasks each run has at this value."""
+        if self.is_poisson:
+            return sum(self._poisson_size(value))
+        return checks.whole("count", self._options(value).get("count", len(self.base.tasks)), 1)
+
+    @property
+    def cost(self) -> int:
+        """The work for the model, in poisson tasks."""
+        weight = 1 if self.is_poisson else OTHER_WORKLOADS_COST
+        per_run = sum(weight * self.tasks_at(value) + RUN_COST for value in self.axis.values)
+        return per_run * self.seeds * len(self.base.strategies)
+
+    # --- in words ----------------------------------------------------------------------------
+
+    @property
+    def description(self) -> str:
+        """The workers, the workload and the faults, without whatever is varied."""
+        name = self.axis.name
+        base = self.base
+        options = {key: value for key, value in self._options(0).items() if key not in (name, "seed")}
+        if self.is_poisson:
+            parts = ["Poisson arrivals", f"{options['durations']} durations"]
+            if "mean" in options:
+                parts[-1] += f" of {duration(options['mean'] * base.pace)} on average"
+            if "count" in options:
+                parts.append(plural(options["count"], "task"))
+            if "utilization" in options:
+                parts.append(f"{options['utilization'] * 100:g}% utilization")
+        elif self.pattern is not None:
+            parts = [
+                f"The {self.pattern.name} workload",
+                *(f"{key}={value}" for key, value in options.items()),
+            ]
+        else:
+            tasks_text = describe(base.tasks, [1.0], base.pace, 0.0, 1.0).removeprefix("1 worker processes ")
+            tasks_text = tasks_text.partition(", published")[0] if name == "utilization" else tasks_text[:-1]
+            parts = [f"{self.title}: {tasks_text}" if self.title else tasks_text]
+        if name != "workers" and not all(strategy.workers or strategy.speeds for strategy in base.strategies):
+            speeds = (
+                "" if set(base.team) == {1} else f" (speeds {'/'.join(f'{speed:g}' for speed in base.team)})"
+            )
+            parts.append(plural(len(base.team), "worker") + speeds)
+        if name != "latency" and base.latency:
+            parts.append(f"{duration(base.latency)} of one-way latency")
+        faults = f" In each run, {listed([str(fault) for fault in base.faults])}." if base.faults else ""
+        return f"{', '.join(parts)}.{faults}"
+
+    def notes(self) -> Iterator[str]:
+        """Yield what a reader has to know about the workload to interpret the curves."""
+        if self.is_poisson or self.axis.name == "utilization":
+            yield from capacity_note(self.base.strategies, self.base.team)
+        if self.is_poisson and self.axis.name in ("workers", "mean"):
+            yield "The arrival rate changes along the axis, so that the utilization stays the same."
+        if self.is_poisson and self.seeds > 1 and self._options(0)["durations"].lower() == "pareto":
+            yield "Pareto durations have rare, huge tasks that runs can miss, so the averages tend to be too low."
+        too_short = [
+            value
+            for value in (self.axis.values if self.is_poisson and not self.base.faults else ())
+            if self.tasks_at(value) < self._settling_tasks(value) < math.inf
+        ]
+        if too_short:
+            place = f" at {listed([*map(self.axis.text, too_short[:3])])}" if self.axis.name else ""
+            place = "" if len(too_short) == len(self.axis.values) else place
+            yield f"The runs are too short for the queues to fill up{place}, so the waits may be too low. Raise count."
+        if self.seeds > 1 and not (self.has_random_tasks or self.has_random_routing or self.obstacle):
+            yield "These tasks aren't random, so every seed gives the same result."
+
+
+def design_study(
+    strategies: Iterable[Strategy | str] | None = None,
+    workload: Iterable[Task | float] | str | None = None,
+    workers: int | Sequence[float] | None = None,
+    *,
+    vary: Mapping[str, Iterable[float]] | str | None = None,
+    seeds: int | None = None,
+    scenario: Scenario | str | None = None,
+    speeds: Sequence[float] | None = None,
+    seconds_per_dot: float | None = None,
+    latency: float | None = None,
+    faults: Iterable[Fault] | None = None,
+    focus: Focus | None = None,
+    title: str | None = None,
+) -> Design:
+    """Check the arguments of ``study``, and return its design. Raise UsageError for an invalid or oversized study."""
+    defaults = planning.defaults_of(scenario)
+    chosen = planning.checked_strategies(defaults.strategies if strategies is None else strategies)
+    if len(chosen) > MAX_STRATEGIES:
+        raise UsageError(
+            f"A study can have at most {MAX_STRATEGIES} strategies.", do="Use fewer.", field="strategies"
+        )
+    pace = checks.number(
+        "seconds_per_dot", defaults.seconds_per_dot if seconds_per_dot is None else seconds_per_dot, above=0
+    )
+    if isinstance(workload, RecordedWorkload):
+        refusals.check_size(len(workload))
+        pace = workload.seconds_per_dot(pace)
+    if workload is None and scenario is not None:
+        workload = defaults.tasks()
+        title = title or defaults.title
+    text = POISSON if workload is None else workload if isinstance(workload, str) else ""
+    given = tasks.from_text(text, seconds_per_dot=pace) if text else workload
+    pattern = pattern_of(given)
+    faults = defaults.faults if faults is None else faults
+    base = Setup(
+        strategies=tuple(chosen),
+        tasks=[] if pattern else planning.checked_tasks(given, pace),
+        team=tuple(planning.checked_team(workers, speeds, defaults.speeds)),
+        pace=pace,
+        latency=defaults.latency if latency is None else latency,
+        faults=(faults,) if isinstance(faults, Fault) else tuple(faults),
+        focus=defaults.focus if focus is None else checks.one_of("focus", focus, FOCUSES),
+    )
+    axis = varied.checked_axis(vary, chosen, pattern, pace)
+    if axis.name == "workers" and len(set(base.team)) > 1:
+        what = "The number of workers can't be varied, because these workers have different speeds."
+        raise UsageError(what, do="Leave out the speeds, or give each strategy its own.", field="vary")
+    is_own = axis.name and axis.name not in varied.GENERAL and not (pattern and axis.name in pattern.options)
+    follows = varied.followers(axis.name, chosen) if is_own else [False] * len(chosen)
+    design = Design(base, pattern, axis, tuple(follows), title=title or "")
+    _check_size(design)
+    design = _probed(design)
+    if pattern and design.is_poisson and text and "count" not in text and not design.obstacle:
+        design = replace(design, pattern=Pattern(POISSON, {**pattern.options, "count": SIMULATED_TASKS}))
+    if seeds is None:
+        is_random = design.has_random_tasks or design.has_random_routing
+        seeds = DEFAULT_SEEDS if is_random and not design.obstacle else 1
+    design = replace(design, seeds=checks.whole("seeds", seeds, 1, MAX_SEEDS))
+    _check_size(design)
+    return design
+
+
+def _probed(design: Design) -> Design:
+    """Check every value, and plan the comparison at both ends of the axis to fill in the rest of the design."""
+    for value in design.axis.values:
+        design._without_tasks(value)
+    ends = dict.fromkeys([design.axis.values[0], design.axis.values[-1]])
+    setups = [design.setup(value, 0, PROBE_TASKS) for value in ends]
+    plans = [planning.plan_comparison(**setup.arguments(), simulated=True) for setup in setups]
+    notes = [note for plan in plans for entry in plan.entries for note in (*plan.notes, *entry.layout.notes)]
+    design = replace(design, quantity=deciding_quantity(plans), model_notes=tuple(notes))
+    try:
+        for plan in plans:
+            plan.check_model()
+    except UsageError as error:
+        return replace(design, obstacle=error)
+    return design
+
+
+def _check_size(design: Design) -> None:
+    refusals.check_size(max(map(design.tasks_at, design.axis.values)))
+    if design.cost > MAX_TASKS:
+        runs = len(design.axis.values) * design.seeds * len(design.base.strategies)
+        raise UsageError(
+            f"This study is about {design.cost / MAX_TASKS:.1f} times as large as the limit: it has {runs:,} runs of up"
+            f" to {plural(max(map(design.tasks_at, design.axis.values)), 'task')}.",
+            do="Use fewer values, seeds, strategies or tasks.",
+            field="vary",
+        )

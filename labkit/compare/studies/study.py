@@ -1,0 +1,184 @@
+"""Run a study, and present its result."""
+
+from __future__ import annotations
+
+import html
+import math
+import textwrap
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from labkit import checks
+from labkit.compare.faults import Fault
+from labkit.compare.labs import HasLanes
+from labkit.compare.scenarios import Focus, Scenario
+from labkit.compare.strategy import Strategy
+from labkit.compare.studies import checking, running
+from labkit.compare.studies.design import Design, design_study
+from labkit.errors import UsageError
+from labkit.results.comparison import WIDTH
+from labkit.results.curves import tables, text
+from labkit.results.curves.curves import Curves
+from labkit.setup.progress import waiting
+from labkit.tasks import Task
+from labkit.words import duration, plural
+
+if TYPE_CHECKING:
+    from labkit.charts import Chart
+
+FILES = ("curves.csv", "curves.png", "curves.svg")
+Reporter = Callable[
+    [str, int, int], object
+]  # is told what is being done, and how many of how many steps are over
+
+
+@dataclass(frozen=True, eq=False, repr=False)
+class Study(Curves):
+    """The result of ``study``. Print it for the finding and a table, or display it in a notebook for the chart.
+
+    ``points[value][strategy]`` has the numbers, by position: each point's ``estimates`` hold the ``mean``, ``low`` and
+    ``high`` of every column of ``curves.csv``, and ``wins`` and ``settles`` say what the chart says.
+    """
+
+    @property
+    def headline(self) -> str:
+        """Who wins where, without a final period."""
+        return text.headline(self)
+
+    @property
+    def caveats(self) -> list[str]:
+        """Sentences about the check on the broker, unreliable points, and assumptions."""
+        return list(filter(None, [text.broker_check(self), *text.warnings(self), *self.notes]))
+
+    def table(self, width: int = WIDTH) -> str:
+        """Return the finding, the deciding measure at each point, and the caveats, as text of this width."""
+        finding, *caveats = (
+            textwrap.fill(paragraph, width, break_on_hyphens=False)
+            for paragraph in (f"{text.source(self)}: {self.headline}.", *self.caveats)
+        )
+        return "\n\n".join(
+            filter(None, [finding, tables.table(self, self.quantity, width), "\n".join(caveats)])
+        )
+
+    def chart(self) -> Chart:
+        """Draw the curves. This is the same as ``charts.curves``."""
+        from labkit import charts  # imports matplotlib, which most callers don't need
+
+        return charts.curves(self)
+
+    def save(self, directory: str | Path) -> list[Path]:
+        """Write ``curves.csv`` and the chart, as PNG and SVG, to a folder. Return the paths of the files."""
+        from labkit import charts
+
+        Path(directory).mkdir(parents=True, exist_ok=True)
+        table, *pictures = paths = [Path(directory) / name for name in FILES]
+        table.write_bytes(tables.as_csv(self).encode())
+        chart = self.chart()
+        for path in pictures:
+            path.write_bytes(charts.to_bytes(chart, path.suffix[1:]))
+        return paths
+
+    def __repr__(self) -> str:
+        return self.table()
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        bundle = self.chart()._repr_mimebundle_()
+        caveats = f'<p style="max-width:58em">{html.escape(" ".join(self.caveats))}</p>'
+        return {**bundle, "text/html": bundle["text/html"] + caveats, "text/plain": self.table()}
+
+
+@checks.known_settings()
+def study(
+    strategies: Iterable[Strategy | str] | None = None,
+    workload: Iterable[Task | float] | str | None = None,
+    workers: int | Sequence[float] | None = None,
+    *,
+    vary: Mapping[str, Iterable[float]] | str | None = None,
+    seeds: int | None = None,
+    lab: HasLanes | None = None,
+    scenario: Scenario | str | None = None,
+    speeds: Sequence[float] | None = None,
+    seconds_per_dot: float | None = None,
+    latency: float | None = None,
+    faults: Iterable[Fault] | None = None,
+    focus: Focus | None = None,
+    title: str | None = None,
+    on_progress: Callable[[str], object] = print,
+) -> Study:
+    """Find out when each strategy wins, and whether the difference is luck.
+
+    Args:
+        strategies: The strategies to compare. The arguments that aren't listed here are as for ``Lab.compare``.
+        workload: The tasks, or a string such as ``"poisson:mean=50ms"``. A built-in workload is generated again for
+            each value and seed. The default is 5,000 ``poisson`` tasks.
+        vary: One setting and its values, such as ``{"utilization": [0.5, 0.7, 0.9]}``. The setting can be
+            ``utilization``, ``workers``, ``latency``, or a numeric setting of the strategies or the workload.
+        seeds: How many times to run each point. The default is 10 if the model simulates anything random, or else 1.
+        lab: A ``Lab`` whose broker checks the model for about 30 s. If the model can't simulate the setup, such as one
+            with faults, every point is raced there instead.
+        on_progress: Called with a time estimate before every point is raced.
+
+    Raises:
+        UsageError: A setting is invalid, the study is too large, or it needs a ``lab``.
+
+    Example:
+        >>> from labkit.compare import study
+        >>> curves = study(["round-robin", "prefetch"], workers=4, vary={"utilization": [0.5, 0.8]})
+        >>> [point.wins for point in curves.points[-1]]
+        [False, True]
+    """
+    design = design_study(
+        strategies,
+        workload,
+        workers,
+        vary=vary,
+        seeds=seeds,
+        scenario=scenario,
+        speeds=speeds,
+        seconds_per_dot=seconds_per_dot,
+        latency=latency,
+        faults=faults,
+        focus=focus,
+        title=title,
+    )
+    if design.obstacle is not None:
+        if lab is None:
+            raise UsageError(
+                design.obstacle.what, do="To race every point on the broker instead, pass lab=Lab()."
+            )
+        on_progress(racing_notice(design, running.racing_seconds(design, {})))
+    return run_with_progress(design, lab, {})
+
+
+def racing_notice(design: Design, seconds: float) -> str:
+    """Return why every point has to be raced, and how long that will take."""
+    races = plural(len(design.axis.values) * design.seeds, "race")
+    reason = design.obstacle.what if design.obstacle else ""
+    return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races})."
+
+
+def run_with_progress(design: Design, lab: HasLanes | None, options: Mapping[str, Any]) -> Study:
+    """Run the study, and show how far it is in the terminal or the notebook."""
+    with waiting("Simulating") as wait:
+
+        def report(doing: str, done: int, total: int) -> None:
+            wait.doing = doing
+            wait(done, total)
+
+        return run(design, lab, options, report)
+
+
+def run(design: Design, lab: HasLanes | None, options: Mapping[str, Any], report: Reporter) -> Study:
+    """Run the study. ``options`` are further arguments of ``compare``, and ``report`` may raise to cancel."""
+    if design.obstacle is not None and lab is not None:
+        curves = running.race_points(
+            design, lab, options, lambda *steps: report("Racing every point", *steps)
+        )
+    else:
+        curves = running.simulate_points(design, lambda *steps: report("Simulating", *steps))
+    if curves.simulated and lab is not None:
+        doing = "Checking the model on the broker for about 30 s"
+        curves = checking.checked(design, curves, lab, options, lambda *steps: report(doing, *steps))
+    return Study(**{field.name: getattr(curves, field.name) for field in fields(curves)})
