@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 import pika
@@ -75,7 +75,8 @@ class Producer(ReconnectingClient):
         exchange: The exchange to publish to. The default exchange routes by queue name.
         mandatory: Whether RabbitMQ should return messages that it can't route to a queue. This requires confirms.
         reconnect: Whether to reconnect and carry on if the connection is lost.
-        routes: A ``Route`` for each task that needs a different queue, a priority or a routing key, by task ID.
+        routes: A ``Route`` for each task that needs a different queue, a priority or a routing key, by task ID. Or
+            pass a function that returns a task's ``Route``; it is called just before the task is first published.
         pending: Whether the tasks count as about to be published even before ``start``. By default, the ledger's
             counts don't add up until then, which another thread could see.
 
@@ -101,7 +102,7 @@ class Producer(ReconnectingClient):
         exchange: str = "",
         mandatory: bool = False,
         reconnect: bool = True,
-        routes: Mapping[str, Route] | None = None,
+        routes: Mapping[str, Route] | Callable[[Task], Route] | None = None,
         pending: bool = False,
     ) -> None:
         if rate is not None:
@@ -120,7 +121,10 @@ class Producer(ReconnectingClient):
             confirms if isinstance(confirms, bool) else checks.whole("confirms", confirms, 0, MAX_UNCONFIRMED)
         )
         self.persistent, self.rate, self.exchange, self.mandatory = persistent, rate, exchange, mandatory
-        self.routes = {} if routes is None else _valid_routes(routes, self.workload, exchange)
+        self._choose_route = routes if callable(routes) else None
+        self.routes = (
+            {} if routes is None or callable(routes) else _valid_routes(routes, self.workload, exchange)
+        )
         self._default_route = Route(self.queue)
         queue_of = {task.id: self.routes.get(task.id, self._default_route).queue for task in self.workload}
         self.queues = tuple(dict.fromkeys(queue_of.values())) or (self.queue,)  # all that get a task
@@ -141,7 +145,8 @@ class Producer(ReconnectingClient):
         priority_of = {
             task_id: route.priority for task_id, route in self.routes.items() if route.priority is not None
         }
-        self.ledger.routing.add_tasks(queue_of, persistent, priority_of)
+        if self._choose_route is None:
+            self.ledger.routing.add_tasks(queue_of, persistent, priority_of)
 
     # --- for any thread ----------------------------------------------------------------
 
@@ -251,9 +256,28 @@ class Producer(ReconnectingClient):
             if wait > 0:
                 self._publish_in(wait)
                 return
+            if self._choose_route is not None and not self._add_route(task, self._choose_route):
+                return
             self._due += pause
             self._send(channel, index, task)
         self._publish_in(0)
+
+    def _add_route(self, task: Task, choose: Callable[[Task], Route]) -> bool:
+        """Choose the task's route, unless it has been published before. Give up and return False if that fails."""
+        if task.id in self.routes:
+            return True
+        try:
+            route = _valid_route(choose(task), f"route for task {task.id}", self.exchange)
+        except UsageError as error:
+            self._close_because(error)
+            return False
+        except Exception as error:  # pika would take it for a broken connection, and reconnect
+            what = f"The routes function failed with {type(error).__name__}: {checks.error_text(error)}."
+            self._close_because(UsageError(what, do="Return a Route for every task.", field="routes"))
+            return False
+        self.routes[task.id] = route
+        self.ledger.routing.add_task(task.id, route.queue, self.persistent, route.priority)
+        return True
 
     def _bytes_unsent(self) -> int:
         """Return how many bytes wait to be sent, at most: those since everything was sent last."""

@@ -22,6 +22,7 @@ from labkit.tasks import Task
 from labkit.words import plural, some
 
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
+OWN_QUEUE = 'f"tasks.{worker_number}"'
 PREFERRED = 10  # the consumer priority of a preferred worker
 MAX_POLL_INTERVAL = 60.0  # seconds
 
@@ -281,9 +282,8 @@ class QueuePerWorker(Strategy):
                 f'    channel.queue_bind({queue}, "by-key", routing_key="1")  # its weight',
                 'channel.basic_publish("by-key", key, body)',
             ]
-        own_queue = 'f"tasks.{worker_number}"'
         return pika_lines.program(
-            self, producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(own_queue, self)]
+            self, producer, [*pika_lines.limit(self.prefetch), pika_lines.consume(OWN_QUEUE, self)]
         )
 
 
@@ -329,21 +329,42 @@ class Polling(Strategy):
         )
 
 
+def _code_with_choice(strategy: Strategy, choice: str) -> str:
+    """Return the pika code of a strategy whose producer picks one of the workers' queues with this expression."""
+    producer = [
+        'queues = [f"tasks.{number}" for number in range(1, workers + 1)]',
+        "for queue in queues:",
+        f"    {pika_lines.declare('queue', strategy.queue_type)}",
+        *(pika_lines.loads(strategy.loads) if strategy.reads_loads else ()),
+        f"queue = {choice}",
+        *pika_lines.publish("queue"),
+    ]
+    worker = [*pika_lines.limit(strategy.prefetch), pika_lines.consume(OWN_QUEUE, strategy)]
+    return pika_lines.program(strategy, producer, worker)
+
+
 class RandomQueue(Strategy):
     """Each worker has its own queue, and the producer picks one at random for every task."""
 
     title = "random"
+    controls = Strategy.controls
 
     def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
         # Not randrange(), which would double the time that the model takes.
         return floor(random.random() * len(loads))
+
+    @property
+    def reads_loads(self) -> bool:
+        return type(self).choose_queue is not RandomQueue.choose_queue
+
+    def pika_code(self) -> str:
+        return _code_with_choice(self, "random.choice(queues)")
 
 
 class TwoChoices(Strategy):
     """Each worker has its own queue, and the producer picks the shorter of two random queues for every task."""
 
     title = "two choices"
-    controls = ("loads", "refresh", *Strategy.controls)
 
     def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
         count = len(loads)
@@ -351,12 +372,14 @@ class TwoChoices(Strategy):
         second = (first + 1 + floor(random.random() * (count - 1))) % count
         return second if loads[second] < loads[first] else first
 
+    def pika_code(self) -> str:
+        return _code_with_choice(self, "min(random.sample(queues, min(2, workers)), key=loads.get)")
+
 
 class ShortestQueue(Strategy):
     """Each worker has its own queue, and the producer picks the one with the fewest unfinished tasks."""
 
     title = "shortest queue"
-    controls = TwoChoices.controls
 
     def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
         fewest = min(loads)
@@ -366,6 +389,9 @@ class ShortestQueue(Strategy):
             index = loads.index(fewest, index + 1)
             ties_to_skip -= 1
         return index
+
+    def pika_code(self) -> str:
+        return _code_with_choice(self, "min(queues, key=lambda queue: (loads[queue], random.random()))")
 
 
 RoundRobin().register("round-robin")

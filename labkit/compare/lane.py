@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from itertools import groupby
 from typing import Any
 
 from labkit.clients.producer import Route
+from labkit.compare import timers
 from labkit.compare.faults import Fault
 from labkit.compare.lane_faults import LaneInjector
-from labkit.compare.layout import DEFAULT_QUEUE
+from labkit.compare.layout import DEFAULT_QUEUE, Layout
+from labkit.compare.load_routing import LoadRouter
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool
 from labkit.ledger import Ledger
@@ -57,6 +60,7 @@ class Lane:
         self._speeds = list(entry.speeds)
         self._queues: dict[str, str] = {}  # full names, by short name
         self._publishing: dict[str, Any] = {}  # the producer's settings
+        self._router: LoadRouter | None = None
         self._notes = [*plan.notes, *entry.layout.notes]
         self._load = LoadWatch()
 
@@ -78,7 +82,7 @@ class Lane:
 
     def prepare(self) -> None:
         """Declare the queues, and start the workers or, with ``publish_first``, publish the tasks."""
-        self._declare_queues()
+        self._declare_queues(self._entry.layout)
         self._publishing = self._producer_settings()
         if self.strategy.publish_first:
             self._publish(timeout=self._timeout)
@@ -150,6 +154,8 @@ class Lane:
         }
         if plan.is_random:
             run.about["random_workload"] = True
+        if self._router is not None:
+            run.about["chooses_queues"] = True
         if plan.focus:
             run.about["focus"] = plan.focus
         self.result = Result.from_run(run)
@@ -171,9 +177,9 @@ class Lane:
             for worker, name in enumerate(self._names)
         }
 
-    def _declare_queues(self) -> None:
+    def _declare_queues(self, layout: Layout) -> None:
         queue_type = self.strategy.queue_type
-        for short, arguments in self._entry.layout.queues.items():
+        for short, arguments in layout.queues.items():
             if short == DEFAULT_QUEUE and self._pool.kind == "command":
                 name = self.lab._declare(COMMAND_QUEUE, {"x-queue-type": queue_type, **arguments})
             else:
@@ -183,7 +189,12 @@ class Lane:
     def _producer_settings(self) -> dict[str, Any]:
         layout = self._entry.layout
         settings: dict[str, Any] = {"confirms": CONFIRM_WINDOW if self.strategy.confirms else False}
-        if layout.uses_hash_exchange:
+        if layout.is_chosen_live:
+            queues = list(self._queues.values())
+            self._router = LoadRouter(self._entry, queues, self.lab.ledger, self.lab.management)
+            self.lab.at_end(self._router.stop)
+            settings["routes"] = self._router.route
+        elif layout.uses_hash_exchange:
             keys = {task.id: task.key or task.id for task in self._plan.tasks}
             queues = list(self._queues.values())
             exchange, queue_of = self.lab.hash_exchange(EXCHANGE, queues, dict.fromkeys(keys.values()))
@@ -242,6 +253,8 @@ class Lane:
 
     def _add_worker(self, name: str) -> None:
         worker = len(self._names)
+        if self._router is not None:
+            self._declare_new_queues(worker + 1)
         queues = self.strategy.subscription(worker, list(self._queues))
         if not queues:
             self._notes.append(
@@ -251,3 +264,13 @@ class Lane:
         self._names.append(name)
         self._speeds.append(1.0)
         self._start_workers([worker], queues, self._worker_settings(worker))
+        if self._router is not None:
+            for queue in queues:
+                self._router.add_queue(self._queues[queue])
+
+    def _declare_new_queues(self, workers: int) -> None:
+        """Declare the queues that the strategy adds for a team of this size."""
+        names = self.strategy.queue_names(self._plan.tasks, workers)
+        queues = {name: self.strategy.queue_arguments(name) for name in names if name not in self._queues}
+        layout = replace(self._entry.layout, queues=queues)
+        self._declare_queues(timers.scaled_layout(layout, self._plan.speed_up))

@@ -8,9 +8,9 @@ from dataclasses import Field, fields
 from typing import Any, ClassVar, Protocol
 
 # Showing these would take more than a few lines.
-OMITTED_SETTINGS = ("on_error", "own_thread", "reconnect", "publish_first", "confirms")
+OMITTED_SETTINGS = ("on_error", "own_thread", "reconnect", "publish_first", "confirms", "refresh")
 POOL_CALLBACK = "submit_to_pool"
-ROUTING_METHODS = ("queue_for", "priority_for", "queue_arguments", "queues_for")
+ROUTING_METHODS = ("queue_for", "choose_queue", "priority_for", "queue_arguments", "queues_for")
 
 
 class ShownStrategy(Protocol):
@@ -56,6 +56,18 @@ def publish(queue: str, priority: str = "") -> list[str]:
     return [
         f"properties = pika.BasicProperties(priority={priority})",
         f'channel.basic_publish("", {queue}, body, properties)',
+    ]
+
+
+def loads(source: str) -> list[str]:
+    """Return the lines that find the load of each of the ``queues``, from "exact" counts or from the "api"."""
+    if source == "exact":
+        return [
+            "loads = {queue: published[queue] - finished[queue] for queue in queues}  # as workers report"
+        ]
+    return [
+        'replies = {queue: requests.get(f"{api}/queues/%2F/{queue}", auth=auth) for queue in queues}',
+        'loads = {queue: reply.json().get("messages", 0) for queue, reply in replies.items()}',
     ]
 
 

@@ -1,4 +1,4 @@
-"""Define the nine scenarios: workloads, teams and faults that make different strategies win.
+"""Define the scenarios: workloads, teams and faults that make different strategies win.
 
 Their durations suit the load chart. The management API has no numbers for the first second or two of a run, and it can
 miss a load that lasts less than a second. So a strategy runs for at least 10 seconds unless it is several times as fast
@@ -8,7 +8,7 @@ as the slowest one, and a race takes about 20 seconds at most.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from random import Random
 from typing import Literal, get_args
 
@@ -129,6 +129,20 @@ def _few_long() -> list[Task]:
     return workload
 
 
+def _busy_stream() -> list[Task]:
+    random = Random(1)
+    return [
+        _task(random.randint(5, 15) * 0.01, key=_account(number), delay=0.03 if number else 0.0)
+        for number in range(450)
+    ]
+
+
+def _holding(name: str, **settings: str) -> Strategy:
+    """Return a strategy without its prefetch limit, because the load chart shows only what a worker holds."""
+    strategy = Strategy.named(name, **settings)
+    return replace(strategy, prefetch=None, name=strategy.label)
+
+
 def _celery(name: str, *, multiplier: int, acks_late: bool = False) -> Strategy:
     """Return the strategy of ``celery worker --concurrency 2`` with this prefetch multiplier."""
     slots = 2
@@ -232,6 +246,15 @@ SCENARIOS: dict[str, Scenario] = {
                 _celery("multiplier 1 with acks_late", multiplier=1, acks_late=True),
             ),
             speeds=(1.0, 1.0),
+        ),
+        Scenario(
+            "herd",
+            "Routing by stale loads",
+            "The producer asks the management API which queue is the shortest. Can that be worse than guessing?",
+            "4 workers share 450 tasks (50 to 150 ms), one every 30 ms. Each has its own queue and no prefetch limit.",
+            _busy_stream,
+            (_holding("shortest-queue", loads="api"), _holding("random"), _holding("shortest-queue")),
+            focus="finish",
         ),
     )
 }

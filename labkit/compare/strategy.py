@@ -22,6 +22,9 @@ QueueType = Literal["classic", "quorum"]
 TYPES: tuple[QueueType, ...] = get_args(QueueType)
 #: The available strategies, by name. Add your own with ``Strategy.register``.
 STRATEGIES: dict[str, Strategy] = {}
+API_IS_APPROXIMATED = (
+    "The model only approximates the management API's delay, and assumes one-second statistics."
+)
 _CLASSES: dict[str, type[Strategy]] = {}  # every subclass, by ``_saved_name``
 
 
@@ -133,6 +136,8 @@ class Strategy(TeamSettings):
 
     def __init_subclass__(cls) -> None:
         _CLASSES[_saved_name(cls)] = cls
+        if "choose_queue" in vars(cls) and "controls" not in vars(cls) and "loads" not in cls.controls:
+            cls.controls = ("loads", "refresh", *cls.controls)
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -142,7 +147,7 @@ class Strategy(TeamSettings):
                 self.speeds,
                 f"Pass {plural(self.workers, 'speed')}, one per worker, or leave out workers=.",
             )
-        if (self.loads != "exact" or self.refresh) and not self._overrides("choose_queue"):
+        if (self.loads != "exact" or self.refresh) and not self.reads_loads:
             raise UsageError(
                 "The settings loads and refresh apply only to a strategy that routes by load.",
                 do="Use shortest-queue or two-choices, or override choose_queue().",
@@ -231,6 +236,11 @@ class Strategy(TeamSettings):
     def _overrides(self, method: str) -> bool:
         return getattr(type(self), method) is not getattr(Strategy, method)
 
+    @property
+    def reads_loads(self) -> bool:
+        """Whether the strategy routes by load, so that ``loads`` and ``refresh`` apply to it."""
+        return self._overrides("choose_queue")
+
     def subscription(self, worker: int, queues: Sequence[str]) -> tuple[str, ...]:
         """Return the result of ``queues_for`` as a tuple, even if that result is a single name."""
         chosen = self.queues_for(worker, list(queues))
@@ -244,7 +254,7 @@ class Strategy(TeamSettings):
 
     def for_model(self) -> tuple[Strategy, tuple[str, ...]]:
         """Return the variant of this strategy that the model simulates, with a sentence about any difference."""
-        return self, ()
+        return self, (API_IS_APPROXIMATED,) if self.loads == "api" else ()
 
     def impossible(self, reason: str, do: str) -> UsageError:
         """Return an error that says why this strategy can't be used.
@@ -339,21 +349,23 @@ class Strategy(TeamSettings):
         The code assumes that ``channel``, ``body`` and ``work`` are defined. A pool calls ``process(body)`` instead of
         ``work``, because its threads must not use the channel. A comment names any setting that it leaves out.
         """
-        is_routed = type(self).queue_for is not Strategy.queue_for
+        is_routed = self._overrides("queue_for") or self.reads_loads
         if is_routed:
             queue = "queue"
-            has_arguments = type(self).queue_arguments is not Strategy.queue_arguments
-            arguments = "queue_arguments(queue)" if has_arguments else ""
-            producer = ["queue = queue_for(task)", pika_lines.declare(queue, self.queue_type, arguments)]
+            arguments = "queue_arguments(queue)" if self._overrides("queue_arguments") else ""
+            choice = ["queue = queue_for(task)"]
+            if self.reads_loads:
+                choice = pika_lines.loads(self.loads)
+                choice.append("queue = queues[choose_queue(task, list(loads.values()), random)]")
+            producer = [*choice, pika_lines.declare(queue, self.queue_type, arguments)]
         else:
             queue = pika_lines.literal(DEFAULT_QUEUE)
             producer = [pika_lines.declare(queue, self.queue_type, self.queue_arguments(DEFAULT_QUEUE))]
-        if is_routed or type(self).queues_for is not Strategy.queues_for:
+        if is_routed or self._overrides("queues_for"):
             worker = ["for queue in queues_for(worker):", f"    {pika_lines.consume('queue', self)}"]
         else:
             worker = [pika_lines.consume(queue, self)]
-        has_priorities = type(self).priority_for is not Strategy.priority_for
-        producer += pika_lines.publish(queue, "priority_for(task)" if has_priorities else "")
+        producer += pika_lines.publish(queue, "priority_for(task)" if self._overrides("priority_for") else "")
         return pika_lines.program(self, producer, [*pika_lines.limit(self.prefetch), *worker])
 
     def options(self) -> list[Field[Any]]:

@@ -142,12 +142,16 @@ class StrategyTimers:
         # The delays are the TTLs of queues that ``Lab.retries`` declared before the comparison.
         if any(settings.get("retries") is not None for settings in self._settings):
             return "retry delays"
+        if self._strategy.loads == "api":
+            return "loads from the management API"
         # A stream applies its maximum age only to whole segment files.
         if any("x-max-age" in arguments for arguments in self._layout.queues.values()):
             return "an x-max-age"
         return ""
 
     def _timers(self, broker: BrokerFeatures) -> Iterator[Timer]:
+        if refresh := self._strategy.refresh:
+            yield Timer("a refresh period", refresh, MIN_POLL_INTERVAL)
         for settings in self._settings:
             if interval := settings.get("poll_interval"):
                 yield Timer("a polling interval", interval, MIN_POLL_INTERVAL)

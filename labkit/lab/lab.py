@@ -712,7 +712,7 @@ class Lab:
         persistent: bool = True,
         rate: float | None = None,
         exchange: str = "",
-        routes: Mapping[str, Route] | None = None,
+        routes: Mapping[str, Route] | Callable[[Task], Route] | None = None,
         mandatory: bool = False,
         reconnect: bool = True,
         wait: bool = True,
@@ -730,6 +730,7 @@ class Lab:
             rate: The maximum number of tasks per second. By default, each task is published after its own ``delay``.
             exchange: The exchange to publish to. The default exchange routes by queue name.
             routes: A ``Route`` for each task that needs a different queue, a priority or a routing key, by task ID.
+                Or pass a function that returns a task's ``Route`` just before the task is first published.
             mandatory: Whether RabbitMQ should return messages that it can't route to a queue. This requires confirms.
             reconnect: Whether to reconnect and carry on if the connection is lost.
             wait: Whether to wait until everything has been published. If False, publishing continues in the background.
@@ -821,7 +822,7 @@ class Lab:
         persistent: bool = True,
         rate: float | None = None,
         exchange: str = "",
-        routes: Mapping[str, Route] | None = None,
+        routes: Mapping[str, Route] | Callable[[Task], Route] | None = None,
         mandatory: bool = False,
         reconnect: bool = True,
         parameters: pika.ConnectionParameters | None = None,

@@ -97,3 +97,9 @@ def test_an_invalid_window_for_confirms_is_refused(lab, confirms):
 def test_a_ledger_of_the_wrong_type_is_refused(lab):
     with pytest.raises(UsageError, match="ledger"):
         Producer(lab.parameters("p"), "q", [], ledger="x")
+
+
+@pytest.mark.parametrize("choose", [lambda task: 1 / 0, lambda task: "emails"])
+def test_a_routes_function_that_fails_stops_the_producer(lab, choose):
+    with pytest.raises(UsageError, match="[Rr]oute"):
+        lab.publish(lab.queue("emails"), tasks.equal(2), routes=choose)

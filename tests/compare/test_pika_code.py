@@ -3,8 +3,10 @@
 import concurrent.futures
 import contextlib
 import logging
+import random
 import threading
 import zlib
+from collections import Counter
 from dataclasses import fields
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -41,6 +43,9 @@ VARIABLES = {
     "customer": "Bakery",
     "customers": ["Bakery", "Florist"],
     "key": "account-1",
+    "random": random,
+    "published": Counter(),
+    "finished": Counter(),
     "workers": 1,
     "worker_number": 1,
     "worker_priority": 10,
@@ -110,7 +115,8 @@ def test_every_setting_changes_the_code_or_is_named_in_a_comment(name):
     usual = STRATEGIES[name].pika_code()
     assert "Not shown" not in usual
     for field in fields(Strategy):
-        if field.name not in ("name", "workers", "speeds", "prefetch"):
+        is_refused = field.name in ("loads", "refresh") and not STRATEGIES[name].reads_loads
+        if field.name not in ("name", "workers", "speeds", "prefetch") and not is_refused:
             changed = Strategy.parse(f"{name},{field.name}={field.metadata['example']}")
             assert changed.pika_code() != usual, field.name
 
@@ -132,6 +138,7 @@ def test_the_code_of_a_subclass_shows_or_names_its_methods():
     declared = calls_of(Mine(queue_type="quorum"))[0]
     assert declared.kwargs["arguments"] == {"x-queue-type": "quorum", "x-message-ttl": 5000}
     assert Mine().pika_code().endswith("# Not shown: settings_for()\n")
+    assert "choose_queue(task, " in type("Chooser", (Strategy,), {"choose_queue": min})().pika_code()
     assert MyPolling().pika_code().endswith("# Not shown: queue_arguments()\n")
 
 

@@ -24,6 +24,7 @@ BEST = {
     "crash": {"round-robin", "prefetch 1"},
     "join": {"prefetch 1"},
     "pool": {"multiplier 1 with acks_late"},
+    "herd": {"shortest queue"},
 }
 
 

@@ -99,6 +99,9 @@ def _unmodeled_parts(strategy: Strategy, layout: Layout) -> Iterator[str]:
                 yield f"the queue argument {brief(name)}"
         if (queue_type := queue_type_of(arguments, strategy.queue_type)) not in TYPES:
             yield f"the queue type {brief(queue_type)}"
+        # A quorum queue reports on a slower schedule of its own.
+        if strategy.loads == "api" and queue_type == "quorum":
+            yield "loads=api with quorum queues"
     for queue, priority in layout.distinct_destinations:
         # They are ranked differently in 4.0 and in 4.3, and the model doesn't know the version.
         if priority is not None and queue_type_of(layout.queues[queue], strategy.queue_type) == "quorum":

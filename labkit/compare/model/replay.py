@@ -71,4 +71,6 @@ def simulated_result(
         },
         "notes": [*about.get("notes", ()), *layout.notes],
     }
+    if layout.is_chosen_live:
+        conditions["chooses_queues"] = True
     return Result.from_run(SimulatedRun(strategy.label, conditions, workload, replayed, team))
