@@ -28,6 +28,7 @@ from labkit.results.measures import (
     OUT_OF_ORDER,
     TOTAL_TIME,
     WAIT_95,
+    Count,
     Measure,
     task_measure,
 )
@@ -91,6 +92,8 @@ def columns_of(verdict: Verdict, ideals: Sequence[float | None]) -> list[Column]
     decisive = _decisive_measures(verdict)
     tie_breakers = [_times(verdict, measure, TIME) for measure in verdict.tie_breakers if measure in decisive]
     total_time = _times(verdict, TOTAL_TIME, SECONDARY_TIME, weight=0.7)
+    if verdict.shedding is not None:
+        return [*leading, _times(verdict, verdict.shedding.gain, TIME), total_time]
     if verdict.groups:
         room = MAX_COLUMNS - len([*leading, total_time, *tie_breakers])
         return [*leading, *_group_columns(verdict, room), total_time, *tie_breakers]
@@ -138,7 +141,7 @@ def _decisive_measures(verdict: Verdict) -> list[Measure | None]:
 
 def _is_best(verdict: Verdict, measure: Measure, result: Result) -> bool:
     """Return True if the result leads on this measure, at least one other result doesn't, and the lab is sure."""
-    if not verdict.complete or verdict.doubt is not None:
+    if not verdict.complete or verdict.doubt is not None or verdict.shedding is not None:
         return False
     leaders = measure.leaders(verdict.complete)
     return len(leaders) < len(verdict.results) and result.is_among(leaders)
@@ -146,7 +149,10 @@ def _is_best(verdict: Verdict, measure: Measure, result: Result) -> bool:
 
 def _without_value(measure: Measure, result: Result) -> ColumnEntry | None:
     """Return what to show if a number would be misleading, or None if the result has a value."""
-    if not result.complete:
+    has_times = result.sheds_load and not isinstance(measure, Count)
+    if not result.complete and not (
+        has_times and (measure.group is None or measure.group.waits(result).count)
+    ):
         label = UNKNOWN if result.facts.counts.handed_over == result.missing else "incomplete"
         return ColumnEntry(label, alarm=True, never_finished=True)
     if measure.quantity == "wait" and not result.facts.waits_are_known:
@@ -167,6 +173,7 @@ def _times(
         entry = _without_value(measure, result) or ColumnEntry(
             measure.text(result),
             [(_length(result, measure.value(result)), style)],
+            note="" if result.complete else f"({result.done:,} tasks)",
             best=_is_best(verdict, measure, result),
             ideal=ideal and _length(result, ideal),
         )

@@ -6,6 +6,7 @@ import contextlib
 import threading
 import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 from labkit.compare.fault_clock import FaultClock, nothing_running
 from labkit.compare.labs import HasLanes
@@ -54,6 +55,9 @@ class Race:
         loads: bool,
         timeout: float | None,
     ) -> None:
+        if plan.repeat > 1:
+            note = f"Each strategy ran {plan.repeat} times, and only its best run counts."
+            plan = replace(plan, notes=(*plan.notes, note))
         self.lanes = [
             Lane(number, entry, plan, loads=loads, timeout=timeout)
             for number, entry in enumerate(plan.entries, 1)

@@ -6,8 +6,9 @@ from collections.abc import Iterator, Sequence
 from typing import Literal
 
 from labkit.ledger.evidence import Evidence
+from labkit.results.chance import is_random, may_be_chance
 from labkit.results.doubts import faults_with_victims
-from labkit.results.fault_records import OUTAGE
+from labkit.results.fault_records import DISCONNECTION, OUTAGE
 from labkit.results.focus import Group, requested_focus
 from labkit.results.measures import NOISE_SECONDS, TOTAL_TIME
 from labkit.results.phrases import capitalized, factor_text, quoted, time_range
@@ -46,6 +47,9 @@ def about_text(results: Sequence[Result], field: str) -> str:
 def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield the circumstances of a comparison, a sentence each."""
     results = verdict.results
+    yield from _seeds(verdict, audience)
+    if shedding := [result for result in results if result.sheds_load]:
+        yield f"The times for {names(shedding)} cover only the tasks that were done."
     yield from fault_sentences(results)
     yield from _downtime(results)
     if verdict.focus == "key":
@@ -58,6 +62,31 @@ def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     notes += [note for result in results for note in result.facts.conditions.notes]
     for note in filter(None, dict.fromkeys(notes)):
         yield note if note.endswith((".", "!", "?")) else f"{note}."
+
+
+def close_rivals(verdict: Verdict) -> list[Result]:
+    """Return the results whose difference from the winners, or from the leader of a trade-off, may be chance."""
+    if verdict.shedding is not None:
+        return []
+    if verdict.trade_off is not None:
+        leader, rival, gain, cost = verdict.trade_off
+        return [rival] if may_be_chance(leader, rival, [gain]) or may_be_chance(rival, leader, [cost]) else []
+    return [
+        result
+        for result in (verdict.complete if verdict.winners else [])
+        if not result.is_among(verdict.winners)
+        and all(may_be_chance(winner, result, verdict.measures) for winner in verdict.winners)
+    ]
+
+
+def _seeds(verdict: Verdict, audience: Audience) -> Iterator[str]:
+    """Yield how to find out whether a close result of random runs is real."""
+    is_tie = len(verdict.winners) > 1 and is_random(verdict.winners)
+    how = ": use --seeds 10, or labkit.compare.study(..., seeds=10)" if audience == "programmer" else ""
+    if close_rivals(verdict):
+        yield f"Several seeds would settle it{how}."
+    elif is_tie:
+        yield f"The tie may be chance, and several seeds would settle it{how}."
 
 
 def fault_sentences(results: Sequence[Result]) -> Iterator[str]:
@@ -86,6 +115,8 @@ def speed_up_sentence(results: Sequence[Result]) -> str:
 
 
 def _downtime(results: Sequence[Result]) -> Iterator[str]:
+    if any(fault.kind == DISCONNECTION for result in results for fault in result.facts.faults):
+        yield "This comparison didn't cause the lost connections, so RabbitMQ was probably restarted or unreachable."
     victims = [
         result.facts for result in results if any(fault.kind == OUTAGE for fault in result.facts.faults)
     ]

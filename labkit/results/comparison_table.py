@@ -111,7 +111,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
         )
     yield _Metric(
         "Total time",
-        lambda result: result.makespan if result.complete else None,
+        lambda result: result.makespan if _has_times(result) else None,
         _total_time,
         "the time from the start of the run until the last task finished",
         missing="incomplete",
@@ -159,7 +159,7 @@ def _metrics(verdict: Verdict) -> Iterator[_Metric]:
     unit = _rate_unit(verdict.complete)
     yield _Metric(
         "Throughput",
-        lambda result: result.throughput if result.complete else None,
+        lambda result: result.throughput if _has_times(result) else None,
         partial(_throughput, unit),
         f"tasks finished per {unit}",
     )
@@ -186,11 +186,16 @@ def _times(measure: Measure, meaning: str) -> _Metric:
     return _Metric(measure.heading, partial(_known_value, measure), measure.text, meaning)
 
 
+def _has_times(result: Result) -> bool:
+    """Return False if a run left out tasks by accident, so that its times would mislead."""
+    return result.complete or result.sheds_load
+
+
 def _known_value(measure: Measure, result: Result) -> float | None:
-    """Return None for unknown waits, and for an incomplete run, which leaves out the tasks that waited forever."""
+    """Return None for unknown waits, and for a run or a group whose unfinished tasks would have waited forever."""
     is_known = measure.quantity != "wait" or result.facts.waits_are_known
-    has_tasks = measure.group.task_ids(result) if measure.group else result.total
-    return measure.value(result) if is_known and has_tasks and result.complete else None
+    has_tasks = measure.group.waits(result).count if measure.group else result.total
+    return measure.value(result) if is_known and has_tasks and _has_times(result) else None
 
 
 def _total_time(result: Result) -> str:

@@ -36,6 +36,7 @@ class Conditions:
         final_speeds: The speed of each of those workers at the end of the run, by name.
         planned_crashes: The ``crash_in`` setting of those workers that had one, by name.
         slots: How many tasks each worker could process at the same time, by name. A missing name means 1.
+        is_random: True if the tasks were drawn at random, or if the producer chose their queues, which involves chance.
     """
 
     title: str
@@ -57,6 +58,7 @@ class Conditions:
     final_speeds: Mapping[str, float]
     planned_crashes: Mapping[str, int]
     slots: Mapping[str, int] = field(default_factory=dict)
+    is_random: bool = False
 
     @classmethod
     def from_about(cls, about: Mapping[str, Any]) -> Conditions:
@@ -86,6 +88,7 @@ class Conditions:
             final_speeds=_worker_setting(about, "speed"),
             planned_crashes={name: int(task) for name, task in _worker_setting(about, "crash_in").items()},
             slots=_slots(about.get("slots")),
+            is_random=about.get("random_workload") is True or about.get("chooses_queues") is True,
         )
 
     def slots_of(self, worker: str) -> int:

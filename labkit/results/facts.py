@@ -18,7 +18,7 @@ from labkit.ledger.evidence import Evidence
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
-from labkit.results.fault_records import FaultRecord, faults_of
+from labkit.results.fault_records import DISCONNECTION, FaultRecord, faults_of
 from labkit.results.overhead import COMPLETED, Plan, without_overhead
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
@@ -335,7 +335,23 @@ class RunFacts:
             for attempt in self.attempts:
                 if attempt.worker in pools and attempt.lane is not None:
                     busy[attempt.worker] += attempt.ended - attempt.started
+        paused = {name for name, times in self.connections.items() if times.paused}
+        for attempt in self.attempts if paused else ():
+            if attempt.worker in paused and not self.records[attempt.worker].foreign:
+                busy[attempt.worker] -= self._paused_time(attempt.worker, attempt.started, attempt.ended)
         return busy
+
+    def working_time(self, attempt: Span) -> float:
+        """Return how long an attempt took, without any time in which its worker was paused."""
+        return (
+            attempt.ended
+            - attempt.started
+            - self._paused_time(attempt.worker, attempt.started, attempt.ended)
+        )
+
+    def _paused_time(self, worker: str, begin: float, end: float) -> float:
+        periods = self.connections[worker].paused if worker in self.connections else []
+        return sum(max(0.0, min(stop, end) - max(start, begin)) for start, stop in periods)
 
     @cached_property
     def busy_per_slot(self) -> dict[str, float]:
@@ -344,15 +360,25 @@ class RunFacts:
 
     @cached_property
     def busy_shares(self) -> dict[str, float]:
-        """The share of the total time in which each worker's slots were busy. It is empty if no task finished."""
+        """The share of its own time in the run in which each worker's slots were busy; empty if no task finished."""
         if not self.times.total:
             return {}
-        return {name: min(1.0, busy / self.times.total) for name, busy in self.busy_per_slot.items()}
+        return {name: self.busy_share(name, 0.0, self.times.total) for name in self.workers}
+
+    def busy_share(self, worker: str, begin: float, end: float) -> float:
+        """Return how busy a worker's slots were in a run with these limits, while it was there and not paused."""
+        if worker in self.connections and (periods := self.connections[worker].connected):
+            begin = max(begin, periods[0][0])
+            end = min(end, periods[-1][1])
+        # A foreign worker counts as busy whenever it holds a task, even if it's paused.
+        if not self.records[worker].foreign:
+            end -= self._paused_time(worker, begin, end)
+        return min(1.0, max(0.0, self.busy_per_slot.get(worker, 0.0)) / max(end - begin, 1e-9))
 
     @property
     def spread(self) -> float:
-        """Jain's fairness index of the workers' busy time per slot."""
-        return jain(list(self.busy_per_slot.values())) if self.workers else 1.0
+        """Jain's fairness index of the workers' busy shares."""
+        return jain(list((self.busy_shares or self.busy_per_slot).values())) if self.workers else 1.0
 
     # --- disturbances ------------------------------------------------------------------------
 
@@ -373,6 +399,11 @@ class RunFacts:
         return [
             (down - self.start, up - self.start) for down, up in self.ledger.downtimes() if up > self.start
         ]
+
+    @property
+    def lost_broker(self) -> bool:
+        """True if the broker went down during the run, or if all workers lost their connections to it."""
+        return bool(self.downtime) or any(fault.kind == DISCONNECTION for fault in self.faults)
 
     @cached_property
     def restarts(self) -> int:
@@ -395,7 +426,7 @@ class RunFacts:
         """How long everything would have taken if the computer and the broker needed no time of their own."""
         conditions = self.conditions
         changed_speed = {fault.worker for fault in self.faults if speed_factor(fault.kind) != 1}
-        follows_schedule = conditions.seconds_per_dot and not self.outages
+        follows_schedule = conditions.seconds_per_dot and not (self.outages or self.lost_broker)
         return Plan(
             arrivals=self.arrivals if follows_schedule else self.times.ready,
             # The handlers of other kinds of tasks take time of their own.

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections.abc import Mapping, Sequence
 
 from labkit.ledger import Kind, Outcome
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import capitalized, one_line, quoted, worker_names
 from labkit.results.strategy_result import Result
-from labkit.words import plural
+from labkit.results.worker_activity import MAJORITY
+from labkit.words import plural, some
 
 MAX_EXPLAINED = 2  # strategies whose missing tasks are explained
 # Queue arguments that make RabbitMQ drop messages, and what they do
@@ -20,18 +22,20 @@ _LIMITS = {
 
 
 def of_missing_tasks(results: Sequence[Result]) -> str:
-    """Return why these strategies didn't finish every task, without a period, or "" if the record doesn't show it."""
-    causes: dict[str, Result] = {}
+    """Return why most of these strategies' missing tasks weren't finished, without a period; "" if unclear."""
+    causes: dict[str, list[str]] = {}
     for result in results:
-        if cause := _lost_with_workers(result.facts) or _stranded(result.facts) or _dropped(result.facts):
-            causes.setdefault(cause, result)
-    clauses = [f"with {quoted(result.name)}, {cause}" for cause, result in causes.items()]
+        enough = MAJORITY * result.missing
+        facts = result.facts
+        if cause := _lost_with_workers(facts, enough) or _stranded(facts, enough) or _dropped(facts, enough):
+            causes.setdefault(cause, []).append(quoted(result.name))
+    clauses = [f"with {some(names, 3)}, {cause}" for cause, names in causes.items()]
     return capitalized("; ".join(clauses[:MAX_EXPLAINED]))
 
 
-def _lost_with_workers(facts: RunFacts) -> str:
+def _lost_with_workers(facts: RunFacts, enough: float) -> str:
     holders = [record for record in facts.records.values() if record.lost]
-    if not holders or not facts.counts.lost:
+    if min(facts.counts.lost, sum(len(record.lost) for record in holders)) <= enough:
         return ""
     when = "on delivery" if all(record.auto_ack for record in holders) else "before the work was done"
     who = worker_names([record.name for record in holders])
@@ -40,9 +44,9 @@ def _lost_with_workers(facts: RunFacts) -> str:
     )
 
 
-def _stranded(facts: RunFacts) -> str:
+def _stranded(facts: RunFacts, enough: float) -> str:
     waiting = facts.ledger.task_ids(Outcome.WAITING)
-    if (waiting or facts.counts.in_flight) and facts.conditions.strategy.get("ack") == "forgotten":
+    if len(waiting) + facts.counts.in_flight > enough and facts.conditions.strategy.get("ack") == "forgotten":
         return "the workers never acknowledged their tasks"
     routing = facts.ledger.routing
     queues = {routing.queue_of.get(task_id) for task_id in waiting}
@@ -50,25 +54,30 @@ def _stranded(facts: RunFacts) -> str:
         name for name, subscription in routing.subscriptions.items() if queues & set(subscription.queues)
     ]
     gone = {fault.worker for fault in facts.faults if fault.kind in ("crash", "stop")}
-    if consumers and gone.issuperset(consumers):
-        their_queues = "queue" if len(queues) == 1 else "queues"
-        return f"no worker was left to consume from the {their_queues} of {worker_names(consumers)}"
-    return ""
+    if len(waiting) <= enough or not consumers or not gone.issuperset(consumers):
+        return ""
+    if gone.issuperset(routing.subscriptions):
+        return "no worker was left to process the remaining tasks"
+    if len(queues) == 1 and len(consumers) > 1:
+        return f"no worker was left to consume from the queue that {worker_names(consumers)} had shared"
+    their_queues = "queue" if len(queues) == 1 else "queues"
+    return f"no worker was left to consume from the {their_queues} of {worker_names(consumers)}"
 
 
-def _dropped(facts: RunFacts) -> str:
+def _dropped(facts: RunFacts, enough: float) -> str:
     counts = facts.counts
     limit = next((effect for name, effect in _LIMITS.items() if name in facts.conditions.queue_arguments), "")
-    if (
-        limit
-        and counts.total - len(facts.first_attempts) > counts.waiting + counts.in_flight + counts.unpublished
-    ):
+    undelivered = (
+        counts.total - len(facts.first_attempts) - counts.waiting - counts.in_flight - counts.unpublished
+    )
+    # A broker that goes down can lose tasks as well.
+    if limit and undelivered > enough and not facts.lost_broker:
         return f"some tasks were never delivered, and a queue {limit}"
     return ""
 
 
 def of_duplicates(result: Result) -> str:
-    """Return why this strategy finished tasks twice, without a period, or "" if the record doesn't show it."""
+    """Return why most of this strategy's duplicates happened, without a period, or "" if that's unclear."""
     facts = result.facts
     duplicates = facts.ledger.done_twice()
     acknowledged: dict[str | None, float] = {}
@@ -92,37 +101,46 @@ def of_duplicates(result: Result) -> str:
         clauses.append(
             f"{plural(not_sent, 'task')} couldn't be acknowledged because a worker's connection had ended"
         )
-    if not clauses:
+    if not_stored + not_sent <= MAJORITY * len(duplicates):
         return ""
     them = "that task" if not_stored + not_sent == 1 else "those tasks"
     return f"With {quoted(result.name)}, {', and '.join(clauses)}, so RabbitMQ redelivered {them}"
 
 
-def _overlap(facts: RunFacts, task_id: str, rival_id: str) -> bool:
-    """Return True if a task had already started when the rival that overtook it finished."""
-    return facts.times.started[task_id] < facts.times.finished[rival_id]
-
-
 def of_disorder(result: Result) -> str:
-    """Return how the first task that finished out of order was overtaken, without a period."""
+    """Return an example of how most tasks out of order were overtaken, without a period; "" if unclear."""
     facts = result.facts
-    task_id = next(task.id for task in facts.tasks if task.id in facts.overtakers)
-    rival_id = facts.overtakers[task_id]
-    task = f"task {one_line(facts.ledger.label(task_id))}"
-    rival = f"task {one_line(facts.ledger.label(rival_id))}"
     workers = {event.task_id: event.worker or "" for event in reversed(facts.finishes)}
-    worker = worker_names([workers[task_id]])
-    if any(attempt.task_id == task_id and attempt.redelivered for attempt in facts.attempts):
-        cause = f"{task} had to be redelivered, so {rival}, which has the same key, finished first"
-    elif workers[task_id] != workers[rival_id]:
-        cause = (
-            f"tasks with the same key went to different workers, so {worker_names([workers[rival_id]])} could finish"
-            f" {rival} before {worker} had finished {task}"
-        )
-    elif facts.conditions.any_pool([workers[task_id]]) and _overlap(facts, task_id, rival_id):
-        cause = (
-            f"{worker} processed tasks with the same key at the same time, and finished {rival} before {task}"
-        )
-    else:
-        cause = f"{worker} finished {rival} before {task}, although they have the same key"
+    examples: dict[str, list[str]] = {}
+    for task in facts.tasks:
+        if task.id in facts.overtakers:
+            examples.setdefault(_overtaking(facts, task.id, workers), []).append(task.id)
+    template, task_ids = max(examples.items(), key=lambda item: len(item[1]))
+    if len(task_ids) <= MAJORITY * len(facts.overtakers):
+        return ""
+    rival_id = facts.overtakers[task_ids[0]]
+    cause = template.format(
+        task=f"task {one_line(facts.ledger.label(task_ids[0]))}",
+        rival=f"task {one_line(facts.ledger.label(rival_id))}",
+        worker=worker_names([workers[task_ids[0]]]),
+        other=worker_names([workers[rival_id]]),
+    )
     return f"With {quoted(result.name)}, {cause}"
+
+
+def _overtaking(facts: RunFacts, task_id: str, workers: Mapping[str | None, str]) -> str:
+    """Return a template that says how a task was overtaken."""
+    rival_id = facts.overtakers[task_id]
+    if task_id in facts.times_redelivered:
+        return "{task} had to be redelivered, so {rival}, which has the same key, finished first"
+    if workers[task_id] != workers[rival_id]:
+        return (
+            "tasks with the same key went to different workers, so {other} could finish {rival} before {worker} had"
+            " finished {task}"
+        )
+    overlapped = facts.times.started.get(task_id, math.inf) < facts.times.finished[rival_id]
+    if overlapped and facts.conditions.any_pool([workers[task_id]]):
+        return (
+            "{worker} processed tasks with the same key at the same time, and finished {rival} before {task}"
+        )
+    return "{worker} finished {rival} before {task}, although they have the same key"

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import math
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from labkit.faults import find_fault
+from labkit.faults import JOIN, find_fault
 from labkit.ledger import Kind, Ledger
+from labkit.ledger.connections import LIFECYCLE, connection_times
 from labkit.results.conditions import as_list, is_number
 from labkit.results.phrases import one_line
 from labkit.words import called
 
 OUTAGE = "outage"  # the broker went down, in whatever way
+DISCONNECTION = "disconnection"  # all workers lost their connections, and the lab didn't cause it
 SAME_MOMENT = 0.5  # seconds by which the same fault may differ between runs
 
 
@@ -35,14 +38,17 @@ class FaultRecord(NamedTuple):
         """What happened, as a clause: "worker-1 crashed"."""
         kind = find_fault(self.what)
         if kind is None:
-            return "the broker went down" if self.what == OUTAGE else "a fault happened"
+            events = {OUTAGE: "the broker went down", DISCONNECTION: "every worker lost its connection"}
+            return events.get(self.what, "a fault happened")
         return kind.past.format(worker=called(self.worker) or "a worker")
 
     def matches(self, other: FaultRecord) -> bool:
         """Return True if the other fault is the same one in another run."""
         # A new worker's name depends on the size of the team.
         same_worker = self.worker == other.worker or self.kind == "join"
-        return self.kind == other.kind and same_worker and abs(self.after - other.after) <= SAME_MOMENT
+        # How soon a worker notices that its connection is gone depends on its current task.
+        same_moment = abs(self.after - other.after) <= SAME_MOMENT or self.kind == DISCONNECTION
+        return self.kind == other.kind and same_worker and same_moment
 
 
 def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
@@ -66,4 +72,35 @@ def faults_of(ledger: Ledger, about: Mapping[str, Any]) -> list[FaultRecord]:
             was_over = counts.done == counts.total and ledger.makespan() <= down - begin
             if up > begin and not was_over:
                 faults.append(FaultRecord(OUTAGE, "", max(0.0, down - begin)))
+        # Outside a comparison, a program may cut connections without listing that as a fault.
+        if "strategy" in about and not ledger.downtimes():
+            faults += _disconnections(ledger, {fault.worker for fault in faults if fault.kind != JOIN})
     return sorted(faults, key=lambda fault: fault.after)
+
+
+def _disconnections(ledger: Ledger, targets: set[str]) -> Iterator[FaultRecord]:
+    """Yield each time that a worker, which wasn't the target of a fault, and all the others lost their connections.
+
+    A worker may notice only after its current task, so the losses don't have to coincide.
+    """
+    begin = ledger.first_task_time() or 0.0
+    counts = ledger.counts()
+    end = begin + ledger.makespan() if counts.done == counts.total else math.inf
+    workers = connection_times(ledger.events(LIFECYCLE))
+    losses = {
+        (disconnect.time, name)
+        for name, times in workers.items()
+        for disconnect in times.disconnects
+        if disconnect.kind is Kind.DISCONNECTED
+    }
+    for time, worker in sorted(losses):
+        endings = {
+            (stop, name)
+            for name in workers
+            for start, stop in workers[name].connected
+            if start <= time <= stop
+        }
+        is_first = (time, worker) in endings and worker not in targets
+        if is_first and endings <= losses and begin <= time < end:
+            losses -= endings
+            yield FaultRecord(DISCONNECTION, "", time - begin)

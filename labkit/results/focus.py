@@ -8,7 +8,7 @@ from operator import attrgetter
 from statistics import fmean
 
 from labkit.results.facts import RunFacts
-from labkit.results.fault_records import OUTAGE
+from labkit.results.fault_records import DISCONNECTION, OUTAGE
 from labkit.results.phrases import one_line
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import Waits, grouped
@@ -61,7 +61,9 @@ def focus_of(results: Sequence[Result]) -> str:
     requested = requested_focus(results)
     if possible.get(requested):
         return requested
-    if any(fault.kind in ("crash", OUTAGE) for result in results for fault in result.facts.faults):
+    if any(
+        fault.kind in ("crash", OUTAGE, DISCONNECTION) for result in results for fault in result.facts.faults
+    ):
         return "safety"
     if possible["class"]:
         return "class"

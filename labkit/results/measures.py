@@ -39,6 +39,7 @@ class Measure:
         without_overhead: A function that returns what a result's time would be without overhead.
         group: The tasks that are timed, or None for all tasks.
         breaks_ties: True if the measure decides only when the usual ones tie.
+        of_times: A function that returns what a result's time would be if its tasks had other times.
     """
 
     noun: str
@@ -50,6 +51,7 @@ class Measure:
     without_overhead: Callable[[Result], float] | None = None
     group: Group | None = None
     breaks_ties: bool = False
+    of_times: Callable[[Result, TaskTimes], float] = lambda result, times: times.total
 
     def text(self, result: Result) -> str:
         """Return the value in the workload's own units."""
@@ -160,6 +162,7 @@ def task_measure(
         quantity=quantity,
         without_overhead=lambda result: read(result, result.facts.times_without_overhead),
         group=group,
+        of_times=read,
     )
 
 
@@ -188,6 +191,7 @@ BURST_TIME = Measure(
     heading="Time per burst",
     quantity="burst",
     without_overhead=lambda result: median(result.facts.times_without_overhead.bursts or result.bursts),
+    of_times=lambda result, times: median(times.bursts),
 )
 WAIT_95 = task_measure("p95", "wait")
 FINISH_MEAN = task_measure("mean", "finish")
@@ -213,9 +217,16 @@ DUPLICATES = Count(
     heading="Done twice",
     if_none="had no duplicates",
 )
+DROPPED = Count(
+    "the number of dropped tasks",
+    lambda result: result.missing,
+    "dropped {}",
+    noise=0.0,
+    if_none="dropped no tasks",
+)
 
 
-def group_measure(statistic: Statistic, results: Sequence[Result], group: Group) -> Measure:
+def group_measure(statistic: Statistic, results: Sequence[Result], group: Group | None) -> Measure:
     """Return a statistic of a group's waits, or of its times to finish if the waits are unknown."""
     return task_measure(statistic, "wait" if _waits_are_known(results) else "finish", group)
 
@@ -247,7 +258,7 @@ def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) 
 def tie_breakers_of(results: Sequence[Result]) -> list[Measure]:
     """Return the measures that decide between strategies that tie on all the usual ones."""
     # During an outage, every task waits equally long, and which tasks it catches is a matter of luck.
-    if any(result.facts.downtime for result in results):
+    if any(result.facts.lost_broker for result in results):
         return []
     return [LONGEST_WAIT, *FINISH_TIE_BREAKERS] if _waits_are_known(results) else list(FINISH_TIE_BREAKERS)
 

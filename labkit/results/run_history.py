@@ -249,9 +249,9 @@ class RunHistory:
 
     @cached_property
     def busy_shares(self) -> dict[str, float]:
-        """The share of the time until ``end`` in which each worker's slots were busy."""
-        busy = self.facts.busy_per_slot
-        return {name: min(1.0, busy.get(name, 0.0) / max(self.end, 1e-9)) for name in self.workers}
+        """The share of the time until ``end`` in which each worker's slots were busy, while the worker was there."""
+        begin = -self._offset
+        return {name: self.facts.busy_share(name, begin, begin + self.end) for name in self.workers}
 
     def is_foreign(self, worker: str) -> bool:
         """Return True if only deliveries and answers are seen of the worker."""

@@ -8,6 +8,7 @@ from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
+from labkit.ledger.routing import DROPPING_SETTINGS
 from labkit.results.facts import RunFacts
 from labkit.results.run import Run
 from labkit.results.task_measures import Waits
@@ -34,7 +35,7 @@ class Result:
         bound: A calculated lower bound on the total time, which no schedule can beat.
         waiting_median: The median wait, from when a task was published until a worker started it.
         waiting_95: The 95th percentile of that wait.
-        spread: Jain's fairness index of the workers' busy time per slot. It is 1 if the work was spread evenly, and 1/n
+        spread: Jain's fairness index of how busy the workers were. It is 1 if the work was spread evenly, and 1/n
             if one of n workers did all of it.
         throughput: The number of tasks finished per second.
         published: The number of tasks that were published.
@@ -130,6 +131,15 @@ class Result:
     def complete(self) -> bool:
         """True if every task was done."""
         return self.done == self.total
+
+    @cached_property
+    def sheds_load(self) -> bool:
+        """True if some tasks were done, and the rest were lost undelivered from a queue with a length limit or TTL."""
+        has_limit = any(f"x-{name}" in self.facts.conditions.queue_arguments for name in DROPPING_SETTINGS)
+        undelivered = self.total - len(self.facts.first_attempts)
+        held = any(record.lost for record in self.facts.records.values())
+        is_whole = not held and not self.facts.lost_broker
+        return has_limit and is_whole and self.done > 0 and 0 < self.missing == self.lost == undelivered
 
     @property
     def stranded(self) -> int:

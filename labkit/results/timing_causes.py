@@ -1,38 +1,62 @@
-"""Say in one sentence why a strategy was slower than another, if the record shows it."""
+"""Say in one sentence why a strategy was slower than another, if the record shows it.
+
+A cause counts only if it accounts for more than half of the difference. That many seconds are called ``enough``.
+"""
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections.abc import Sequence
+from itertools import accumulate
 from statistics import fmean
 
+from labkit.results import routing_causes
 from labkit.results import worker_activity as activity
 from labkit.results.facts import RunFacts
 from labkit.results.focus import Group, class_of
-from labkit.results.measures import NOISE_SECONDS, Measure
+from labkit.results.measures import FINISH_MEAN, NOISE_SECONDS, Measure
 from labkit.results.phrases import one_line, quoted, worker_names
 from labkit.results.strategy_result import Result
+from labkit.results.task_measures import TaskTimes
 from labkit.results.worker_activity import MAJORITY, TaskWait
 from labkit.tasks import Task
 from labkit.words import called, plural, some
 
 MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
+SAMPLES = (
+    0.5,
+    0.3,
+    0.7,
+    0.1,
+    0.9,
+)  # the tasks that stand for an average, as shares of the time that tasks lost
 
 
 def of_difference(measure: Measure, better: Result, worse: Result) -> str:
     """Return why ``worse`` lost on this measure, without a period, or "" if no single cause stands out."""
     if not all(result.facts.waits_are_known and result.facts.attempts for result in (better, worse)):
         return ""
-    if cause := _joining(better, worse):
+    if cause := routing_causes.of_difference(measure, better, worse):
         return cause
-    is_total = measure.quantity == "total"
-    if cause := _longer_run(better, worse) if is_total else _later_task(measure, better, worse):
+    enough = MAJORITY * (measure.value(worse) - measure.value(better))
+    if measure.quantity == "total":
+        cause = _longer_run(better, worse, enough)
+    else:
+        cause = _later_tasks(measure, better, worse, enough)
+    if cause:
         return f"With {quoted(worse.name)}, {cause}"
-    if worse.slots < better.slots:
-        return _smaller_team(better, worse)
-    return ""
+    return _smaller_team(measure, better, worse, enough) if worse.slots < better.slots else ""
 
 
-def _smaller_team(better: Result, worse: Result) -> str:
+def _smaller_team(measure: Measure, better: Result, worse: Result, enough: float) -> str:
+    """Return the cause if the missing workers could have taken over enough work, or if tasks waited for a worker."""
+    if measure.quantity == "total":
+        seconds = sum(worse.facts.busy_seconds.values()) * (1 / worse.slots - 1 / better.slots)
+    else:
+        wait = activity.task_wait(worse.facts, _representatives(measure, better, worse)[0])
+        seconds = sum(wait.work.values()) / worse.slots if not wait.idle_workers else 0.0
+    if seconds <= enough:
+        return ""
     team = plural(worse.slots, "worker")
     if any(result.slots > result.workers for result in (better, worse)):
         team = plural(worse.slots, "slot")
@@ -57,27 +81,15 @@ def of_tie(results: Sequence[Result]) -> str:
     return ""
 
 
-def _joining(better: Result, worse: Result) -> str:
-    """Return the cause if a new worker got less to do because the backlog had already been delivered."""
-    for helpful, idle in zip(activity.newcomers(better.facts), activity.newcomers(worse.facts), strict=False):
-        if idle.finished < helpful.finished and idle.queued < helpful.queued:
-            left = f"only {plural(idle.queued, 'task was', 'tasks were')}" if idle.queued else "no tasks were"
-            return (
-                f"With {quoted(worse.name)}, {left} left in the queue when {worker_names([idle.name])} joined, so it"
-                f" finished {f'{idle.finished:,}' if idle.finished else 'none'}; with {quoted(better.name)}, it"
-                f" finished {helpful.finished:,}"
-            )
-    return ""
-
-
 # --- the total time --------------------------------------------------------------------------
 
 
-def _longer_run(better: Result, worse: Result) -> str:
-    """Return the cause that accounts for most of the extra time, as seen from the worker that finished last."""
+def _longer_run(better: Result, worse: Result, enough: float) -> str:
+    """Return the cause of the extra time, as seen from the worker that finished last. Faults are checked first."""
     facts = worse.facts
     last = activity.last_attempt(facts)
-    enough = MAJORITY * (worse.makespan - better.makespan)
+    if cause := _reconnecting(facts, enough) or _joining(better, worse, enough):
+        return cause
     better_fetching = activity.fetching_per_slot(better.facts, activity.last_attempt(better.facts).worker)
     if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
         fetches = activity.fetch_times(facts, last.worker)
@@ -89,16 +101,60 @@ def _longer_run(better: Result, worse: Result) -> str:
         return f"{worker_names([last.worker])} spent an average of {facts.time_text(fmean(fetches))} {how} each task"
     if worse.slots < better.slots:
         return ""
-    if facts.conditions.any_pool([last.worker]) and (cause := _unused_slots(facts, last.task_id, enough)):
+    # The wait for a first attempt says nothing about why a later attempt ended so late.
+    wait = activity.task_wait(facts, last.task_id) if facts.first_attempts[last.task_id] is last else None
+    if wait and facts.conditions.any_pool([last.worker]) and (cause := _unused_slots(facts, wait, enough)):
         return cause
     if facts.busy_per_slot[last.worker] - max(better.facts.busy_per_slot.values()) > enough:
-        return _uneven_work(better, worse, last.worker)
-    return _wait(facts, activity.task_wait(facts, last.task_id), None)
+        return _uneven_work(better, worse, last.worker, enough)
+    return _wait(facts, wait, None, enough) if wait else ""
 
 
-def _unused_slots(facts: RunFacts, task_id: str, enough: float) -> str:
+def _reconnecting(facts: RunFacts, enough: float) -> str:
+    """Return the cause if the worker that finished last got too much of a shared backlog when it reconnected."""
+    worker = activity.last_attempt(facts).worker
+    queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
+    if worker not in facts.reconnected or len(queues) > 1:
+        return ""
+    back = facts.connections[worker].connected[-1][0]
+    if all(attempt.worker == worker for attempt in facts.attempts if attempt.started < back):
+        return ""
+    remaining = [attempt for attempt in facts.attempts if attempt.ended > back]
+    others = [attempt for attempt in remaining if attempt.worker != worker]
+    batch = [
+        attempt
+        for attempt in remaining
+        if attempt.worker == worker and attempt.delivered <= back + activity.DELIVERY_LAG
+    ]
+    if (
+        len(batch) < 2
+        or activity.excess_work(facts, worker, batch + others, activity.final_team(facts)) <= enough
+    ):
+        return ""
+    if len(batch) == len(remaining):
+        return f"{worker_names([worker])} was the first to resubscribe, and got all {len(batch):,} remaining tasks"
+    share = f"{len(batch):,} of the {len(remaining):,} remaining tasks"
+    return f"{worker_names([worker])} got {share} as soon as it reconnected"
+
+
+def _joining(better: Result, worse: Result, enough: float) -> str:
+    """Return the cause if a new worker got less to do because the backlog had already been delivered."""
+    for helpful, idle in zip(activity.newcomers(better.facts), activity.newcomers(worse.facts), strict=False):
+        work = better.facts.busy_seconds[helpful.name] - worse.facts.busy_seconds[idle.name]
+        others = [name for name in activity.final_team(worse.facts) if name != idle.name]
+        saving = work / max(1, sum(map(worse.facts.conditions.slots_of, others)))
+        if idle.finished < helpful.finished and idle.queued < helpful.queued and saving > enough:
+            left = f"only {plural(idle.queued, 'task was', 'tasks were')}" if idle.queued else "no tasks were"
+            return (
+                f"{left} left in the queue when {worker_names([idle.name])} joined, so it finished"
+                f" {f'{idle.finished:,}' if idle.finished else 'none'}; with {quoted(better.name)}, it finished"
+                f" {helpful.finished:,}"
+            )
+    return ""
+
+
+def _unused_slots(facts: RunFacts, wait: TaskWait, enough: float) -> str:
     """Return the cause if a task sat in a pool's buffer while another worker had room for over ``enough`` seconds."""
-    wait = activity.task_wait(facts, task_id)
     holder = wait.attempt.worker
     others = {
         name: seconds for name, seconds in wait.idle_seconds.items() if name != holder and seconds > enough
@@ -106,10 +162,10 @@ def _unused_slots(facts: RunFacts, task_id: str, enough: float) -> str:
     if not others or not wait.was_prefetched or wait.was_paused:
         return ""
     if wait.idle_workers:
-        return _wait(facts, wait, None)
+        return _wait(facts, wait, None, enough)
     idlest = max(others, key=others.__getitem__)
     state = "had free slots" if facts.conditions.any_pool([idlest]) else "was idle"
-    task = next(task for task in facts.tasks if task.id == task_id)
+    task = next(task for task in facts.tasks if task.id == wait.attempt.task_id)
     return (
         f"task {one_line(task.label)} waited {facts.time_text(wait.seconds)} in the prefetch buffer of"
         f" {worker_names([holder])}, while {worker_names([idlest])} {state} for {facts.time_text(others[idlest])}"
@@ -117,10 +173,12 @@ def _unused_slots(facts: RunFacts, task_id: str, enough: float) -> str:
     )
 
 
-def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
+def _uneven_work(better: Result, worse: Result, busiest: str, enough: float) -> str:
     facts = worse.facts
-    if busiest in activity.slower_workers(facts) and (cause := _slow_workers(better, worse, [busiest])):
-        return cause
+    count = activity.tasks_finished_by(facts, [busiest])
+    extra_share = 1 - activity.tasks_finished_by(better.facts, [busiest]) / max(1, count)
+    if busiest in activity.slower_workers(facts) and extra_share * facts.busy_per_slot[busiest] > enough:
+        return _slow_workers(better, worse, [busiest])
     others = [name for name in activity.undisturbed_workers(facts) if name != busiest]
     if not others:
         return ""
@@ -129,7 +187,10 @@ def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
     long_tasks = activity.long_tasks(facts)
     holders = activity.workers_of(facts, long_tasks)
     spared = [name for name in others if name not in holders]
-    if spared and busiest in holders and len(long_tasks) > len(holders):
+    long_attempts = [attempt for attempt in facts.attempts if attempt.task_id in long_tasks]
+    excess = activity.excess_work(facts, busiest, long_attempts, {busiest, *others, *holders})
+    was_dispatch = not any(attempt.redelivered for attempt in long_attempts)
+    if spared and was_dispatch and excess > enough and len(long_tasks) > len(holders):
         return (
             f"the {len(long_tasks):,} longest tasks all went to {worker_names(holders)}, so {_were(facts, spared)} idle"
             f" {activity.idle_share(facts, spared):.0%} of the time"
@@ -137,8 +198,16 @@ def _uneven_work(better: Result, worse: Result, busiest: str) -> str:
     idlest = min(others, key=facts.busy_per_slot.__getitem__)
     if activity.idle_share(facts, [idlest]) < MIN_IDLE_SHARE:
         return ""
+    work = f"{facts.time_text(facts.busy_seconds[busiest])} of work"
+    redelivered = sum(
+        facts.working_time(attempt)
+        for attempt in facts.attempts
+        if attempt.worker == busiest and attempt.redelivered
+    )
+    if redelivered / facts.conditions.slots_of(busiest) > enough:
+        work += f", including {facts.time_text(redelivered)} of redelivered tasks"
     return (
-        f"{worker_names([busiest])} got {facts.time_text(facts.busy_seconds[busiest])} of work, while"
+        f"{worker_names([busiest])} got {work}, while"
         f" {_were(facts, [idlest])} idle {activity.idle_share(facts, [idlest]):.0%} of the time"
     )
 
@@ -157,25 +226,66 @@ def _slow_workers(better: Result, worse: Result, workers: Sequence[str]) -> str:
 # --- the times of individual tasks -----------------------------------------------------------
 
 
-def _later_task(measure: Measure, better: Result, worse: Result) -> str:
-    """Return what held up a task that is representative of the measure."""
+def _later_tasks(measure: Measure, better: Result, worse: Result, enough: float) -> str:
+    """Return what held up the tasks that are representative of the measure."""
     facts = worse.facts
-    task_id = _representative(measure, worse)
-    attempt = facts.first_attempts[task_id]
+    waits = [activity.task_wait(facts, task_id) for task_id in _representatives(measure, better, worse)]
     slower = activity.slower_workers(facts)
-    wait = activity.task_wait(facts, task_id)
-    extra_time = measure.value(worse) - measure.value(better)
-    mostly_waited = measure.quantity == "wait" or wait.seconds > MAJORITY * extra_time
-    if attempt.worker in slower and (wait.was_prefetched or not mostly_waited):
-        cause = _slow_workers(better, worse, slower)
-        if cause:
-            return cause
-    if not mostly_waited or worse.slots < better.slots:
+    is_slowness = any(
+        wait.attempt.worker in slower
+        and (wait.was_prefetched or wait.seconds <= enough)
+        and not wait.was_paused
+        for wait in waits
+    )
+    if (
+        is_slowness
+        and _saving(measure, better, worse, slower) > enough
+        and (cause := _slow_workers(better, worse, slower))
+    ):
+        return cause
+    if worse.slots < better.slots:
         return ""
-    return _wait(facts, wait, measure.group)
+    # Most of the tasks that stand for an average must have waited for the same reason as the example.
+    causes = [
+        _wait(facts, wait, measure.group, enough)
+        for wait in waits
+        if bool(wait.idle_workers) == bool(waits[0].idle_workers) and wait.was_paused == waits[0].was_paused
+    ]
+    return causes[0] if sum(map(bool, causes)) > MAJORITY * len(waits) else ""
 
 
-def _representative(measure: Measure, result: Result) -> str:
+def _counterparts(better: Result, worse: Result) -> dict[str, str]:
+    """Return the ID that each task of the worse run has in the better one."""
+    return {task.id: other.id for task, other in zip(worse.facts.tasks, better.facts.tasks, strict=False)}
+
+
+def _saving(measure: Measure, better: Result, worse: Result, workers: Sequence[str]) -> float:
+    """Return how much the measure would improve if these workers' tasks had been as quick as in the better run."""
+    times = worse.facts.times
+    started = dict(times.started)
+    finished = dict(times.finished)
+    for task_id, other_id in _counterparts(better, worse).items():
+        if worse.facts.first_attempts[task_id].worker in workers:
+            started[task_id] = times.ready[task_id] + better.facts.times.waited[other_id]
+            finished[task_id] = times.ready[task_id] + better.facts.times.took[other_id]
+    improved = TaskTimes(times.ready, started, finished, times.total, times.burst_tasks)
+    return measure.value(worse) - measure.of_times(worse, improved)
+
+
+def _representatives(measure: Measure, better: Result, worse: Result) -> list[str]:
+    """Return the IDs of the tasks that stand for a measure: one for a percentile, and several for an average."""
+    if measure.heading != FINISH_MEAN.heading:
+        return [_task_at(measure, worse)]
+    lost = {
+        task_id: max(0.0, worse.facts.times.took[task_id] - better.facts.times.took[other_id])
+        for task_id, other_id in _counterparts(better, worse).items()
+    }
+    task_ids = sorted(lost, key=lost.__getitem__)
+    totals = list(accumulate(map(lost.__getitem__, task_ids)))
+    return [task_ids[bisect_left(totals, share * totals[-1])] for share in SAMPLES]
+
+
+def _task_at(measure: Measure, result: Result) -> str:
     """Return the ID of the first task whose time is at least the measure's value."""
     times = result.facts.times
     if measure.quantity == "burst":
@@ -186,16 +296,15 @@ def _representative(measure: Measure, result: Result) -> str:
     candidates = [
         task_id for task_id in seconds if not measure.group or task_id in measure.group.task_ids(result)
     ]
-    # An average of equal times can exceed them by a rounding error.
-    limit = min(measure.value(result), max(map(seconds.__getitem__, candidates)))
+    limit = measure.value(result)
     return min((task_id for task_id in candidates if seconds[task_id] >= limit), key=seconds.__getitem__)
 
 
-def _wait(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
+def _wait(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> str:
     reason = (
-        _idle_workers(facts, wait)
+        _idle_workers(facts, wait, enough)
         if wait.idle_workers or wait.was_paused
-        else _other_tasks(facts, wait, group)
+        else _other_tasks(facts, wait, group, enough)
     )
     if not reason:
         return ""
@@ -211,12 +320,14 @@ def _wait(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
     return f"{name} waited {facts.time_text(wait.seconds)} {reason}"
 
 
-def _idle_workers(facts: RunFacts, wait: TaskWait) -> str:
+def _idle_workers(facts: RunFacts, wait: TaskWait, enough: float) -> str:
     """Return why a task waited although some worker wasn't processing anything, or had a free slot."""
     name = wait.attempt.worker
     worker = worker_names([name])
     if wait.was_paused:
-        return f"for {worker}, which was paused"
+        return f"for {worker}, which was paused" if wait.paused_seconds > enough else ""
+    if max(wait.idle_seconds.values()) <= enough:
+        return ""
     if name not in wait.idle_workers:
         where = f"in the prefetch buffer of {worker}" if wait.was_prefetched else f"in the queue for {worker}"
         if facts.conditions.any_pool(wait.idle_workers):
@@ -231,18 +342,23 @@ def _idle_workers(facts: RunFacts, wait: TaskWait) -> str:
     return f"{free}, because of the network's latency" if facts.conditions.latency else ""
 
 
-def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None) -> str:
+def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: float) -> str:
     """Return which tasks kept the workers busy while this one waited."""
+    slots = max(1, sum(map(facts.conditions.slots_of, wait.busy_workers)))
     if group is not None:
         outsiders = [
             task for task in facts.tasks if task.id in wait.work and group.label_of(task) not in group.labels
         ]
-        if sum(wait.work[task.id] for task in outsiders) > MAJORITY * sum(wait.work.values()):
+        if sum(wait.work[task.id] for task in outsiders) / slots > max(enough, MAJORITY * wait.seconds):
             tasks = _described(group, outsiders, "task" if len(outsiders) == 1 else "tasks")
             return f"while the workers were mostly busy with {len(outsiders):,} {tasks}"
     positions = {task.id: position for position, task in enumerate(facts.tasks)}
-    later = sum(positions[task_id] > positions[wait.attempt.task_id] for task_id in wait.started_first)
-    return f"while {plural(later, 'task')} that had been published after it went first" if later else ""
+    later = [
+        task_id for task_id in wait.started_first if positions[task_id] > positions[wait.attempt.task_id]
+    ]
+    if sum(wait.work.get(task_id, 0.0) for task_id in later) / slots <= enough:
+        return ""
+    return f"while {plural(len(later), 'task')} that had been published after it went first"
 
 
 def _described(group: Group, tasks: Sequence[Task], noun: str) -> str:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from labkit.results.doubts import Doubt, incomparability, inconsistency, uncertainty
 from labkit.results.focus import focus_of, groups_of
-from labkit.results.measures import DUPLICATES, Measure, measures_of, tie_breakers_of
+from labkit.results.measures import DROPPED, DUPLICATES, Measure, group_measure, measures_of, tie_breakers_of
 from labkit.results.strategy_result import Result
 
 
@@ -58,6 +58,7 @@ class Verdict:
         unfair: True if the doubt is that the runs aren't comparable, for example because of different faults.
         winners: The winning results. A tie has several.
         trade_off: The two results and two measures that form a trade-off, or None if there is no trade-off.
+        shedding: The same as ``trade_off`` if its leader had shorter waits because it dropped tasks, or else None.
     """
 
     def __init__(self, results: Sequence[Result]) -> None:
@@ -76,6 +77,10 @@ class Verdict:
         self.trade_off: TradeOff | None = None
         if not self.unfair:
             self._rank()
+        self.shedding = self._shedding()
+        if self.shedding is not None:
+            self.winners = []
+            self.trade_off = self.shedding
 
     @property
     def all_measures(self) -> list[Measure]:
@@ -97,6 +102,20 @@ class Verdict:
     def advantage(self, result: Result, other: Result) -> Measure | None:
         """Return the most important measure on which the result beats the other, or None if there is none."""
         return next((measure for measure in self.all_measures if measure.beats(result, other)), None)
+
+    def _shedding(self) -> TradeOff | None:
+        """Return the trade-off if the only missing tasks were dropped by design, and that shortened the waits."""
+        is_by_design = self.incomplete and all(result.sheds_load for result in self.incomplete)
+        if not is_by_design or self.doubt or self.focus in ("safety", "order") or DUPLICATES in self.measures:
+            return None
+        timings = [measure for measure in self.measures if measure.quantity in ("wait", "finish")]
+        gain = next(iter(timings), group_measure("p95", self.results, None))
+        timed = [result for result in self.results if gain.group is None or gain.group.waits(result).count]
+        rivals = self.baseline_first(self.winners) or sorted(timed, key=DROPPED.value)[:1]
+        for rival, leader in product(rivals, sorted(timed, key=gain.value)):
+            if leader.missing > rival.missing and gain.beats(leader, rival):
+                return TradeOff(leader, rival, gain, DROPPED)
+        return None
 
     def _rank(self) -> None:
         winners, trade_off = self._rank_on(self.measures, self.complete)

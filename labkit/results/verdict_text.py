@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import product
 
 from labkit.results import circumstances, failure_causes, timing_causes
+from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
 from labkit.results.doubts import Doubt
 from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, group_measure
@@ -18,6 +19,9 @@ from labkit.results.verdict import TradeOff, Verdict
 from labkit.words import listed, plural
 
 MAX_IN_HEADLINE = 2  # strategies that are named in one clause
+LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them along with duplicates
+MAY_BE_CHANCE = "; the difference may be chance"
+NOTHING_LOST = "Nothing was lost. "
 NO_CAUSE = "The record doesn't show a single cause for the difference"
 
 
@@ -28,7 +32,7 @@ def headline(verdict: Verdict) -> str:
 
 def text(verdict: Verdict, audience: Audience = "programmer") -> str:
     """Return the headline, the rest of the findings, and the circumstances."""
-    sentences = [f"{finding}." for finding in _findings(verdict) if finding]
+    sentences = [f"{finding}." for finding in dict.fromkeys(_findings(verdict)) if finding]
     if any(result.total for result in verdict.results):
         sentences += circumstances.sentences(verdict, audience)
     return _labeled(verdict, " ".join(sentences))
@@ -47,12 +51,19 @@ def _findings(verdict: Verdict) -> Iterator[str]:
     if not any(result.total for result in verdict.results):
         yield "There were no tasks to compare"
         return
+    if verdict.shedding is not None:
+        yield from _shedding(verdict, verdict.shedding)
+        return
     if verdict.incomplete:
         yield from _losses(verdict)
         yield failure_causes.of_missing_tasks(verdict.incomplete)
-    if duplicating := [result for result in verdict.results if result.done_twice]:
-        yield _clauses(sorted(verdict.results, key=lambda result: -result.done_twice), DUPLICATES.clause)
-        yield failure_causes.of_duplicates(max(duplicating, key=DUPLICATES.value))
+    if any(result.done_twice for result in verdict.results):
+        yield from _with_duplicates(verdict)
+    else:
+        yield from _ranking(verdict)
+
+
+def _ranking(verdict: Verdict) -> Iterator[str]:
     if verdict.doubt is not None:
         yield from _doubt(verdict, verdict.doubt)
     elif verdict.trade_off is not None:
@@ -97,11 +108,27 @@ def _losses(verdict: Verdict) -> Iterator[str]:
     yield shortfalls
 
 
+def _shedding(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
+    leader, rival, gain, _ = trade_off
+    yield f"{quoted(leader.name)} {_gain(verdict, gain, leader, rival)}, but {_shortfall(leader)}"
+    yield "That's a trade-off, so there's no overall winner"
+    yield _clauses(
+        [
+            result
+            for result in verdict.results
+            if result is not leader and (result.missing or result is not rival)
+        ],
+        lambda result: (
+            f"{_shortfall(result)} and {gain.clause(result)}" if result.missing else gain.clause(result)
+        ),
+    )
+
+
 def _shortfall(result: Result) -> str:
     """Return what became of the tasks that a strategy didn't finish."""
     tasks = plural(result.total, "task")
     if result.lost == result.missing:
-        return f"lost {result.lost:,} of {tasks}"
+        return f"{'dropped' if result.sheds_load else 'lost'} {result.lost:,} of {tasks}"
     if result.stranded == result.missing:
         return f"left {result.stranded:,} of {tasks} stranded"
     if result.lost + result.stranded == result.missing:
@@ -110,6 +137,61 @@ def _shortfall(result: Result) -> str:
         return f"left the outcome of {result.missing:,} of {tasks} unknown"
     losses = f" and lost {result.lost:,}" if result.lost else ""
     return f"finished only {result.done:,} of {tasks}{losses}"
+
+
+# --- duplicates ------------------------------------------------------------------------------
+
+
+def _with_duplicates(verdict: Verdict) -> Iterator[str]:
+    """Yield who processed tasks twice and why, and the ranking. The title mentions any large difference as well."""
+    results = sorted(verdict.results, key=lambda result: -result.done_twice)
+    is_alike = len(results) > 1 and results[0].done_twice == results[-1].done_twice
+    counts = (
+        f"every strategy {DUPLICATES.clause(results[0])}"
+        if is_alike
+        else _clauses(results, DUPLICATES.clause)
+    )
+    details = [capitalized(counts), failure_causes.of_duplicates(results[0])]
+    ranking = list(_ranking(verdict))
+    gap = _large_gap(verdict)
+    if gap is None:
+        yield from [*details, *ranking]
+        return
+    measure, best, worst = gap
+    who = (
+        "every strategy"
+        if results[-1].done_twice
+        else names([result for result in results if result.done_twice])
+    )
+    summary = counts if is_alike else f"{who} had duplicates"
+    if is_alike:
+        del details[0]
+    winner = verdict.baseline_first(verdict.winners)[:1]
+    loser = [
+        result for result in verdict.baseline_first(verdict.results) if not result.is_among(verdict.winners)
+    ][:1]
+    if best.is_among(winner) and worst.is_among(loser) and verdict.advantage(best, worst) is measure:
+        # The ranking begins with this very gap.
+        yield from [f"{ranking[0].removeprefix(NOTHING_LOST)}; {summary}", *ranking[1:], *details]
+        return
+    gap_text = (
+        f"{quoted(worst.name)} {measure.clause(worst)}, versus {measure.text(best)} with {quoted(best.name)}"
+    )
+    yield f"{gap_text}; {summary}"
+    yield from [_cause(verdict, measure, best, worst), *details, *ranking]
+
+
+def _large_gap(verdict: Verdict) -> tuple[Measure, Result, Result] | None:
+    """Return a measure with the best and the worst result on it, if a title mustn't hide the gap between them."""
+    if verdict.incomplete or verdict.doubt:
+        return None
+    for measure in verdict.measures:
+        best = min(verdict.results, key=measure.value)
+        worst = max(verdict.results, key=measure.value)
+        is_large = measure.value(worst) >= LARGE_GAP * measure.value(best) and measure.beats(best, worst)
+        if is_large and measure is not DUPLICATES and not may_be_chance(best, worst, [measure]):
+            return measure, best, worst
+    return None
 
 
 # --- the ranking -----------------------------------------------------------------------------
@@ -130,6 +212,8 @@ def _win(verdict: Verdict) -> Iterator[str]:
     losers = [result for result in verdict.baseline_first(verdict.complete) if not result.is_among(winners)]
     for loser, best in product(losers, winners):
         if measure := verdict.advantage(best, loser):
+            if is_random([best, loser]):
+                measure = clear_lead(best, loser, verdict.measures) or measure
             yield from _win_against(verdict, measure, best, loser)
             return
     # Ties aren't transitive, so the losers may have beaten each other without losing to a winner.
@@ -150,10 +234,12 @@ def _win_against(verdict: Verdict, measure: Measure, best: Result, loser: Result
         finding = f"{subject} {place} {measure.text(best)}; {quoted(loser.name)} {measure.clause(loser)}"
     else:
         finding = f"{subject} {_gain(verdict, measure, best, loser, about)}"
+    if close := circumstances.close_rivals(verdict):
+        finding += MAY_BE_CHANCE if loser.is_among(close) else f"; the lead over {names(close)} may be chance"
     if verdict.incomplete:
         yield f"Among those that finished, {finding}"
     else:
-        yield f"Nothing was lost. {finding}" if _is_reassuring(verdict) else finding
+        yield NOTHING_LOST + finding if _is_reassuring(verdict) else finding
     yield _cause(verdict, measure, best, loser)
     if len(winners) > MAX_IN_HEADLINE:
         yield f"The tie is between {names(winners)}"
@@ -175,10 +261,22 @@ def _gain(verdict: Verdict, measure: Measure, better: Result, worse: Result, abo
 
 def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
     leader, rival, gain, cost = trade_off
+    baseline = verdict.baseline_first(verdict.complete)[0]
+    named = [leader, rival]
+    # A trade-off between tie-breakers is a detail next to a lead on what the comparison is about.
+    lead = verdict.advantage(leader, baseline)
+    if gain.breaks_ties and lead and not lead.breaks_ties and not isinstance(lead, Count):
+        alike = _all_alike(lead, named, names(named))
+        finding = f"{alike}, versus {lead.text(baseline)} with {quoted(baseline.name)}"
+        yield capitalized(finding) + (
+            MAY_BE_CHANCE if may_be_chance(leader, baseline, verdict.measures) else ""
+        )
+        yield _cause(verdict, lead, leader, baseline)
+        named.append(baseline)
+        baseline = rival
     drawback = (
         f"{cost.clause(leader)}{' overall' if cost is TOTAL_TIME else ''} instead of {cost.text(rival)}"
     )
-    baseline = verdict.baseline_first(verdict.complete)[0]
     reference = baseline if gain.beats(leader, baseline) and not isinstance(gain, Count) else rival
     conclusion = "That's a trade-off, so there's no overall winner"
     if gain is DUPLICATES:
@@ -191,10 +289,11 @@ def _trade_off(verdict: Verdict, trade_off: TradeOff) -> Iterator[str]:
         drawback += f" with {quoted(rival.name)}"
         if gain is not DUPLICATES:
             conclusion = f"That's a trade-off with no overall winner, because {quoted(rival.name)} {gain.clause(rival)}"
-    yield f"{quoted(leader.name)} {advantage}, but {drawback}"
+    caveat = MAY_BE_CHANCE if circumstances.close_rivals(verdict) else ""
+    yield f"{quoted(leader.name)} {advantage}, but {drawback}{caveat}"
     yield conclusion
     yield _cause(verdict, gain, leader, reference)
-    yield _others(verdict, gain, leader, [leader, rival, reference])
+    yield _others(verdict, gain, leader, [*named, reference])
     yield from _side_effect(verdict, leader, reference)
 
 
@@ -257,7 +356,7 @@ def _cause(verdict: Verdict, measure: Measure, better: Result, worse: Result) ->
     if verdict.incomplete or measure is DUPLICATES:
         return ""
     if isinstance(measure, Count):
-        return failure_causes.of_disorder(worse)
+        return failure_causes.of_disorder(worse) or NO_CAUSE
     return timing_causes.of_difference(measure, better, worse) or NO_CAUSE
 
 
@@ -279,7 +378,10 @@ def _others(verdict: Verdict, measure: Measure, best: Result, named: Sequence[Re
             return listed(clauses) or TOTAL_TIME.clause(result)
         if isinstance(measure, Count) and not measure.value(result):
             return f"also {measure.if_none}, but {clauses[0]}"
-        return f"came close on {measure.noun}, but {clauses[0]} instead of {weakness.text(best)}"
+        drawback = f"{clauses[0]} instead of {weakness.text(best)}"
+        if measure.value(result) > measure.value(best) and measure.text(result) != measure.text(best):
+            return f"came close on {measure.noun}, but {drawback}"
+        return f"{measure.clause(result)}, but {drawback}"
 
     return _clauses([result for result in verdict.complete if not result.is_among(named)], difference)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections.abc import Collection, Container, Iterable, Sequence
 from typing import NamedTuple
 
 from labkit.faults import speed_factor
@@ -12,6 +12,7 @@ from labkit.results.slot_use import Period, SlotFinder, most_in_use, seconds_ful
 
 MAJORITY = 0.5  # the share of a time that something must take up to count as its cause
 FAULT_TIME_ROUNDING = 0.05  # seconds
+DELIVERY_LAG = 0.25  # seconds
 
 
 class Newcomer(NamedTuple):
@@ -29,21 +30,28 @@ class TaskWait(NamedTuple):
         attempt: The attempt that ended the wait.
         seconds: How long the task waited.
         was_prefetched: True if the task spent most of that time at its worker, and not in the queue.
-        was_paused: True if its worker was paused for most of that time.
+        paused_seconds: How many seconds of that time its worker was paused.
         idle_workers: The workers that were connected but idle, or had a free slot, for most of that time.
         work: How many seconds of that time the workers spent on each other task, by task ID.
         started_first: The IDs of the tasks that were started during that time.
         idle_seconds: How many seconds of that time each worker was idle or had a free slot, by name.
+        busy_workers: The workers that processed anything during that time.
     """
 
     attempt: Span
     seconds: float
     was_prefetched: bool
-    was_paused: bool
+    paused_seconds: float
     idle_workers: list[str]
     work: dict[str, float]
     started_first: list[str]
     idle_seconds: dict[str, float]
+    busy_workers: list[str]
+
+    @property
+    def was_paused(self) -> bool:
+        """True if the task's worker was paused for most of the wait."""
+        return self.paused_seconds > MAJORITY * self.seconds
 
 
 def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
@@ -71,13 +79,14 @@ def task_wait(facts: RunFacts, task_id: str) -> TaskWait:
         attempt=attempt,
         seconds=seconds,
         was_prefetched=attempt.started - attempt.delivered > MAJORITY * seconds,
-        was_paused=paused.get(attempt.worker, 0.0) > MAJORITY * seconds,
+        paused_seconds=paused.get(attempt.worker, 0.0),
         idle_workers=[name for name in idle if idle[name] > MAJORITY * seconds],
         work=work,
         started_first=[
             other for other, time in facts.times.started.items() if begin <= time < attempt.started
         ],
         idle_seconds=idle,
+        busy_workers=[name for name in periods if periods[name]],
     )
 
 
@@ -103,7 +112,7 @@ def undisturbed_workers(facts: RunFacts) -> list[str]:
 
 
 def idle_share(facts: RunFacts, workers: Iterable[str]) -> float:
-    """Return the share of the total time in which these workers' slots were idle, on average."""
+    """Return the share of their time in the run in which these workers' slots were idle, on average."""
     shares = [facts.busy_shares[name] for name in workers]
     return 1 - sum(shares) / len(shares)
 
@@ -111,6 +120,19 @@ def idle_share(facts: RunFacts, workers: Iterable[str]) -> float:
 def last_attempt(facts: RunFacts) -> Span:
     """Return the attempt that ended last."""
     return max(facts.attempts, key=lambda attempt: attempt.ended)
+
+
+def excess_work(facts: RunFacts, worker: str, attempts: Sequence[Span], team: Collection[str]) -> float:
+    """Return how much sooner a worker would have finished if the team had shared these attempts evenly."""
+    work = sum(map(facts.working_time, attempts))
+    own = sum(facts.working_time(attempt) for attempt in attempts if attempt.worker == worker)
+    return own / facts.conditions.slots_of(worker) - work / sum(map(facts.conditions.slots_of, team))
+
+
+def final_team(facts: RunFacts) -> list[str]:
+    """Return the workers that were still connected when the last attempt started."""
+    moment = last_attempt(facts).started
+    return [name for name, times in facts.connections.items() if not times.left_before(moment)]
 
 
 def fetch_times(facts: RunFacts, worker: str) -> list[float]:

@@ -182,6 +182,7 @@ def test_several_rounds_give_one_result_per_strategy(lab):
     before = len(lab.management.queues())
     comparison = lab.compare([Strategy()], tasks.equal(4), 2, repeat=2, loads=False)
     assert len(comparison) == 1
+    assert "ran 2 times" in comparison.text
     assert len(lab.management.queues()) <= before + 1
 
 

@@ -57,7 +57,7 @@ def comparison_for(seed):
         )
     )
     about = {
-        "focus": dice.choice(["", "", "time", "time", "class", "key", "order", "safety"]),
+        "focus": dice.choice(["", "", "time", "finish", "class", "key", "order", "safety"]),
         "speed_up": dice.choice([1, 1, 1, 1, 4, 5000]),
         "busy": dice.random() < 0.15,
     }
@@ -293,6 +293,9 @@ def test_any_verdict_is_consistent_and_readable():
         if re.search("finished first|tied for first", text):
             fastest = min(result.makespan for result in verdict.complete)
             assert fastest in [result.makespan for result in comparison.winners], seed
+        for name, noun in re.findall(r"“(\w)” (?:each )?came close on (.+?), but", text):
+            measure = next(measure for measure in verdict.all_measures if measure.noun == noun)
+            assert measure.value(comparison[name]) > min(map(measure.value, verdict.complete)), seed
         reversed_order = Comparison(comparison.results[::-1])
         assert reversed_order.winners == comparison.winners[::-1], seed
         outcomes.add(verdict.doubt.reason if verdict.doubt else reasons.index(True))

@@ -301,7 +301,7 @@ def stranded(name, consumers, what="stop", **about):
 
 @pytest.mark.parametrize("what", ["stop", "kill"])
 def test_tasks_whose_queue_has_lost_its_last_consumer(what):
-    expected = "With “a”, no worker was left to consume from the queue of Ada"
+    expected = "With “a” and “b”, no worker was left to consume from the queue of Ada"
     assert (
         failure_causes.of_missing_tasks([stranded("a", ["Ada"], what), stranded("b", ["Ada"], what)])
         == expected
@@ -488,4 +488,6 @@ def test_a_worker_whose_task_was_done_again_elsewhere_did_get_a_task():
     tasks = workload(1.0, 1.0)
     attempts = [(1, "Ben", 0, 0, 1), (2, "Ada", 0, 0, 1), (1, "Ada", 1, 1, 2)]
     sentence = cause(scripted("a", tasks, attempts), simulated("b", tasks, 2))
-    assert sentence == "With “a”, Ada got 2.0 s of work, while Ben was idle 50% of the time"
+    assert sentence == (
+        "With “a”, Ada got 2.0 s of work, including 1.0 s of redelivered tasks, while Ben was idle 50% of the time"
+    )

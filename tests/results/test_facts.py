@@ -247,6 +247,7 @@ def test_conditions_are_read_from_the_runs_description():
         "planned_crashes": {"Ada": 3},
         "slots": {"Ada": 4},
         "simulated": False,
+        "is_random": False,
         **texts,
         **numbers,
         **mappings,

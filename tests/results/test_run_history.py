@@ -34,7 +34,7 @@ def test_times_count_from_the_first_task_unless_another_zero_is_given():
         assert (span.delivered, span.started, span.ended) == (3.5 - zero, 4 - zero, 6 - zero)
         assert (found.end, found.crashes) == (7 - zero, [("Ada", 7 - zero)])
         assert found.connected == [("Ada", 3 - zero, 7 - zero)]
-        assert found.busy_shares == {"Ada": 2 / (7 - zero)}
+        assert found.busy_shares == {"Ada": 0.5}
         assert found.redelivered_since(3.5 - zero) == {"message#1": 1}
         assert not found.redelivered_since(3.6 - zero)
     assert history_of(facts) is history_of(facts)

@@ -121,8 +121,8 @@ def test_a_strategy_that_loses_only_on_a_tie_breaker_is_told_apart_from_one_that
     short_first = simulated("b", tasks, 2, prefer=lambda task: -task.cost)
     results = simulated("a", tasks, 1), short_first, simulated("c", tasks, 2)
     assert findings(*results) == (
-        "“b” finished first, in 3.0 s; “a” took 6.0 s. “a” had only 1 worker, while “b” had 2. “c” came close on the"
-        " total time, but had a longest wait of 2.5 s instead of 1.0 s."
+        "“b” finished first, in 3.0 s; “a” took 6.0 s. “a” had only 1 worker, while “b” had 2. “c” took 3.0 s,"
+        " but had a longest wait of 2.5 s instead of 1.0 s."
     )
 
 

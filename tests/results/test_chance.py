@@ -1,0 +1,46 @@
+"""A close result of random runs says that it may be chance, and a large, consistent difference doesn't."""
+
+import pytest
+from support.simulated_runs import took
+
+from labkit import tasks
+from labkit.compare import simulate
+from labkit.results import verdict_text
+
+pytestmark = pytest.mark.quick
+
+CAVEAT = "may be chance"
+
+
+def test_strategies_whose_order_depends_on_the_seed_always_get_the_caveat():
+    winners = set()
+    for seed in range(30):
+        comparison = simulate(["prefetch=2", "prefetch=3"], tasks.random(24, seed, 1, 30), 4)
+        assert CAVEAT in (comparison.headline if len(comparison.winners) < 2 else comparison.text), seed
+        assert "--seeds 10" in comparison.text
+        winners.add(tuple(result.name for result in comparison.winners))
+    assert {("prefetch 2",), ("prefetch 3",)} <= winners
+
+
+@pytest.mark.parametrize("focus", ["time", "finish"])
+@pytest.mark.parametrize(
+    ("strategies", "count", "expected"),
+    [(["prefetch=2", "prefetch=3"], 40, range(18, 21)), (["random", "prefetch"], 400, range(3))],
+)
+def test_the_caveat_with_poisson_arrivals(focus, strategies, count, expected):
+    workloads = (tasks.poisson(count=count, mean=10, utilization=0.8, seed=seed) for seed in range(20))
+    assert sum(CAVEAT in simulate(strategies, work, 4, focus=focus).text for work in workloads) in expected
+
+
+@pytest.mark.parametrize("key", ["random_workload", "chooses_queues", "neither"])
+def test_only_random_runs_get_the_caveat(key):
+    about = {key: True}
+    assert (CAVEAT in took(2.0, 2.4, about=about).headline) is (key != "neither")
+    assert (CAVEAT in took(2.0, 2.0, about=about).text) is (key != "neither")
+    assert CAVEAT not in took(2.0, 6.0, about=about).text
+
+
+def test_a_clear_lead_over_the_baseline_does_not_vouch_for_a_narrow_one():
+    comparison = took(6.0, 2.0, 2.4, about={"random_workload": True})
+    assert comparison.headline.endswith(f"the lead over “c” {CAVEAT}")
+    assert "--seeds" not in verdict_text.text(comparison.verdict, "reader")

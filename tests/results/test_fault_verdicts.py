@@ -1,0 +1,173 @@
+"""Verdicts stay true when workers come and go, the broker restarts, or a queue drops tasks."""
+
+import random
+
+import pytest
+from support.simulated_runs import fault, scripted, simulated, workload
+
+from labkit.charts.comparison_columns import columns_of
+from labkit.ledger import Kind
+from labkit.ledger.routing import Subscription
+from labkit.results import Comparison, failure_causes, timing_causes
+from labkit.results.measures import FINISH_MEAN, LONGEST_WAIT, TOTAL_TIME
+from labkit.results.run_history import history_of
+
+pytestmark = pytest.mark.quick
+
+TEAM = ["Ada", "Ben"]
+EIGHT = workload(*[1.0] * 8)
+UNACKED = [Kind.FINISHED]
+OUTAGE = [(0.5, Kind.BROKER_DOWN, None, None), (3, Kind.BROKER_UP, None, None)]
+
+
+def restarted(name, hoards, outage=(), noticed=1.0, **about):
+    """Return a run in which both workers repeat their first task after a restart. Ada may get the whole backlog."""
+    attempts = [(1, "Ada", 0, 0, 1, UNACKED), (2, "Ben", 0, 0, 1, UNACKED)]
+    for index in range(8):
+        start = 3 + (index if hoards else index // 2)
+        attempts.append(
+            (index + 1, "Ada" if hoards else TEAM[index % 2], 3 if hoards else start, start, start + 1)
+        )
+    events = [(noticed, Kind.DISCONNECTED, None, worker) for worker in TEAM]
+    events += [(2.99, Kind.CONNECTED, None, worker) for worker in TEAM]
+    return scripted(
+        name, EIGHT, attempts, [*events, *outage], strategy={"prefetch": None if hoards else 1}, **about
+    )
+
+
+@pytest.mark.parametrize("outage", [OUTAGE, ()])
+def test_a_worker_that_gets_the_whole_backlog_after_a_restart(outage):
+    comparison = Comparison((restarted("a", True, outage), restarted("b", False, outage, noticed=2.0)))
+    assert all(part in comparison.headline for part in ("11 s", "7.0 s", "2 tasks twice"))
+    assert "Ada was the first to resubscribe, and got all 8 remaining tasks" in comparison.text
+    assert ("probably restarted" in comparison.text) is (not outage)
+    assert [fault.kind for fault in comparison[0].facts.faults] == ["outage" if outage else "disconnection"]
+
+
+def test_the_title_shows_a_large_gap_whichever_strategy_is_the_baseline():
+    results = [restarted("a", False), restarted("b", True), restarted("c", False)]
+    assert all(part in Comparison(tuple(results)).headline for part in ("11 s", "7.0 s", "twice"))
+
+
+def test_connections_that_the_comparison_cut_are_not_taken_for_a_restart():
+    result = restarted("a", True, faults=[fault("cut", worker) for worker in TEAM])
+    assert [fault.kind for fault in result.facts.faults] == ["cut", "cut"]
+
+
+def test_a_restart_during_only_one_run_makes_the_comparison_unfair():
+    assert Comparison((restarted("a", False), simulated("b", EIGHT, TEAM))).verdict.doubt.reason == "faults"
+
+
+def test_a_worker_is_idle_only_while_it_is_there():
+    for seed in range(30):
+        dice = random.Random(seed)
+        joins = dice.uniform(0, 3)
+        leaves = dice.uniform(joins + 4, 10)
+        pause = dice.choice([0, 1.5])
+        events = [(joins + 1, Kind.PAUSED, None, "Ben"), (joins + 1 + pause, Kind.RESUMED, None, "Ben")]
+        events.append((leaves, Kind.STOPPED, None, "Ben"))
+        attempts = [(1, "Ada", 0, 0, 10), (2, "Ben", joins, joins, joins + 2 + pause)]
+        result = scripted("a", workload(10.0, 2.0), attempts, events, late={"Ben": joins})
+        share = 2 / (leaves - joins - pause)
+        assert result.facts.busy_shares == pytest.approx({"Ada": 1, "Ben": share}), seed
+        assert history_of(result.facts).busy_shares == pytest.approx({"Ada": 1, "Ben": share}), seed
+        assert result.spread == pytest.approx((1 + share) ** 2 / 2 / (1 + share**2)), seed
+
+
+def shedding(name, lost, argument="x-max-length"):
+    return simulated(name, EIGHT, 1, lost=lost, about={"queue_arguments": {"tasks": {argument: 2}}})
+
+
+def test_shedding_load_is_a_trade_off_with_the_times_of_the_tasks_that_were_done():
+    comparison = Comparison((simulated("a", EIGHT, 1), shedding("b", 5)))
+    assert not comparison.winners
+    assert all(part in comparison.headline for part in ("7.0 s", "2.0 s", "dropped 5 of 8"))
+    rows = {row.heading: row.values for row in comparison.rows}
+    assert (rows["p95 wait"], rows["Total time"], rows["Lost"]) == ((7, 2), (8, 3), (0, 5))
+    waits = columns_of(comparison.verdict, [None, None])[1]
+    assert [(entry.bars[0][0], entry.best) for entry in waits.entries] == [(7, False), (2, False)]
+
+
+def test_two_limits_are_compared_with_each_other():
+    leader, rival, *_ = Comparison((shedding("a", 2), shedding("b", 5))).verdict.trade_off
+    assert (leader.name, rival.name) == ("b", "a")
+
+
+def test_tasks_that_are_lost_by_accident_buy_nothing():
+    comparison = Comparison((simulated("a", EIGHT, 1), shedding("b", 5, "x-max-priority")))
+    assert [result.name for result in comparison.winners] == ["a"]
+    assert {row.heading: row.values for row in comparison.rows}["p95 wait"] == (7, None)
+
+
+def test_a_shared_queue_belongs_to_no_worker():
+    result = scripted("a", EIGHT, [(1, "Ada", 0, 0, 1)], faults=[fault("crash", worker) for worker in TEAM])
+    routing = result.run.ledger.routing
+    for task in EIGHT:
+        routing.add_task(task.id, "tasks", True)
+    routing.subscriptions.update(dict.fromkeys(TEAM, Subscription("tasks", 1)))
+    assert failure_causes.of_missing_tasks([result]).endswith(
+        "no worker was left to process the remaining tasks"
+    )
+
+
+# A cause has to account for most of the difference.
+
+
+def test_a_new_worker_is_not_blamed_for_a_gap_that_it_could_not_have_closed():
+    def run(name, attempts):
+        return scripted(
+            name, workload(1.0, 1.0, 1.0), attempts, late={"Ben": 0.5}, faults=[fault("join", "Ben", 0.5)]
+        )
+
+    better = run("b", [(1, "Ada", 0, 0, 1), (2, "Ben", 0.5, 0.5, 1.5), (3, "Ada", 1, 1, 2)])
+    for end, is_blamed in ((3, True), (9, False)):
+        worse = run("a", [(1, "Ada", 0, 0, 1), (2, "Ada", 0, 1, 2), (3, "Ada", 0, 2, end)])
+        assert ("joined" in timing_causes.of_difference(TOTAL_TIME, better, worse)) is is_blamed
+
+
+@pytest.mark.parametrize("measure", [TOTAL_TIME, LONGEST_WAIT])
+def test_a_smaller_team_is_not_blamed_if_it_was_mostly_idle(measure):
+    late = scripted("a", workload(1.0, 1.0), [(1, "Ada", 0, 0, 1), (2, "Ada", 9, 9, 10)])
+    assert "had only" not in timing_causes.of_difference(measure, simulated("b", workload(1.0, 1.0), 2), late)
+
+
+def test_a_slow_worker_is_blamed_for_an_average_only_if_its_tasks_lost_most_of_the_time():
+    tasks = workload(*[{"cost": 1.0, "delay": 20.0}] * 6)
+    options = {"speeds": [1, 0.5]}
+    better = simulated("b", tasks, TEAM, assign=lambda index, task: 0, **options)
+    for overrun, is_blamed in ((0, True), (5, False)):
+        worse = simulated(
+            "a", tasks, TEAM, assign=lambda index, task: int(index < 2), overrun=overrun, **options
+        )
+        assert ("slower" in timing_causes.of_difference(FINISH_MEAN, better, worse)) is is_blamed
+
+
+def test_a_lost_connection_is_not_blamed_for_a_minority_of_the_duplicates():
+    attempts = [(1, "Ada", 0, 0, 1, UNACKED), (2, "Ben", 0, 0, 1), (3, "Ben", 1, 1, 2)]
+    attempts += [(number, "Ben", number + 2, number + 2, number + 3) for number in (1, 2, 3)]
+    result = scripted("a", EIGHT[:3], attempts, [(1, Kind.DISCONNECTED, None, "Ada")])
+    assert (result.done_twice, failure_causes.of_duplicates(result)) == (3, "")
+
+
+def test_disorder_is_explained_by_its_most_common_cause():
+    attempts = [(1, "Ada", 0, 0, 0.1, [Kind.FAILED, Kind.REQUEUED]), (1, "Ada", 1, 1, 2)]
+    attempts += [(2, "Ada", 0, 2, 3), (3, "Ada", 0, 3, 4), (4, "Ben", 0, 0, 1)]
+    assert "different workers" in failure_causes.of_disorder(
+        scripted("a", workload(*[{"key": "k"}] * 4), attempts)
+    )
+
+
+def test_the_focus_on_finishing_prefers_fewer_but_faster_workers():
+    tasks = workload(*[{"cost": 1.0, "delay": 0.4}] * 24)
+    about = {"focus": "finish"}
+    four = simulated(
+        "four",
+        tasks,
+        4,
+        speeds=[1, 1, 1, 0.2],
+        assign=lambda index, task: index % 3 if index else 3,
+        about=about,
+    )
+    comparison = Comparison((four, simulated("three", tasks, 3, speeds=[1, 1, 1], about=about)))
+    assert [result.name for result in comparison.winners] == ["three"]
+    assert comparison.verdict.deciding is FINISH_MEAN
