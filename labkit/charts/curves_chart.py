@@ -10,7 +10,7 @@ import numpy as np
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
 
-from labkit.charts.chart import Chart, Panel
+from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel
 from labkit.charts.colours import BLUE, GREEN, INK, OCHRE, PALE, PAPER, PURPLE, SKY, VERMILLION
 from labkit.charts.text_metrics import FONT, SMALL, fit, names_in, width_of
 from labkit.results.curves import tables, text
@@ -42,12 +42,15 @@ MARKS: dict[str, dict[str, Any]] = {
 UNSETTLED, INCOMPLETE, MEASURED, PREDICTED = MARKS
 
 
-def curves(study: Curves) -> Chart:
+def curves(study: Curves, *, compact: bool = False) -> Chart:
     """Draw the result of ``labkit.compare.study``: each strategy's line with its 95% confidence band.
 
-    If the study has only one value, each strategy gets a bar instead.
+    If the study has only one value, each strategy gets a bar instead. A ``compact`` chart leaves its title, the
+    workload and the notes to the page around it.
     """
-    chart = Chart(text.headline(study), _description(study))
+    chart = Chart(
+        text.headline(study), _description(study), compact=compact, compact_size=(WIDTH, MAX_HEIGHT)
+    )
     # By strategy, value, and then the mean and its bounds
     numbers = np.array([[point.estimates[study.quantity.column] for point in row] for row in study.points])
     heading, unit = tables.unit_for(study.quantity, float(np.nanmax(numbers[:, :, 0], initial=0.0)))
@@ -63,9 +66,10 @@ def curves(study: Curves) -> Chart:
     intervals = (
         f"; {'bands' if has_lines else 'whiskers'} are 95% confidence intervals" if study.seeds > 1 else ""
     )
-    chart.footnote(
-        " ".join([study.description, f"{text.source(study)}{intervals}.", *study.notes[:MAX_NOTES]])
-    )
+    if text.has_overlapping_winner(study):
+        intervals += ", but winners are decided on the same tasks, seed by seed"
+    source = f"{text.source(study)}{intervals}."
+    chart.footnote(source if compact else " ".join([study.description, source, *study.notes[:MAX_NOTES]]))
     if meanings := [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]:
         chart.key(Line2D([], [], color=INK, label=name, **_mark_style(name, has_lines)) for name in meanings)
     if not has_lines:
@@ -73,7 +77,7 @@ def curves(study: Curves) -> Chart:
         panel.foot(heading)
         return chart.arrange(max(1.0, 0.5 * len(study.labels)))
     _draw_lines(panel, study, numbers)
-    is_logarithmic = _scale_heights(panel, numbers, top)
+    is_logarithmic = _scale_heights(panel, study, numbers, top)
     panel.head(heading + (" (log scale)" if is_logarithmic else ""), weight="normal")
     _scale_values(panel, study)
     min_height = max(MIN_HEIGHT, LABEL_HEIGHT * len(study.labels))
@@ -106,7 +110,9 @@ def _marks(study: Curves, means: Samples, unit: float) -> Iterator[tuple[str, in
 
 def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> None:
     means, lows, highs = numbers.T
-    panel.rows([one_line(label) for label in study.labels], 1.03 * np.nanmax([top, *np.fmin(highs, 3 * top)]))
+    panel.rows(
+        [one_line(label) for label in study.labels], 1.03 * np.nanmax([top, *np.minimum(highs, 3 * top)])
+    )
     panel.barh(range(len(means)), means, 0.7, color=[_colour(row) for row in range(len(means))], alpha=0.55)
     panel.hlines(range(len(means)), lows, highs, INK, linewidth=2)
     panel.xaxis.set_major_locator(MaxNLocator(6))
@@ -125,15 +131,15 @@ def _draw_lines(panel: Panel, study: Curves, numbers: Samples) -> None:
     panel.grid(color=PALE)
 
 
-def _scale_heights(panel: Panel, numbers: Samples, top: float) -> bool:
+def _scale_heights(panel: Panel, study: Curves, numbers: Samples, top: float) -> bool:
     """Set the vertical axis, and return True if it is logarithmic."""
     means = numbers[:, :, 0]
     peaks = np.nan_to_num(means).max(axis=1)
-    typical = np.median(np.nan_to_num(means), axis=1)
-    is_dwarfed = peaks.max() > DWARFING * peaks.min() or peaks.max() > 4 * DWARFING * typical.max()
+    settled = np.nan_to_num(means.T[[[point.settles for point in points] for points in study.points]])
+    is_dwarfed = peaks.max() > DWARFING * min(peaks.min(), settled.max() if len(settled) else np.inf)
     is_logarithmic = bool(is_dwarfed and np.nanmin(means, initial=1.0) > 0)
     # Two or three seeds can give a band that would flatten every line.
-    ceiling = 1.04 * np.nanmax([top, *np.fmin(numbers[:, :, 2], 1.5 * top).flat])
+    ceiling = 1.04 * np.nanmax([top, *np.minimum(numbers[:, :, 2], 1.5 * top).flat])
     if is_logarithmic:
         panel.set_yscale("log")
         panel.set_ylim(np.nanmin(means) / 1.6, 1.2 * ceiling)
@@ -158,9 +164,9 @@ def _scale_values(panel: Panel, study: Curves) -> None:
     panel.margins(x=0.02)
     places = np.log(values) if is_logarithmic else values
     room = (max(width_of(axis.text(value)) for value in axis.values) + 0.12) / (9 - _label_width(study))
-    shown = [len(values) - 1]
-    for position in range(len(values) - 2, -1, -1):
-        if places[shown[-1]] - places[position] >= room * np.ptp(places):
+    shown = [0, len(values) - 1]
+    for position in range(len(values) - 2, 0, -1):
+        if np.abs(places[shown] - places[position]).min() >= room * np.ptp(places):
             shown.append(position)
     panel.set_xticks(values[shown], [axis.text(axis.values[position]) for position in shown])
     has_placeholder = any("N" in label.replace(",", " ").split() for label in study.labels)

@@ -20,7 +20,9 @@ def capacity_note(strategies: Sequence[Strategy], team: Sequence[float]) -> list
     """Return a sentence about whose workers the utilization refers to, if that makes a difference."""
     if len({dots_per_second(strategy, team, 1.0) for strategy in strategies}) == 1:
         return []
-    return [f"All strategies get the same tasks, and the utilization is that of {quoted(strategies[0].label)}."]
+    return [
+        f"All strategies get the same tasks, and the utilization is that of {quoted(strategies[0].label)}."
+    ]
 
 
 def at_utilization(tasks: Sequence[Task], utilization: float, capacity: float) -> list[Task]:

@@ -85,7 +85,7 @@ class Form:
         self.faults = _fault_rows(settings)
         self.picks.put(settings.strategies)
 
-    def _example(self) -> dict[str, float]:
+    def _example(self) -> dict[str, Any]:
         """Return the options of the chosen workload, with their usual values."""
         if self.workload in WORKLOADS:
             return dict(WORKLOADS[self.workload].example)
@@ -170,7 +170,7 @@ class Form:
         self.offer = None
         self.problem = None
         try:
-            self._plan_or_offer(self._settings(), broker)
+            self._plan_or_offer(self.typed_settings(), broker)
         except UsageError as error:
             self.problem = self._with_way_out(error)
         except Exception as error:  # a user's own strategy can raise anything
@@ -201,7 +201,8 @@ class Form:
         else:
             self.settings = settings
 
-    def _settings(self) -> Settings:
+    def typed_settings(self) -> Settings:
+        """Return what the controls say, whether or not that can be raced."""
         latency = _number(self.texts["latency"] or "0")
         if not isinstance(latency, str):
             latency /= ROUND_TRIP_MILLISECONDS
@@ -221,7 +222,7 @@ class Form:
         )
 
     def _option(self, name: str, text: str) -> Any:
-        if is_duration_option(name, text):
+        if is_duration_option(name, text) or (name == "utilization" and text.endswith("%")):
             return option_value(name, text, _number(self.texts["seconds_per_dot"]))
         return _number(text)
 

@@ -13,16 +13,19 @@ from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
 from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
+from labkit.tasks.poisson_arrivals import DURATIONS
 from labkit.words import duration
 
 FOLDER = Path(__file__).with_name("front")
 HANDS_ON = "hands-on"
+CURVES = "curves"
 TABS = {
     "setup": "Setup",
     "strategies": "Strategy settings",
     "workload": "Workload & faults",
     "python": "Python",
     "results": "Results",
+    CURVES: "Curves",
     HANDS_ON: "Hands-on",
     "help": "Help",
 }
@@ -42,6 +45,9 @@ OPTIONS = {
     "size": ("Burst size", "tasks"),
     "pause": ("Pause", "s between bursts"),
     "every": ("One task every", "s"),
+    "mean": ("Mean cost", "dots"),
+    "utilization": ("Utilization", "0.8 is 80% busy"),
+    "durations": ("Durations", ""),
     workload.SPEED_UP: ("Speedup", "times as fast"),
 }
 
@@ -58,6 +64,8 @@ def _layout() -> jinja2.Template:
     )
     environment.globals.update(
         COSTS=workload.COSTS,
+        CURVES=CURVES,
+        DURATIONS=DURATIONS,
         FILE=workload.FILE,
         FILE_TYPES=workload.FILE_TYPES,
         HANDS_ON=HANDS_ON,

@@ -19,8 +19,9 @@ from labkit.panels.hands_on_panel import HandsOnPanel
 from labkit.panels.hands_on_setup import EVERYTHING
 from labkit.playground import banner, fault_menu, markup
 from labkit.playground.chart_gallery import ChartGallery
+from labkit.playground.curves_tab import CurvesTab
 from labkit.playground.form import Form
-from labkit.playground.markup import HANDS_ON, RACE, TABLE
+from labkit.playground.markup import CURVES, HANDS_ON, RACE, TABLE
 from labkit.playground.playground import Playground
 from labkit.playground.saved_comparison import saved_folders
 from labkit.playground.settings import Settings
@@ -46,6 +47,7 @@ class Page:
         self.race = live.RaceView(height=None, caption=INVITATION, faults=[], heading=False)
         self.widget = PageWidget(self.race.widget, self.receive)
         self.gallery: ChartGallery | None = None
+        self.curves = CurvesTab(self.form, playground._broker, self.update, _charts_lock)
         self.hands_on: HandsOnPanel | None = None  # only while its tab is open
         self.tab = "setup"
         self.result_tab = RACE
@@ -102,6 +104,16 @@ class Page:
                 self.result_tab = value
             case "set" if message["name"] == "target":
                 self.target = value
+            case "set" if message["name"] in self.curves.texts:
+                self.curves.set(message["name"], value)
+            case "run" if self.curves.running:
+                pass  # a race would disturb the study's own
+            case "run" if self.tab == CURVES and not self.playground.running:
+                self.curves.start()
+            case "stop" if self.curves.running:
+                self.curves.stop()
+            case "download" if self.tab == CURVES:
+                self._in_background(lambda: self.widget.download(self.curves.download(value), message))
             case "run" if self.tab != HANDS_ON:
                 self._run()
             case "stop" if self.playground.running:
@@ -109,6 +121,7 @@ class Page:
             case "leave":
                 # Nobody can watch a race or the hands-on panel anymore, and they would slow down the next page's.
                 self.tab = "setup"
+                self.curves.stop()
                 if self.playground.running:
                     self._stop()
             case "fault":
@@ -222,7 +235,10 @@ class Page:
         playground = self.playground
         if self.tab == HANDS_ON and self.hands_on is None:
             self.hands_on = HandsOnPanel(
-                "playground-hands-on", playground._broker, EVERYTHING, lambda: playground.running
+                "playground-hands-on",
+                playground._broker,
+                EVERYTHING,
+                lambda: playground.running or self.curves.running,
             )
             self.widget.set_panel(self.hands_on.widget)
         elif self.tab != HANDS_ON and self.hands_on is not None:
@@ -306,15 +322,15 @@ class Page:
         if self.target not in workers and workers:
             self.target = workers[0]
         drawing = gallery.drawn.get(self.result_tab) if gallery else None
+        if self.tab == CURVES:
+            drawing = self.curves.drawing
         worker_kind = playground.last_settings.worker_kind if playground.last_settings else "threads"
         buttons, more_faults = fault_menu.buttons(worker_kind, is_paused=playground.paused(self.target))
         page = markup.render(
             page=self,
             form=self.form,
             playground=playground,
-            banner=banner.for_results(playground)
-            if self.tab == "results"
-            else banner.for_settings(self.form),
+            banner=self._banner(),
             stopping=self._stopping,
             result_tabs=result_tabs,
             drawing=drawing,
@@ -327,6 +343,13 @@ class Page:
             code=self._code() if self.tab == "python" else "",
         )
         self.widget.display(page, drawing.markup if drawing else "", self._memento())
+
+    def _banner(self) -> banner.Banner:
+        if self.tab == CURVES:
+            return self.curves.banner
+        return (
+            banner.for_results(self.playground) if self.tab == "results" else banner.for_settings(self.form)
+        )
 
     def _can_inject(self) -> bool:
         """Return True while a fault can still hit every strategy."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any
 
 from labkit import checks, tasks
@@ -163,14 +164,19 @@ class Design:
         count = checks.whole("count", self._options(value)["count"], 1, refusals.MAX_TASKS)
         if self.base.faults:
             return 0, count  # the faults would happen during the warm-up
-        wanted = max(MIN_WARM_UP * count, 0 if self.obstacle else self._settling_tasks(value))
+        wanted = max(MIN_WARM_UP * count, 0 if self.obstacle else self._longest_settling)
         return int(min(wanted, MAX_WARM_UP * count, refusals.MAX_TASKS - count)), count
 
+    @cached_property
+    def _longest_settling(self) -> float:
+        """The warm-up for all values, so that they have the same tasks."""
+        return max(map(self._settling_tasks, self.axis.values))
+
     def _settling_tasks(self, value: float) -> float:
-        """Return how many tasks it takes until a queue per worker no longer reflects its empty start."""
+        """Return how many tasks it takes until a queue per worker no longer reflects its empty start, if ever."""
         utilization = poisson_arrivals.checked_utilization(self._options(value)["utilization"])
         workers = len(self._without_tasks(value).team)
-        return RELAXATIONS * workers * utilization / (1 - utilization) ** 2 if utilization < 1 else math.inf
+        return RELAXATIONS * workers * utilization / (1 - utilization) ** 2 if utilization < 1 else 0.0
 
     def tasks_at(self, value: float) -> int:
         """Return how many tasks each run has at this value."""
@@ -202,10 +208,8 @@ class Design:
             if "utilization" in options:
                 parts.append(f"{options['utilization'] * 100:g}% utilization")
         elif self.pattern is not None:
-            parts = [
-                f"The {self.pattern.name} workload",
-                *(f"{key}={value}" for key, value in options.items()),
-            ]
+            settings = ", ".join(f"{key}={value}" for key, value in options.items())
+            parts = [f"The {self.pattern.name} workload ({settings})"]
         else:
             tasks_text = describe(base.tasks, [1.0], base.pace, 0.0, 1.0).removeprefix("1 worker processes ")
             tasks_text = tasks_text.partition(", published")[0] if name == "utilization" else tasks_text[:-1]
@@ -231,7 +235,7 @@ class Design:
         too_short = [
             value
             for value in (self.axis.values if self.is_poisson and not self.base.faults else ())
-            if self.tasks_at(value) < self._settling_tasks(value) < math.inf
+            if self.tasks_at(value) < self._settling_tasks(value)
         ]
         if too_short:
             place = f" at {listed([*map(self.axis.text, too_short[:3])])}" if self.axis.name else ""

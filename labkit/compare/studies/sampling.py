@@ -72,8 +72,9 @@ def simulate_setup(setup: Setup, seed: int, *, is_poisson: bool) -> list[Sample]
             schedule = Schedule(tasks, capacity, setup.pace)
             ideals[capacity] = schedule.greedy(), schedule.lower_bound()
         times = _times(workload.arrivals, replayed.started, replayed.finished, setup.warm_up)
+        trend = _trend(workload.arrivals, replayed.started - workload.arrivals)
         by_class = _class_waits(tasks, replayed.started - workload.arrivals, setup.warm_up)
-        samples.append({**_totals(replayed, slots, *ideals[capacity]), **times, **by_class})
+        samples.append({**_totals(replayed, slots, *ideals[capacity]), **times, **trend, **by_class})
     return samples or samples_of(Comparison(tuple(results)), setup.warm_up)
 
 
@@ -88,11 +89,13 @@ def samples_of(comparison: Comparison, warm_up: int = 0) -> list[Sample]:
             factor = 1 if name.endswith("_seconds") else -1 if name.endswith("_per_second") else 0
             sample[name] = math.nan if value is None else value * comparison.speed_up**factor
         times = result.facts.times
-        arrays = [
+        scheduled, ready, started, finished = (
             np.array([moments.get(task.id, math.nan) for task in result.facts.tasks]) * comparison.speed_up
-            for moments in (times.ready, times.started, times.finished)
-        ]
-        samples.append({**sample, **_times(arrays[0], arrays[1], arrays[2], warm_up)})
+            for moments in (result.facts.arrivals, times.ready, times.started, times.finished)
+        )
+        samples.append(
+            {**sample, **_times(ready, started, finished, warm_up), **_trend(scheduled, started - ready)}
+        )
     return samples
 
 
@@ -117,14 +120,19 @@ def _totals(replayed: Replayed, slots: Sequence[int], greedy: float, bound: floa
 
 
 def _times(ready: Seconds, started: Seconds, finished: Seconds, warm_up: int) -> Sample:
-    """Return the measures of the tasks after the warm-up, and the trend of all waits. NaN stands for "never"."""
+    """Return the measures of the tasks after the warm-up. NaN stands for "never"."""
     waits = np.maximum(started - ready, 0.0)
     sample = {WORK: _summary((finished - started)[warm_up:])["mean"]}
     for prefix, seconds in (("waiting", waits), ("finish", finished - ready)):
         for statistic, value in _summary(seconds[warm_up:]).items():
             sample[f"{prefix}_{statistic}_seconds"] = value
-    period = np.nanmax(ready, initial=0.0)
-    fifths = np.ceil(ready * 5 / period) if period else np.zeros(len(ready))
+    return sample
+
+
+def _trend(scheduled: Seconds, waits: Seconds) -> Sample:
+    """Return the average wait of the tasks that were scheduled to arrive in each fifth of the period."""
+    sample = {}
+    fifths = np.ceil(scheduled * 5 / (scheduled.max(initial=0.0) or 1.0))
     for fifth, name in enumerate(TREND, 2):
         own = waits[(fifths == fifth) & ~np.isnan(waits)]
         sample[name] = float(own.mean()) if len(own) else math.nan

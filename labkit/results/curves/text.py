@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import groupby
+from itertools import groupby, product
 from statistics import median
 
 from labkit.results.curves.curves import Curves, Dot, Point
@@ -30,7 +30,11 @@ def headline(curves: Curves) -> str:
     named = [position for own_positions in clauses.values() for position in own_positions]
     text = _winners(curves, clauses)
     if len(named) + len(overloaded) < len(positions):
-        text += ", with no clear winner elsewhere"
+        first, *others = clauses
+        is_unbeaten = (
+            not others and len(first) == 1 and all(first[0] in leaders for leaders in curves.leaders)
+        )
+        text += ", and is never clearly beaten" if is_unbeaten else ", with no clear winner elsewhere"
     elif overloaded:
         text += f"; no strategy keeps up {_where(curves, overloaded)}"
     return f"{text}, but that may be chance" if curves.may_be_chance else text
@@ -108,13 +112,11 @@ def _single_line(curves: Curves) -> str:
     best = [usable[index] for index in curves.best_of([(position, 0) for position in usable])]
     if len(best) == len(usable):
         return f"{subject} shows no clear difference {_where(curves, usable)}"
-    if (
-        curves.axis.name != "utilization"
-        and best not in (usable[:1], usable[-1:])
-        and not curves.may_be_chance
-    ):
-        return f"{subject} is lowest {_where(curves, best)}"
-    return f"{subject} goes from {reading(usable[0])} to {reading(usable[-1])}"
+    if curves.axis.name in PLACES:
+        return f"{subject} goes from {reading(usable[0])} to {reading(usable[-1])}"
+    doubt = ", but that may be chance" if curves.may_be_chance else ""
+    condition = "" if all(point.complete for point in points) else ", of the runs that did every task"
+    return f"{subject} is lowest {_where(curves, best)}{condition}{doubt}"
 
 
 def _where(curves: Curves, positions: Sequence[int]) -> str:
@@ -151,11 +153,11 @@ def source(curves: Curves) -> str:
 def warnings(curves: Curves) -> Iterator[str]:
     """Yield a sentence about each kind of point whose value can't be taken as it is."""
     if overloaded := _affected(curves, lambda point: not point.settles):
-        yield f"The backlog never settles with {overloaded}, so longer runs would have longer waits."
+        yield f"The backlog never settles for {overloaded}, so longer runs would have longer waits."
     if incomplete := _affected(curves, lambda point: not point.complete):
-        yield f"Some tasks weren't done with {incomplete}; those numbers cover only the other tasks."
+        yield f"Some tasks weren't done for {incomplete}; those numbers cover only the other tasks."
     if duplicates := _affected(curves, lambda point: point.estimates["done_twice"].mean > 0):
-        yield f"Some tasks were done twice with {duplicates}."
+        yield f"Some tasks were done twice for {duplicates}."
 
 
 def _affected(curves: Curves, is_affected: Callable[[Point], bool]) -> str:
@@ -166,7 +168,18 @@ def _affected(curves: Curves, is_affected: Callable[[Point], bool]) -> str:
         ]
         if positions:
             by_place.setdefault(_where(curves, positions), []).append(quoted(label))
-    return ", and with ".join(f"{some(labels, 5)} {place}".rstrip() for place, labels in by_place.items())
+    parts = [f"{some(labels, 5)} {place}".rstrip() for place, labels in by_place.items()]
+    return ", and for ".join(parts)
+
+
+def has_overlapping_winner(curves: Curves) -> bool:
+    """Return True if a strategy wins although its confidence interval overlaps another strategy's."""
+    column = curves.quantity.column
+    return any(
+        winner.wins and other is not winner and other.estimates[column].low < winner.estimates[column].high
+        for points in curves.points
+        for winner, other in product(points, repeat=2)
+    )
 
 
 def broker_check(curves: Curves) -> str:

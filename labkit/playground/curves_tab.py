@@ -1,0 +1,179 @@
+"""The Curves tab: run a study of the page's current setup in the background, and hold its chart."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Callable
+from dataclasses import replace
+
+from labkit import charts
+from labkit.brokers import Broker
+from labkit.compare import Study
+from labkit.compare.studies import running, study
+from labkit.compare.studies.design import Design, design_study
+from labkit.compare.studies.varied import GENERAL, variable_settings
+from labkit.errors import CancelledError, LabError, UsageError
+from labkit.lab import Lab
+from labkit.log import ignoring, logger
+from labkit.playground.banner import Banner
+from labkit.playground.chart_gallery import MEDIA_TYPES, Download, Drawing
+from labkit.playground.form import Form
+from labkit.playground.limits import MAX_RUN_SECONDS
+from labkit.playground.settings import Settings
+from labkit.results.curves import tables
+from labkit.tasks import WORKLOADS
+from labkit.tasks.patterns import Pattern
+from labkit.words import duration
+
+QUESTION = "When does each strategy win, and is the difference luck?"
+INVITATION = "Choose a setting to vary, and press Draw. Everything else comes from the other tabs."
+EXAMPLES = {
+    "utilization": "30%, 50%, 70%, 80%, 90%",
+    "workers": "2, 3, 4, 6, 8",
+    "latency": "0, 5ms, 10ms, 25ms, 50ms",
+    "prefetch": "1, 2, 3, 5, 10",
+    "refresh": "0, 0.1, 0.3, 1, 3",
+}
+DEFAULT_EXAMPLE = "1, 2, 4, 8"
+
+
+class CurvesTab:
+    """The tab's controls and its latest study. It calls ``changed`` from any thread.
+
+    Attributes:
+        texts: The value of each control, by its name.
+        banner: The question, the progress, the finding or the problem.
+    """
+
+    def __init__(
+        self, form: Form, broker: Broker | None, changed: Callable[[], object], drawing_lock: threading.Lock
+    ) -> None:
+        self.texts = {"vary": "workers", "values": EXAMPLES["workers"], "seeds": "", "check": "yes"}
+        self.banner = Banner(QUESTION, INVITATION)
+        self.running = False
+        self.study: Study | None = None
+        self.drawing: Drawing | None = None
+        self._form = form
+        self._broker = broker
+        self._changed = changed
+        self._drawing_lock = drawing_lock
+        self._studied: Settings | None = None
+        self._lab: Lab | None = None
+        self._stopping = threading.Event()
+
+    def set(self, name: str, value: str | bool) -> None:
+        """Take the new value of a control."""
+        self.texts[name] = value if isinstance(value, str) else "yes" * value
+        if name == "vary":
+            self.texts["values"] = EXAMPLES.get(self.texts["vary"], DEFAULT_EXAMPLE) if value else ""
+
+    def choices(self) -> list[tuple[str, str]]:
+        """Return the name and the text of each setting that can be varied."""
+        recipe = WORKLOADS.get(self._form.workload)
+        strategies = [pick.latest() for pick in self._form.picks.picked]
+        names = variable_settings(strategies, Pattern(recipe.name, recipe.example) if recipe else None)
+        names = list(dict.fromkeys(filter(None, [*GENERAL, *names, self.texts["vary"]])))
+        return [
+            *((name, "latency, one way" if name == "latency" else name) for name in names),
+            ("", "only the seed"),
+        ]
+
+    @property
+    def is_outdated(self) -> bool:
+        """True if the chart is about other settings than those on the other tabs."""
+        with ignoring(UsageError):
+            return self.study is not None and self._studied != self._form.typed_settings()
+        return self.study is not None
+
+    def start(self) -> None:
+        """Start the study, and return immediately. Raise UsageError if a control is invalid."""
+        self._studied = self._form.typed_settings()
+        self.running = True
+        self.study = None
+        self.drawing = None
+        self.banner = Banner(QUESTION, "Checking the settings…")
+        self._stopping.clear()
+        threading.Thread(
+            target=self._run, args=[self._studied, dict(self.texts)], name="curves", daemon=True
+        ).start()
+
+    def stop(self) -> None:
+        """Stop the study, if one is running, without waiting for it."""
+        self._stopping.set()
+        if (lab := self._lab) is not None:
+            lab.cancel()
+
+    def download(self, extension: str) -> Download:
+        """Return the chart as a "png" or "svg" file, or the numbers as "csv"."""
+        if self.study is None:
+            raise UsageError("There are no curves to download yet.", do="Press Draw.")
+        if extension == "csv":
+            return Download("curves.csv", "text/csv", tables.as_csv(self.study).encode())
+        return Download(
+            f"curves.{extension}", MEDIA_TYPES[extension], charts.to_bytes(self.study.chart(), extension)
+        )
+
+    def _run(self, settings: Settings, texts: dict[str, str]) -> None:
+        try:
+            result = self._study(_design(settings, texts), settings, wants_check=bool(texts["check"]))
+            with self._drawing_lock:
+                markup = charts.curves(result, compact=True)._repr_mimebundle_()["text/html"]
+            self.drawing = Drawing(markup, result.headline)
+            self.study = result
+            self.banner = Banner(result.headline, result.description)
+        except CancelledError:
+            self.banner = Banner(QUESTION, "Stopped.")
+        except Exception as error:  # nobody would see a traceback
+            logger.debug("The playground's study failed", exc_info=True)
+            problem = (
+                str(error) if isinstance(error, LabError) else f"The study failed unexpectedly: {error!r}"
+            )
+            self.banner = Banner(QUESTION, note=problem, is_problem=True)
+        finally:
+            self._lab = None
+            self.running = False
+            self._changed()
+
+    def _study(self, design: Design, settings: Settings, *, wants_check: bool) -> Study:
+        options = {"in_turn": True} if settings.in_turn else {}
+        notice = ""
+        if design.obstacle is not None:
+            seconds = running.racing_seconds(design, options)
+            notice = study.racing_notice(design, seconds)
+            if seconds > MAX_RUN_SECONDS:
+                do = f"The limit is {duration(MAX_RUN_SECONDS)}, so use fewer values, seeds or tasks."
+                raise UsageError(notice, do=do)
+
+        def report(doing: str, done: int, total: int) -> None:
+            if self._stopping.is_set():
+                raise CancelledError("Stopped.")
+            self.banner = Banner(QUESTION, f"{doing}… {done:,} of {total:,}", notice)
+            if done % max(1, total // 20) == 0:
+                self._changed()
+
+        with contextlib.ExitStack() as cleanup:
+            if wants_check or design.obstacle is not None:
+                lab = Lab("playground", broker=self._broker, progress=False, on_progress=lambda _: None)
+                self._lab = cleanup.enter_context(lab)
+            return study.run(design, self._lab, options, report)
+
+
+def _design(settings: Settings, texts: dict[str, str]) -> Design:
+    if settings.worker_kind != "threads":
+        raise UsageError(
+            "Curves can be drawn only for worker threads.", do="Change that under Workload & faults."
+        )
+    # A file's speed-up only serves a race.
+    settings = replace(settings, simulated=True)
+    settings._check_controls()
+    seeds = texts["seeds"].strip()
+    if seeds and not seeds.isdecimal():
+        raise UsageError("The number of seeds must be a whole number.", do="Use 10, or leave it empty.")
+    return design_study(
+        settings.strategies,
+        settings._compare_tasks(),
+        vary=f"{texts['vary']}={texts['values']}" if texts["vary"] else None,
+        seeds=int(seeds) if seeds else None,
+        **{**settings.arguments(), "faults": [fault.plain() for fault in settings.faults]},
+    )
