@@ -5,22 +5,25 @@ from __future__ import annotations
 import argparse
 import shutil
 import textwrap
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from labkit.setup.progress import say
-from labkit.words import listed
+from labkit.words import listed, plural
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan
 
 
 def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
-    """Print what is about to be compared, and how."""
+    """Print what is about to be compared; with ``details``, also how. The verdict covers that as well."""
     from labkit.compare import SCENARIOS
 
     say_wrapped(f"{plan.title}: {plan.description}")
+    if not details:
+        return
     # A scenario's own description already mentions its faults.
     if plan.faults and all(plan.description != scenario.description for scenario in SCENARIOS.values()):
         own_faults = [replace(fault, after=fault.after * plan.speed_up) for fault in plan.faults]
@@ -33,13 +36,29 @@ def print_plan(plan: ComparisonPlan, *, details: bool = False) -> None:
 
 
 def print_results(comparison: Comparison, *, details: bool = False) -> None:
-    """Print the table, the verdict and the meaning of each row."""
-    table = comparison.table(shutil.get_terminal_size().columns)
+    """Print the verdict and its key rows; with ``details``, the whole table and the meaning of each row."""
+    from labkit.results.comparison_summary import explanation, summary_table
+
+    width = shutil.get_terminal_size().columns
+    if not details:
+        verdict = [wrapped(f"{comparison.headline}."), wrapped(explanation(comparison))]
+        say("\n" + "\n\n".join(filter(None, [*verdict, summary_table(comparison, width)])))
+        say_wrapped("Add --details for every measure, or --focus to judge by another goal.")
+        return
+    table = comparison.table(width)
     say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")
     say_wrapped(comparison.text)
     say("\nWhat the rows mean:")
     for heading, meaning in comparison.meanings.items():
         say_wrapped(f"  {heading}: {meaning}", indent=4)
+
+
+def print_saved(paths: Sequence[Path], *, details: bool = False, say: Callable[[str], object] = say) -> None:
+    """Print the folder in which these files were saved; with ``details``, every file."""
+    if details:
+        say("\n".join(["", "Saved:", *(f"  {path}" for path in paths)]))
+    else:
+        say(f"Saved {plural(len(paths), 'file')} in {paths[0].parent}")
 
 
 def print_catalog() -> None:
@@ -79,5 +98,10 @@ def print_code(args: argparse.Namespace) -> None:
 
 def say_wrapped(text: str, indent: int = 0) -> None:
     """Print a paragraph that fits the terminal; lines after the first are indented."""
+    say(wrapped(text, indent))
+
+
+def wrapped(text: str, indent: int = 0) -> str:
+    """Return a paragraph that fits the terminal; lines after the first are indented."""
     width = max(shutil.get_terminal_size().columns, 2 * indent)
-    say(textwrap.fill(text, width, subsequent_indent=" " * indent, break_on_hyphens=False))
+    return textwrap.fill(text, width, subsequent_indent=" " * indent, break_on_hyphens=False)

@@ -80,7 +80,7 @@ def test_the_command_races_a_strategy_from_a_file_and_saves_the_results(broker, 
     (tmp_path / "jobs.csv").write_text("customer;duration\nBakery;0,05\n" + "Megastore;0,05\n" * 5)
     results = tmp_path / "results"
     done = labkit(
-        *("compare", "--workload", str(tmp_path / "jobs.csv"), "--save", str(results)),
+        *("compare", "--workload", str(tmp_path / "jobs.csv"), "--save", str(results), "--details"),
         *("--strategy", "default", "--strategy", f"{tmp_path / 'mine.py'}:VipLane,prefetch=1"),
         timeout=LIMIT,
     )
@@ -110,7 +110,7 @@ def test_options_that_are_given_override_the_scenario(planned):
     plan, printed = planned(
         *("--scenario", "crash", "--strategy", "polling,interval=2", "--speeds", "1,3", "--latency", "25ms"),
         *("--fault", "join@2", "--fault", "slow-down:2@1,5", "--focus", "order", "--workload", "0.5,1"),
-        *("--seconds-per-dot", "0.02", "--repeat", "3"),
+        *("--seconds-per-dot", "0.02", "--repeat", "3", "--details"),
     )
     assert plan.strategies == [compare.Strategy.named("polling", interval=2)]
     assert (plan.entries[0].speeds, plan.latency, plan.focus) == ((1, 3), 0.025, "order")
@@ -131,7 +131,7 @@ def test_options_that_are_given_override_the_scenario(planned):
     ],
 )
 def test_the_command_says_whether_strategies_race_and_why_not(planned, options, races):
-    plan, printed = planned("--scenario", *options)
+    plan, printed = planned("--scenario", *options, "--details")
     assert plan.races == races
     assert ("run at the same time" if races else plan.in_turn) in printed
 
@@ -155,7 +155,9 @@ def test_the_baseline_is_a_position_a_label_or_a_strategy(planned, tmp_path):
 
 
 def test_a_sped_up_comparison_is_announced_in_the_workloads_own_units(planned):
-    plan, printed = planned("--workload", "300,300", "--fault", "crash:worker-1@15", "--speed-up", "50")
+    plan, printed = planned(
+        "--workload", "300,300", "--fault", "crash:worker-1@15", "--speed-up", "50", "--details"
+    )
     assert plan.faults[0].after == 0.3
     assert all(text in printed for text in ("of 30 s", "after 15 s", "50×"))
 

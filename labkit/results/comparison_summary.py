@@ -1,0 +1,57 @@
+"""Summarize a comparison: its verdict with every caveat, and only the rows that the verdict relies on."""
+
+from __future__ import annotations
+
+from itertools import product
+
+from labkit.results import circumstances
+from labkit.results.comparison import Comparison
+from labkit.results.comparison_table import Row
+from labkit.results.measures import TOTAL_TIME
+from labkit.results.verdict import Verdict
+
+# Rows that are shown unless they are zero for every strategy. The last two exist only if the teams differ.
+NOTABLE_ROWS = ("Lost", "Dropped", "Stranded", "Unknown", "Done twice", "Out of order", "Workers", "Slots")
+# The beginnings of the sentences that only repeat what was asked for. A goal that the lab assumed is a caveat.
+SETTINGS = ("The baseline is ", "The goal is ")
+
+
+def explanation(comparison: Comparison) -> str:
+    """Return the verdict's text after its headline, without the sentences that repeat the settings."""
+    text = comparison.text.removeprefix(f"{comparison.headline}.")
+    if any(result.total for result in comparison):
+        for sentence in circumstances.sentences(comparison.verdict, "programmer"):
+            if sentence.startswith(SETTINGS):
+                text = text.replace(f" {sentence}", "")
+    return text.strip()
+
+
+def summary_table(comparison: Comparison, width: int) -> str:
+    """Return the table with only its key rows."""
+    shortened = _KeyRows(comparison.results)
+    return shortened.table(width).removesuffix(shortened.text).rstrip()
+
+
+class _KeyRows(Comparison):
+    @property
+    def rows(self) -> list[Row]:
+        """The rows that decide the comparison, the total time, and any rows that show harm."""
+        headings = _deciding_headings(self.verdict)
+        return [
+            row
+            for row in super().rows
+            if (row.heading in headings and any(value is not None for value in row.values))
+            or (row.heading in NOTABLE_ROWS and any(row.values))
+        ]
+
+
+def _deciding_headings(verdict: Verdict) -> set[str]:
+    timings = [measure for measure in verdict.measures if measure.quantity != "count"]
+    measures = [verdict.deciding, TOTAL_TIME, *timings]
+    if verdict.trade_off is not None:
+        measures += [verdict.trade_off.gain, verdict.trade_off.cost]
+    if verdict.doubt is not None:
+        measures.append(verdict.doubt.measure)
+    measures += [verdict.advantage(*pair) for pair in product(verdict.winners, verdict.complete)]
+    headings = {measure.heading for measure in measures if measure is not None}
+    return headings | {"Done"} if verdict.incomplete else headings
