@@ -103,7 +103,7 @@ def _draw_lines(panel: Panel, result: Planned) -> None:
         label_heights.append(at)
         panel.write(last, at, _prefetches(prefetches), 0.15, color=colour, weight="bold")
     marks = {top: duration(top)} if any(map(max, lines)) else {}
-    if result.target and result.knows_waits:
+    if result.target and result.knows_waits and result.target.share == 0.95:  # the percentile of the lines
         panel.axhline(result.target.seconds, color=INK, linestyle="--", linewidth=1.6)
         marks = {mark: text for mark, text in marks.items() if abs(mark - result.target.seconds) > top * 0.1}
         marks[result.target.seconds] = duration(result.target.seconds)
@@ -140,5 +140,5 @@ def _draw_hours(panel: Panel, result: Planned, waits: Mapping[int, float]) -> No
         ticks = list(range(first, last + 1, max(1, (last - first) // 12)))
         panel.set_xticks(ticks, [f"{tick % 24}:00" if has_dates else f"{tick} h" for tick in ticks])
     hour = "the worst hour of the week" if week else "the worst hour"
-    workers = plural(result.best.workers, "worker")
-    panel.head(f"With {workers}, the p95 wait is {duration(top)} in {hour}", WIDTH - 1)
+    setting = f"{plural(result.best.workers, 'worker')} and {prefetch_limit(result.best.prefetch)}"
+    panel.head(f"With {setting}, the p95 wait is {duration(top)} in {hour}", WIDTH - 1)

@@ -18,12 +18,14 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import shutil
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from labkit.commands import arguments
+from labkit.commands.compare_output import print_saved, say_wrapped, wrapped
 from labkit.commands.reading_options import (
     add_reading,
     add_speeds,
@@ -42,6 +44,9 @@ if TYPE_CHECKING:
 
 SAVED_FILES = ("plan.csv", "plan.png", "plan.ipynb")  # that --save writes
 GROUPS_FILE = "waits.csv"  # which it also writes with --strategy
+SCREEN_LINES = 40  # that the output takes without --details, unless there are many warnings
+CHECK_LINES = 10  # for the check on the broker, including the broker's start and stop
+OWN_TARGET = 'Set your own target with --wait "95% < 30s", or worker counts with --workers.'
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -88,6 +93,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         help=f"write {listed(SAVED_FILES)} to this folder, and {GROUPS_FILE} with --strategy",
     )
+    parser.add_argument("--details", action="store_true", help="print every result, not just a summary")
     parser.add_argument("--json", action="store_true", help="print only the rows of plan.csv, as JSON")
     parser.add_argument("--no-check", action="store_true", help="don't check the result on a real broker")
 
@@ -97,31 +103,34 @@ def run(args: argparse.Namespace) -> int:
     with contextlib.redirect_stdout(sys.stderr if args.json else sys.stdout):  # it says what it installs
         bootstrap.ensure_environment(args.argv)
     from labkit.plan import Plan
+    from labkit.plan.summary import summary
 
     say = (lambda text: print(text, file=sys.stderr)) if args.json else bootstrap.say
     strategies = _strategies(args.strategy or ())
     if args.save:
         arguments.create_folder(args.save, (*SAVED_FILES, GROUPS_FILE) if strategies else SAVED_FILES)
     workload = read_workload(args.file, args)
-    say(workload.understood + ".")
+    introduction = wrapped(f"{workload.understood}.")
+    say(introduction)
     result = _simulate(workload, strategies, args)
     knows_waits = not isinstance(result, Plan) or result.knows_waits
+    is_checked = knows_waits and not (args.json or args.no_check)
+    tips = [OWN_TARGET] if knows_waits and not (args.wait or args.workers or args.speeds) else []
     if args.json:
         _print_json(result, say)
+    elif args.details:
+        say("\n".join(["", result.render("command line"), "", *tips]).rstrip())
     else:
-        say("\n" + result.render("command line"))
-        if knows_waits and not (args.wait or args.workers or args.speeds):
-            if strategies:
-                say("")
-            say(
-                'To set your own target, use --wait "95% < 30s". To try specific worker counts, use --workers.'
-            )
+        tips.append(f"Add --details for all results{' and the pika code' if strategies else ''}.")
+        taken = len(introduction.splitlines()) + len(tips) + 2 * bool(args.save) + CHECK_LINES * is_checked
+        text = summary(result, shutil.get_terminal_size().columns, SCREEN_LINES - taken - 2)  # 2 blank lines
+        say("\n".join(["", text, "", *tips]))
     if args.save:
         paths = save(result, args)
         arguments.remember_files(paths)
-        say("\n".join(f"  {path}" for path in paths))
-    if knows_waits and not (args.json or args.no_check):
-        _check_on_broker(result)
+        print_saved(paths, details=args.details, say=say)
+    if is_checked:
+        _check_on_broker(result, details=args.details)
     return 0
 
 
@@ -166,11 +175,12 @@ def _print_json(result: Plan | StrategyPlan, say: Callable[[str], object]) -> No
     print(json.dumps(rows, indent=1))
 
 
-def _check_on_broker(result: Plan | StrategyPlan) -> None:
+def _check_on_broker(result: Plan | StrategyPlan, *, details: bool) -> None:
     """Print the waiting times of the model beside those on the broker, or why there is no check."""
     from labkit.lab import Lab
-    from labkit.plan import Plan, broker_check, check
+    from labkit.plan import Plan, check
 
+    say_wrapped("Checking on your broker, which can take a minute, or more on a busy computer…")
     try:
         with (
             arguments.broker_meanwhile(install=False) as broker,
@@ -179,17 +189,13 @@ def _check_on_broker(result: Plan | StrategyPlan) -> None:
             ) as lab,
         ):
             if isinstance(result, Plan):
-                seconds = broker_check.PREFETCH_SECONDS
-                bootstrap.say(f"\nChecking the result with real workers, which takes about {seconds:.0f} s…")
-                bootstrap.say(str(check(result, lab)))
-            else:
-                seconds = broker_check.STRATEGY_SECONDS
-                bootstrap.say(
-                    f"\nChecking the result on your broker, which takes up to about {seconds:.0f} s…"
-                )
+                say_wrapped(str(check(result, lab)))
+            elif details:
                 bootstrap.say(f"\n{check(result, lab)}")
+            else:
+                say_wrapped(check(result, lab).summary)
     except LabError as error:
-        bootstrap.say(f"Couldn't check the result on a broker. {error.what}")
+        say_wrapped(f"Couldn't check the result on a broker. {error.what}")
 
 
 def save(result: Plan | StrategyPlan, args: argparse.Namespace) -> list[Path]:

@@ -23,6 +23,7 @@ from labkit.words import duration, listed, plural, some
 
 MAX_MEASURED_DRAWBACKS = 2
 MANY_QUEUES = 10
+LOSES_TASKS = "Tasks are acknowledged before they are done, so a crash loses them."
 NO_EASIER = "without being any easier to run safely"
 # What a recommendation goes by, unless there is only one strategy
 CRITERIA: dict[Basis, str] = {
@@ -76,15 +77,15 @@ def _names(options: Sequence[StrategyOption]) -> str:
 # --- the reason ------------------------------------------------------------------------------
 
 
-def reason(plan: Findings) -> str:
-    """Return why the recommended strategy was chosen."""
+def reason(plan: Findings, *, brief: bool = False) -> str:
+    """Return why the recommended strategy was chosen; if ``brief``, without its waits and their cause."""
     best = plan.recommended
     team = plan.team
     numbers = (
         f"With {best.name} and {team_text(team)}, the median wait is {duration(team.waited_median)}, the 95th"
         f" percentile is {duration(team.waited_95)}, and the longest wait is {duration(team.waited_longest)}."
     )
-    sentences = [*_basis(plan), numbers, *_cause(plan)]
+    sentences = [*_basis(plan)] if brief else [*_basis(plan), numbers, *_cause(plan)]
     if best.fewest and best.fewest.workers < team.workers:
         sentences.append(f"It would also meet the target with {team_text(best.fewest)}.")
     return " ".join(sentences)
@@ -180,16 +181,22 @@ def _cause(plan: Findings) -> Iterator[str]:
 # --- the drawback ----------------------------------------------------------------------------
 
 
-def drawback(plan: Findings) -> str:
-    """Return where another strategy does better on this workload, and what the design itself costs."""
+def drawback(plan: Findings, *, brief: bool = False) -> str:
+    """Return where another strategy does better on this workload, and what the design itself costs.
+
+    If ``brief``, return only the first drawback, and any about the order or the loss of tasks.
+    """
     best = plan.recommended
-    sentences = list(_measured_drawbacks(plan))[:MAX_MEASURED_DRAWBACKS]
+    sentences = list(_measured_drawbacks(plan))[: 1 if brief else MAX_MEASURED_DRAWBACKS]
     if late := best.result.out_of_order:
         sentences.append(
             f"It doesn't keep order: with {team_text(best.compared)}, {plural(late, 'task finishes', 'tasks finish')}"
             " after a later task with the same key."
         )
-    return " ".join([*sentences, *_design_drawbacks(best.layout)])
+    for sentence in _design_drawbacks(best.layout):
+        if not brief or not sentences or sentence == LOSES_TASKS:
+            sentences.append(sentence)
+    return " ".join(sentences)
 
 
 def _measured_drawbacks(plan: Findings) -> Iterator[str]:
@@ -240,7 +247,7 @@ def _design_drawbacks(layout: Layout) -> Iterator[str]:
         yield f"It needs {len(layout.queues):,} queues."
     settings = [role.settings for role in layout.roles if role.queues]
     if any(own["ack"] == "automatic" or own["ack_when"] == "before" for own in settings):
-        yield "Tasks are acknowledged before they are done, so a crash loses them."
+        yield LOSES_TASKS
     yield _delivery_drawback(layout)
 
 
@@ -282,13 +289,25 @@ def notes(plan: Findings, interface: Interface) -> list[str]:
         lines.append(
             'The search never adds reserved workers. To reserve more, use "reserved-workers,reserved=N".'
         )
+    return [*lines, *_search_limit(plan), *_consumer_timeout(plan)]
+
+
+def warnings(plan: Findings) -> list[str]:
+    """Return what could make the recommendation wrong, for the command line."""
+    lines = [caveat.text("command line") for caveat in plan.workload.caveats]
+    lines += dict.fromkeys(plan.assumptions)
+    if plan.left_out:
+        count = plural(len(plan.left_out), "strategy was", "strategies were")
+        lines.append(f"{count} left out, and --details explains why.")
+    return [*lines, *_search_limit(plan), *_consumer_timeout(plan)]
+
+
+def _search_limit(plan: Findings) -> Iterator[str]:
     if not plan.is_exhaustive:
-        lines.append(
+        yield (
             "The search didn't try every number of workers. One worker fewer than shown misses the target, but with"
             " round-robin or a hash, a still smaller team can meet it by luck."
         )
-    lines += _consumer_timeout(plan)
-    return lines
 
 
 def _other_winner(plan: Findings) -> Iterator[str]:

@@ -50,6 +50,18 @@ def choose(options: Sequence[StrategyOption], target: Target | None, focus: str,
     return _simplest([option for option in options if option.compared.share_on_time == highest], "closest")
 
 
+def ranked(
+    options: Sequence[StrategyOption], target: Target | None, focus: str, has_team: bool
+) -> list[StrategyOption]:
+    """Return the options in the order in which ``choose`` would pick them."""
+    remaining = list(options)
+    order = []
+    while remaining:
+        order.append(choose(remaining, target, focus, has_team).best)
+        remaining = [option for option in remaining if option is not order[-1]]
+    return order
+
+
 def _simplest(options: Sequence[StrategyOption], basis: Basis) -> Choice:
     best = min(options, key=lambda option: (option.compared.complexity, option.fewest_slots))
     return Choice(best, basis, [option for option in options if option is not best])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import csv
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,6 +13,7 @@ import numpy as np
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.plan.worker_counts import SAFE_TO_HOLD
+from labkit.results.phrases import SIMULATED
 from labkit.words import duration, listed, plural, prefetch_limit
 
 if TYPE_CHECKING:
@@ -36,8 +37,9 @@ def share(part: float) -> str:
 
 def title(tried: TriedSettings) -> str:
     """Return the decision, with whatever it assumes about the file."""
-    text = _decision(tried) if tried.knows_waits else UNKNOWN_WAITS
-    return assuming(text, tried.workload) if tried.knows_waits else text
+    if not tried.knows_waits:
+        return UNKNOWN_WAITS
+    return assuming(f"{SIMULATED}: {_decision(tried)}", tried.workload)
 
 
 def assuming(text: str, workload: RecordedWorkload, *more: str) -> str:
@@ -56,22 +58,18 @@ def _decision(tried: TriedSettings) -> str:
     if target is not None:
         tasks = f"{target.share * 100:g}% of the tasks"
         if best.on_time:
-            return f"{workers} with {limit}: {tasks} wait less than {duration(target.seconds)}"
-        return f"{workers} can't start {tasks} within {duration(target.seconds)}"
+            return f"With {workers} and {limit}, {tasks} wait less than {duration(target.seconds)}"
+        return f"{workers} with {limit} can't start {tasks} within {duration(target.seconds)}"
     if len(tried.numbers) == 1:
-        return f"{workers} with {limit}: {_compared(tried, best)}"
+        return f"With {workers} and {limit}, {_compared(tried, best)}"
     numbers = [*tried.numbers[:2], *tried.numbers[2:][-1:]]
-    settings = [tried.setting(number, best.prefetch) for number in numbers]
+    first, *others = (duration(tried.cost(tried.setting(number, best.prefetch))) for number in numbers)
     if tried.is_batch:
-        first, *others = (duration(tried.cost(setting)) for setting in settings)
-        text = f"All tasks are done in {first} with {plural(numbers[0], 'worker')}"
+        finding = "all tasks are done in"
     else:
-        first, *others = (duration(setting.waited_95) for setting in settings)
-        text = f"95% of the tasks wait up to {first} with {plural(numbers[0], 'worker')}"
-    text = listed(
-        [text, *(f"{wait} with {count:,}" for wait, count in zip(others, numbers[1:], strict=True))]
-    )
-    return f"{text} ({limit})" if tried.is_batch else text
+        finding = "a typical burst takes" if tried.by_burst else "95% of the tasks wait up to"
+    times = [f"{time} with {count:,}" for time, count in zip(others, numbers[1:], strict=True)]
+    return f"With {limit}, {finding} " + listed([f"{first} with {plural(numbers[0], 'worker')}", *times])
 
 
 def _compared(tried: TriedSettings, best: Setting) -> str:
@@ -287,29 +285,30 @@ def to_csv(tried: TriedSettings, path: str | Path) -> Path:
     return path
 
 
-def table(tried: TriedSettings, form: str = "simple") -> str:
-    """Return the settings as a table; ``form`` is a format of tabulate."""
+def table(tried: TriedSettings, form: str = "simple", only: Sequence[Setting] = ()) -> str:
+    """Return the settings as a table; ``form`` is a format of tabulate.
+
+    With ``only``, the table has just those settings, and just the columns that bear on the answer.
+    """
     from tabulate import tabulate
 
     wait = "wait" if tried.knows_waits else "added delay"
-    head = ["Workers", "Prefetch", f"Median {wait}", "p95", "Longest", "Busy"]
-    has_bursts = tried.by_burst and not tried.is_batch
+    settings = only or tried.settings
     target = tried.target if tried.knows_waits else None
-    if has_bursts:
-        head += ["Median burst", "Longest burst"]
-    if tried.is_batch:
-        head.append("Total time")
+    columns = {
+        "Workers": [f"{setting.workers:,}" for setting in settings],
+        "Prefetch": [str(setting.prefetch or "no limit") for setting in settings],
+    }
+    if not only:
+        columns[f"Median {wait}"] = [duration(setting.waited_median) for setting in settings]
+    columns[f"p95 {wait}" if only else "p95"] = [duration(setting.waited_95) for setting in settings]
+    columns["Longest"] = [duration(setting.waited_longest) for setting in settings]
+    columns["Busy"] = [share(setting.busy) for setting in settings]
+    if tried.by_burst and not (only and target):
+        heading = "Total time" if tried.is_batch else "Median burst"
+        columns[heading] = [duration(setting.burst_median or 0) for setting in settings]
+    if tried.by_burst and not tried.is_batch and not only:
+        columns["Longest burst"] = [duration(setting.burst_longest or 0) for setting in settings]
     if target:
-        head.append(target.text)
-    lines = []
-    for setting in tried.settings:
-        waits = map(duration, (setting.waited_median, setting.waited_95, setting.waited_longest))
-        line = [f"{setting.workers:,}", str(setting.prefetch or "no limit"), *waits, share(setting.busy)]
-        if has_bursts:
-            line.append(duration(setting.burst_median or 0))
-        if tried.by_burst:
-            line.append(duration(setting.burst_longest or 0))
-        if target:
-            line.append("yes" if setting.on_time else "no")
-        lines.append(line)
-    return tabulate(lines, head, form, disable_numparse=True, stralign="right")
+        columns[target.text] = ["yes" if setting.on_time else "no" for setting in settings]
+    return tabulate(columns, "keys", form, disable_numparse=True, stralign="right")

@@ -121,6 +121,17 @@ class StrategyCheck:
         )
 
     @property
+    def summary(self) -> str:
+        """The conclusion in brief. It ranks the two strategies only if the model got that wrong."""
+        if self.predicted is None or self.measured is None or self.stretch is None:
+            return self.text
+        names = listed([quoted(result.name) for result in self.measured])
+        part = "the whole workload" if self.stretch.is_whole else "a cut-down part of the workload"
+        conclusion, *ranking = self._conclusion(self.predicted, self.measured)
+        is_surprise = self._leader(self.predicted) != self._leader(self.measured)
+        return " ".join([f"Ran {names} on {part}.", conclusion, *(ranking if is_surprise else ())])
+
+    @property
     def _disturbance(self) -> str:
         """What happened in the race that never happens in the model, as a clause, or ""."""
         for result in self.measured or ():

@@ -37,7 +37,9 @@ def test_the_fewest_workers_that_meet_a_target_are_found(hourly):
     made = plan(workload, wait="95% < 30s")
     best = made.best
     assert best.on_time and best.waited_95 < 30
-    assert made.title == f"{best.workers} workers with prefetch 1: 95% of the tasks wait less than 30 s"
+    assert made.title == (
+        f"Simulated: With {best.workers} workers and prefetch 1, 95% of the tasks wait less than 30 s"
+    )
     fewer = plan(workload, best.workers - 1, wait="95% < 30s")
     assert not any(one.on_time for one in fewer.settings)
     assert "can't start 95% of the tasks within 30 s" in fewer.title
@@ -137,15 +139,15 @@ def test_for_tasks_that_arrive_all_day_the_title_speaks_of_waiting_and_not_of_bu
     ]
     made = plan(tasks.read(rows), 3)
     assert len(made.bursts) == 6 and "burst" not in made.text
-    assert made.title.startswith("3 workers with prefetch 1: 95% of the tasks wait up to ")
+    assert made.title.startswith("Simulated: With 3 workers and prefetch 1, 95% of the tasks wait up to ")
     assert "times as long with" in made.title
 
 
 def test_tasks_that_never_wait_are_not_said_to_wait_up_to_zero_seconds():
     made = plan(tasks.read([{"arrived": 10 * at, "took": 1} for at in range(9)]), 2)
     assert made.text == (
-        "2 workers with prefetch 1: 95% of the tasks start immediately; the prefetch makes no difference."
-        " No task has to wait, and the workers are busy 5.6% of the time."
+        "Simulated: With 2 workers and prefetch 1, 95% of the tasks start immediately; the prefetch makes no"
+        " difference. No task has to wait, and the workers are busy 5.6% of the time."
     )
 
 
@@ -221,9 +223,8 @@ def test_the_command_saves_the_table_the_chart_and_a_notebook(hourly, tmp_path, 
     saved = tmp_path / "plan"
     arguments = ["plan", str(hourly), "--speeds", "1,1,1,0.5", "--redelivered", "10%", "--no-check"]
     assert cli.main([*arguments, "--save", str(saved)]) == 0
-    assert (
-        "240 tasks spanning 3.0 h. The arrival time is `arrived`. The duration is `took`"
-        in capsys.readouterr().out
+    assert "240 tasks spanning 3.0 h. The arrival time is `arrived`. The duration is `took`" in " ".join(
+        capsys.readouterr().out.split()
     )
     with (saved / "plan.csv").open() as file:
         rows = list(csv.DictReader(file))
@@ -280,7 +281,7 @@ def test_a_check_on_a_busy_computer_says_how_much_longer_the_tasks_took(lab, hou
 def test_a_plan_for_durations_alone_compares_the_total_time(tmp_path):
     workload = tasks.read([5, 1, 5, 1])
     assert plan(workload).numbers == [1, 2, 4]
-    assert "All tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
+    assert "all tasks are done in 12 s with 1 worker, 6.0 s with 2 and 5.0 s with 4" in plan(workload).title
     two = plan(workload, 2, prefetch=[1, None])
     assert two.title.endswith("all tasks are done in 6.0 s, or 1.7 times as long with no prefetch limit")
     assert "Total time" in str(two)

@@ -69,6 +69,7 @@ def test_the_conclusion_follows_the_measurements():
     swapped = checked(["round-robin", "prefetch"])
     assert swapped.outcome == "disagrees" and "“round-robin” was ahead" in swapped.text
     assert "supports" not in swapped.text
+    assert "ahead" not in same.summary and "“round-robin” was ahead" in swapped.summary
     assert replace(swapped, variations=(same.measured,)).outcome == "disagrees"
     assert replace(swapped, variations=(swapped.measured,)).outcome == "inconclusive"
     assert checked(["round-robin", "prefetch"], busy=True).outcome == "inconclusive"

@@ -76,12 +76,12 @@ def test_guessed_columns_qualify_the_title_until_options_settle_them(tmp_path, c
     path = write(tmp_path, [{"time": 1_800_000_000 + 10 * number, "latency": 2} for number in range(9)])
     command = ["plan", path, "--workers", "2", "--no-check"]
     cli.main(command)
-    output = capsys.readouterr().out
+    output = " ".join(capsys.readouterr().out.split())
     assert "(assuming `time` is the arrival time and `latency` is the processing time)" in output
     assert "--arrival time, --start time or --end time" in output and "--took latency" in output
     assert not CIRCULAR.search(output)
     cli.main([*command, "--arrival", "time", "--took", "latency"])
-    output = capsys.readouterr().out
+    output = " ".join(capsys.readouterr().out.split())
     assert "assuming" not in output and "No task has to wait" in output
 
 
