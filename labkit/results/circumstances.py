@@ -20,6 +20,7 @@ from labkit.words import duration, plural, some
 # Who reads a verdict: a user of the command line or Python, a user of the playground, or someone who can't change it
 Audience = Literal["programmer", "playground", "reader"]
 
+MAX_SHORT_SHARE = 0.25  # of the tasks; most random workloads have a few that are too short to time
 MAX_FAULTS_NAMED = 5
 MAX_CUSTOMERS_NAMED = 4
 MAX_STRATEGIES_NAMED = 9
@@ -82,11 +83,11 @@ def close_rivals(verdict: Verdict) -> list[Result]:
 def _seeds(verdict: Verdict, audience: Audience) -> Iterator[str]:
     """Yield how to find out whether a close result of random runs is real."""
     is_tie = len(verdict.winners) > 1 and is_random(verdict.winners)
-    how = ": use --seeds 10, or labkit.compare.study(..., seeds=10)" if audience == "programmer" else ""
+    how = " with --seeds 10 or labkit.compare.study(..., seeds=10)" if audience == "programmer" else ""
     if close_rivals(verdict):
-        yield f"Several seeds would settle it{how}."
+        yield f"To rule out chance, try several seeds{how}."
     elif is_tie:
-        yield f"The tie may be chance, and several seeds would settle it{how}."
+        yield f"The tie may be chance, so try several seeds{how}."
 
 
 def fault_sentences(results: Sequence[Result]) -> Iterator[str]:
@@ -177,7 +178,8 @@ def _caveats(verdict: Verdict) -> Iterator[str]:
     if verdict.doubt is None and all(result.facts.head_start > NOISE_SECONDS for result in results):
         yield "The times count from when the first worker connected, by which time tasks had already been arriving."
     measured = [result for result in results if not result.facts.conditions.simulated]
-    if short := max((result.too_short for result in measured), default=0):
+    short = max((result.too_short for result in measured), default=0)
+    if short > MAX_SHORT_SHARE * results[0].total:
         yield (
             f"{short:,} of {plural(results[0].total, 'task')} ran for less than 10 ms, so these times say more about"
             " this machine than about the strategies."

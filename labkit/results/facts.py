@@ -371,8 +371,8 @@ class RunFacts:
             begin = max(begin, periods[0][0])
             end = min(end, periods[-1][1])
         # A foreign worker counts as busy whenever it holds a task, even if it's paused.
-        if not self.records[worker].foreign:
-            end -= self._paused_time(worker, begin, end)
+        if (paused := self._paused_time(worker, begin, end)) and not self.records[worker].foreign:
+            end -= paused
         return min(1.0, max(0.0, self.busy_per_slot.get(worker, 0.0)) / max(end - begin, 1e-9))
 
     @property

@@ -136,10 +136,11 @@ class Result:
     def sheds_load(self) -> bool:
         """True if some tasks were done, and the rest were lost undelivered from a queue with a length limit or TTL."""
         has_limit = any(f"x-{name}" in self.facts.conditions.queue_arguments for name in DROPPING_SETTINGS)
+        if not has_limit or not 0 < self.done < self.total or self.facts.lost_broker:
+            return False
         undelivered = self.total - len(self.facts.first_attempts)
-        held = any(record.lost for record in self.facts.records.values())
-        is_whole = not held and not self.facts.lost_broker
-        return has_limit and is_whole and self.done > 0 and 0 < self.missing == self.lost == undelivered
+        were_held = any(record.lost for record in self.facts.records.values())
+        return self.missing == self.lost == undelivered and not were_held
 
     @property
     def stranded(self) -> int:

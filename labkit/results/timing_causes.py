@@ -113,11 +113,13 @@ def _longer_run(better: Result, worse: Result, enough: float) -> str:
 def _reconnecting(facts: RunFacts, enough: float) -> str:
     """Return the cause if the worker that finished last got too much of a shared backlog when it reconnected."""
     worker = activity.last_attempt(facts).worker
-    queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
-    if worker not in facts.reconnected or len(queues) > 1:
+    if worker not in facts.reconnected:
         return ""
+    queues = {tuple(subscription.queues) for subscription in facts.ledger.routing.subscriptions.values()}
     back = facts.connections[worker].connected[-1][0]
-    if all(attempt.worker == worker for attempt in facts.attempts if attempt.started < back):
+    if len(queues) > 1 or all(
+        attempt.worker == worker for attempt in facts.attempts if attempt.started < back
+    ):
         return ""
     remaining = [attempt for attempt in facts.attempts if attempt.ended > back]
     others = [attempt for attempt in remaining if attempt.worker != worker]
@@ -358,7 +360,10 @@ def _other_tasks(facts: RunFacts, wait: TaskWait, group: Group | None, enough: f
     ]
     if sum(wait.work.get(task_id, 0.0) for task_id in later) / slots <= enough:
         return ""
-    return f"while {plural(len(later), 'task')} that had been published after it went first"
+    where = (
+        f"in the prefetch buffer of {worker_names([wait.attempt.worker])}, " if wait.was_prefetched else ""
+    )
+    return f"{where}while {plural(len(later), 'task')} that had been published after it went first"
 
 
 def _described(group: Group, tasks: Sequence[Task], noun: str) -> str:

@@ -311,6 +311,20 @@ def test_a_fault_for_a_worker_that_is_not_running_is_refused(lab, referee):
 
 
 @pytest.mark.night
+def test_a_restart_from_outside_the_race_is_noticed(lab, referee):
+    if not lab.broker.can_restart:
+        pytest.skip("This broker can't be restarted.")
+    referee.start(lab, ["prefetch", "prefetch=2"], [25] * 40)
+    until(lambda: all(lane.running for lane in referee.race.lanes), "the lanes to start")
+    for lane in range(2):
+        referee.until_delivered(lane, "worker-1", 2)
+    lab.broker.restart()
+    comparison = referee.results()
+    assert [[fault.kind for fault in result.facts.faults] for result in comparison] == [["disconnection"]] * 2
+    assert not comparison.verdict.unfair
+
+
+@pytest.mark.night
 def test_a_broker_restart_hits_every_lane_and_loses_nothing(lab):
     if not lab.broker.can_restart:
         pytest.skip("This broker can't be restarted.")

@@ -171,3 +171,9 @@ def test_the_focus_on_finishing_prefers_fewer_but_faster_workers():
     comparison = Comparison((four, simulated("three", tasks, 3, speeds=[1, 1, 1], about=about)))
     assert [result.name for result in comparison.winners] == ["three"]
     assert comparison.verdict.deciding is FINISH_MEAN
+
+
+@pytest.mark.parametrize(("short", "is_warned"), [(1, False), (4, True)])
+def test_a_few_tiny_tasks_do_not_discredit_a_comparison(short, is_warned):
+    result = simulated("a", workload(*[0.001] * short, *[1.0] * (8 - short)), 1, speeds=[1])
+    assert ("this machine" in Comparison((result,)).text) is is_warned
