@@ -24,6 +24,7 @@ from labkit.words import plural, some
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 OWN_QUEUE = 'f"tasks.{worker_number}"'
 PREFERRED = 10  # the consumer priority of a preferred worker
+QUEUES_PER_GUESS = 16
 MAX_POLL_INTERVAL = 60.0  # seconds
 
 
@@ -382,6 +383,13 @@ class ShortestQueue(Strategy):
     title = "shortest queue"
 
     def choose_queue(self, task: Task, loads: Sequence[int], random: Random) -> int:
+        # Among hundreds of queues, an empty one is found much faster by guessing.
+        guesses = len(loads) // QUEUES_PER_GUESS
+        while guesses:
+            index = floor(random.random() * len(loads))
+            if not loads[index]:
+                return index
+            guesses -= 1
         fewest = min(loads)
         index = loads.index(fewest)
         ties_to_skip = floor(random.random() * loads.count(fewest))

@@ -87,6 +87,15 @@ def test_ties_are_broken_evenly_and_the_seed_repeats_them(strategy):
     assert np.bincount(first) == pytest.approx([500] * 4, rel=0.15)
 
 
+@pytest.mark.parametrize("fewest", [0, 1])
+def test_the_shortest_of_many_queues_is_chosen_evenly(fewest):
+    loads = [fewest, 2, 3, 2] * 10
+    random = Random(1)
+    choose = Strategy.named("shortest-queue").choose_queue
+    counts = np.bincount([choose(None, loads, random) for _ in range(4000)], minlength=40)
+    assert counts == pytest.approx([400, 0, 0, 0] * 10, rel=0.15)
+
+
 @pytest.mark.parametrize(
     ("settings", "expected"),
     [
