@@ -78,6 +78,7 @@ def test_the_scenarios_have_the_tasks_that_the_text_describes():
     accounts = count("order", "key")
     assert (accounts.total(), len(accounts), max(accounts.values())) == (120, 12, 40)
     assert count("latency", "cost") == {0.2: 560}
+    assert count("herd", "delay") == {0: 1, 0.03: 449}
 
 
 def test_the_example_day_has_the_tasks_that_the_text_describes(tmp_path, monkeypatch):

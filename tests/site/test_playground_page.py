@@ -93,7 +93,7 @@ def test_every_strategy_is_recorded_or_refused_and_at_most_four_race(recording, 
     assert list(recording.results)[:2] == list(TINY.strategies)
     assert list(recording.refusals) == REFUSED
     assert {*recording.results, *recording.refusals} == {*STRATEGIES.values(), MARKUP_IN_NAME}
-    assert races.sizes == [2, 4, 2]
+    assert races.sizes == [2, 4, 4, 1]
     for strategy, result in recording.results.items():
         assert (result.name, result.done) == (strategy.label, 4)
 
