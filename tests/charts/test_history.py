@@ -56,7 +56,7 @@ SAID = {
         tapped_runs.killed(),
         "worker.py 2 disconnected unexpectedly; 1 task was redelivered",
         "In 6.0 s, worker.py acknowledged 3 tasks and was holding tasks 100% of the time; worker.py 2 acknowledged "
-        "1 task and was holding tasks 50% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
+        "1 task and was holding tasks 100% of the time. worker.py 2 disconnected unexpectedly at 3.0 s. "
         "Task #4 was redelivered, and the lab can't tell whether the work had already been done. "
         "No task is known to have been lost.",
     ),
@@ -220,7 +220,7 @@ def test_the_sentence_has_the_start_and_the_end_of_a_pause():
 
 def test_a_comparison_of_clients_outside_the_lab_never_says_done():
     chart = comparison({"a": tapped_runs.killed(), "b": tapped_runs.swallowed()})
-    assert "Holding tasks: 50% to 100% with “a”" in chart.sentence
+    assert "Holding tasks: 100% with “a”; 94% with “b”" in chart.sentence
     assert "a task counts as finished once it is acknowledged" in chart.sentence
     written = words(chart)
     assert "Holding tasks" in written and "Workers busy" not in written
