@@ -86,7 +86,7 @@ def _cpu_seconds() -> float:
 
 def _seconds_and_bytes(run: Callable[[], object]) -> tuple[float, float]:
     is_over = threading.Event()
-    sizes = []
+    sizes: list[float] = []
 
     def sample_memory() -> None:
         while not sizes or not is_over.wait(MEMORY_INTERVAL):

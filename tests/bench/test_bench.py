@@ -10,7 +10,18 @@ from unittest.mock import Mock
 import pytest
 
 from labkit import charts
-from labkit.bench import clients, consumers, costs, model, model_accuracy, overhead, report, results, startup
+from labkit.bench import (
+    clients,
+    consumers,
+    costs,
+    curves,
+    model,
+    model_accuracy,
+    overhead,
+    report,
+    results,
+    startup,
+)
 from labkit.bench.costs import Setting, Workers
 from labkit.bench.results import Timing
 from labkit.commands import cli
@@ -249,6 +260,12 @@ def test_the_model_and_simpy_replay_the_same_workload():
     ours = model.replay(arrivals, day.seconds * 8)
     assert (ours - arrivals).max() > 1
     assert ours == pytest.approx(model.replay_with_simpy(arrivals, day.seconds * 8))
+
+
+def test_a_study_s_speed_and_growth_are_measured():
+    speed, time, memory = curves.measure(None, 0.01, 1).found
+    assert (speed.goal, time.limit, memory.limit) == (6, 11, 1.2)
+    assert min(speed.rate, speed.other_rate, time.value, memory.value) > 0
 
 
 def test_the_model_s_speed_is_measured():

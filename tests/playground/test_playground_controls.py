@@ -372,3 +372,44 @@ def test_the_page_and_the_learners_notebook_list_each_others_runs(page, tmp_path
     monkeypatch.chdir(tmp_path / "mine")
     press(page, "tab", "results")
     assert text(page, "[data-action=open]") == f"{saved.name} {earlier.name}"
+
+
+def drawn(page):
+    press(page, "run")
+    until(lambda: not page.curves.running, "the end of the study")
+    page.update()
+    return page.curves.study
+
+
+def test_the_curves_tab_studies_the_current_setup(page):
+    enter(page, "scenario", "latency")
+    press(page, "tab", "curves")
+    enter(page, "check", False)
+    enter(page, "vary", "latency")
+    enter(page, "values", "0, 100ms")
+    study = drawn(page)
+    assert (study.axis.values, list(study.labels), study.leaders[1]) == ((0, 0.1), labels(page), [2])
+    assert text(page, ".lkp-headline") == study.headline and "<img" in page.widget.chart
+    assert page.curves.download("csv").content.count(b"\n") == 1 + 2 * 4
+    page.receive({"action": "set", "name": "speeds", "value": "2"})
+    assert text(page, ".lkp-headline").startswith("Previous settings")
+
+
+def test_the_curves_tab_shows_why_a_study_can_t_run(page):
+    press(page, "tab", "curves")
+    enter(page, "vary", "utilization")
+    assert drawn(page) is None and "poisson" in text(page, "[role=alert]")
+    page.receive({"action": "set", "name": "workload", "value": "poisson"})
+    enter(page, "check", False)
+    assert drawn(page).seeds == 10
+
+
+def test_stop_ends_a_study(page):
+    press(page, "tab", "curves")
+    enter(page, "check", False)
+    enter(page, "seeds", "1000")
+    press(page, "run")
+    assert shown(page).select_one(".lkp-run")["data-action"] == "stop"
+    press(page, "stop")
+    until(lambda: not page.curves.running, "the end of the study")
+    assert page.curves.study is None and not page.curves.banner.is_problem

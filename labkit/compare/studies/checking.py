@@ -19,11 +19,12 @@ from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
 from labkit.compare.turns import MAX_WORKERS
 from labkit.errors import UsageError, WaitTimeoutError
-from labkit.results.curves.curves import AVERAGE_WAIT, WORK, Curves, Dot
+from labkit.results.curves.curves import AVERAGE_WAIT, TOTAL_TIME, WORK, Curves, Dot
 
 SECONDS = 30.0  # for all races together
 MAX_RACES = 3
 USUAL_TASK = 0.1  # seconds to which longer tasks are sped up; the broker's overhead is small next to that
+SHORTEST_TASK = 2 * MIN_SPED_UP
 MAX_WAIT = 6  # average tasks; points with longer waits are raced only if there are no others
 MIN_TASKS = 10
 MAX_TASKS = 3000  # of a race
@@ -84,17 +85,27 @@ def short_races(design: Design, curves: Curves, options: Mapping[str, Any]) -> l
     small = [
         position for position, workers in enumerate(curves.samples["workers"]) if workers.max() <= MAX_WORKERS
     ]
-    calm = [position for position in small if _has_short_queues(curves, position)] or small[:1] + small[1:][
-        -1:
-    ]
-    for races in range(min(MAX_RACES, len(calm)), 0, -1):
-        places = [math.ceil(len(calm) * number / races) - 1 for number in range(1, races + 1)]
-        chosen = [_short_race(design, curves, calm[place], SECONDS / races, options) for place in places]
+    suitable = [position for position in small if _has_short_queues(curves, position)]
+    for races in range(MAX_RACES, 0, -1):
+        positions = [position for position in suitable if _can_match(curves, position, SECONDS / races)]
+        if races == 1:
+            positions = positions or small[:1]
+        if len(positions) < races:
+            continue
+        places = [math.ceil(len(positions) * number / races) - 1 for number in range(1, races + 1)]
+        chosen = [_short_race(design, curves, positions[place], SECONDS / races, options) for place in places]
         usable = [race for race in chosen if race is not None]
         is_drawn = not curves.quantity.grows_with_tasks or all(race.is_whole for race in usable)
         if usable and (is_drawn or races == 1):
             return usable
     return []
+
+
+def _can_match(curves: Curves, position: int, seconds: float) -> bool:
+    """Return False if the curves show a total, and all the tasks would take too long even when sped up."""
+    speed_up = max(1.0, float(curves.samples[WORK][position].mean()) / SHORTEST_TASK)
+    longest = float(curves.samples[TOTAL_TIME.column][position].max())
+    return not curves.quantity.grows_with_tasks or longest / speed_up + RACE_OVERHEAD <= seconds
 
 
 def _has_short_queues(curves: Curves, position: int) -> bool:
@@ -120,7 +131,7 @@ def _short_race(
         plan = plan_comparison(**stretch.arguments(), **options)
         # A total can only be drawn for all the tasks, which is worth some more overhead.
         shortest = (
-            2 * MIN_SPED_UP if curves.quantity.grows_with_tasks and plan.seconds > seconds else USUAL_TASK
+            SHORTEST_TASK if curves.quantity.grows_with_tasks and plan.seconds > seconds else USUAL_TASK
         )
         speed_up = min(float(f"{task_seconds / shortest:.1g}"), plan.max_speed_up)
         reads_api = any(strategy.loads == "api" for strategy in setup.strategies)

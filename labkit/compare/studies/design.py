@@ -231,7 +231,7 @@ class Design:
         if self.is_poisson and self.axis.name in ("workers", "mean"):
             yield "The arrival rate changes along the axis, so that the utilization stays the same."
         if self.is_poisson and self.seeds > 1 and self._options(0)["durations"].lower() == "pareto":
-            yield "Pareto durations have rare, huge tasks that runs can miss, so the averages tend to be too low."
+            yield "Pareto durations have rare, huge tasks that runs can miss, so averages and bands tend to be too low."
         too_short = [
             value
             for value in (self.axis.values if self.is_poisson and not self.base.faults else ())

@@ -25,6 +25,7 @@ Progress = Callable[
     [int, int], object
 ]  # is told how many of how many points are done, and may raise to cancel
 
+CORES = -1  # all of them
 PARALLEL_FROM = 500_000  # a smaller ``Design.cost`` is over before other processes have started
 RACE_OVERHEAD = 1.0  # seconds to start and stop the workers
 RESTART_SECONDS = 8.0
@@ -42,7 +43,7 @@ def _simulated(design: Design) -> Iterator[list[Sample]]:
     if design.cost >= PARALLEL_FROM:
         jobs = (joblib.delayed(simulated_samples)(design, value, seed) for value, seed in _points(design))
         try:
-            for samples in joblib.Parallel(n_jobs=-1, return_as="generator")(jobs):
+            for samples in joblib.Parallel(n_jobs=CORES, return_as="generator")(jobs):
                 yield samples
                 done += 1
         except (pickle.PicklingError, BrokenProcessPool):

@@ -41,7 +41,9 @@ def table(curves: Curves, quantity: Quantity, width: int) -> str:
         tables = _side_by_side(curves, cells, width)
     else:
         tables = [text_table(zip(map(one_line, curves.labels), cells[0], strict=True), style="plain")]
-    return "\n".join(filter(None, [f"{heading}:", "\n\n".join(tables), legend]))
+    return "\n".join(
+        filter(None, [textwrap.fill(f"{heading}:", width), "\n\n".join(tables), textwrap.fill(legend, width)])
+    )
 
 
 def _side_by_side(curves: Curves, cells: list[list[str]], width: int) -> list[str]:
