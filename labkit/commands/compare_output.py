@@ -43,7 +43,7 @@ def print_results(comparison: Comparison, *, details: bool = False) -> None:
     if not details:
         verdict = [wrapped(f"{comparison.headline}."), wrapped(explanation(comparison))]
         say("\n" + "\n\n".join(filter(None, [*verdict, summary_table(comparison, width)])))
-        say_wrapped("Add --details for every measure, or --focus to judge by another goal.")
+        say_wrapped("Add --details to see every measure and what it means.")
         return
     table = comparison.table(width)
     say(f"\n{table.removesuffix(comparison.text).rstrip()}\n")

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
 SAVED_FILES = ("plan.csv", "plan.png", "plan.ipynb")  # that --save writes
 GROUPS_FILE = "waits.csv"  # which it also writes with --strategy
 SCREEN_LINES = 40  # that the output takes without --details, unless there are many warnings
-CHECK_LINES = 10  # for the check on the broker, including the broker's start and stop
+CHECK_LINES = 11  # for the check on the broker, including the broker's start and stop
 OWN_TARGET = 'Set your own target with --wait "95% < 30s", or worker counts with --workers.'
 
 

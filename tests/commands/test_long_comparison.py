@@ -100,7 +100,7 @@ def test_what_makes_no_sense_in_a_simulation_is_refused_by_name(options, said, c
 
 def test_a_simulation_with_more_queues_than_a_race_is_saved(day, tmp_path, capsys):
     folder = tmp_path / "results"
-    options = ["--strategy", "queue-per-customer", "--save", str(folder), "--simulate"]
+    options = ["--strategy", "queue-per-customer", "--save", str(folder), "--simulate", "--details"]
     assert labkit_here("compare", *day, *options) == 0
     listed = [line.strip() for line in capsys.readouterr().out.splitlines() if str(folder) in line]
     assert sorted(listed) == sorted(map(str, folder.iterdir()))
