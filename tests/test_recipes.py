@@ -92,7 +92,7 @@ def test_a_command_that_compares_or_plans_succeeds(line, folder):
     done = labkit(*shlex.split(line), cwd=folder, timeout=300)
     assert done.returncode == 0 and done.stdout and "Traceback" not in done.stderr, done.stdout + done.stderr
     if "--save" in line:
-        assert list(folder.glob("*/comparison.csv"))
+        assert list(folder.glob("*/curves.csv" if "--vary" in line else "*/comparison.csv"))
 
 
 @pytest.mark.realtime

@@ -1,4 +1,4 @@
-"""Record the README's pictures from a real run: ``.venv/bin/python docs/images/record.py``.
+"""Record the main pictures from a real run: ``.venv/bin/python docs/images/record.py``.
 
 It needs Chromium on the PATH, and Playwright, which ``python3 -m labkit test`` installs.
 """
@@ -10,6 +10,7 @@ from PIL import Image
 
 from labkit import Lab, Run, Strategy, charts, live, tasks
 from labkit.bench import browser, hands_on
+from labkit.compare import study
 
 FOLDER = Path(__file__).parent
 WORKERS = ["Ada", "Ben"]
@@ -27,6 +28,14 @@ def record_loads(lab: Lab) -> None:
     lab.workers(len(WORKERS), queue, names=WORKERS, prefetch=None)
     lab.publish(queue, WORKLOAD)
     charts.loads(lab.finish()).savefig(FOLDER / "load-chart.png", dpi=100)
+
+
+def record_curves(lab: Lab) -> None:
+    """Save the curves of the five textbook strategies."""
+    strategies = ["random", "round-robin", "two-choices", "shortest-queue", "prefetch"]
+    utilizations = [tenths / 10 for tenths in range(1, 10)]
+    curves = study(strategies, workers=4, vary={"utilization": utilizations}, lab=lab)
+    (FOLDER / "curves.png").write_bytes(curves.chart().png())
 
 
 def record_race(lab: Lab) -> None:
@@ -90,4 +99,5 @@ if __name__ == "__main__":
         record_loads(lab)
     with Lab("readme", seconds_per_dot=RACE_SECONDS_PER_DOT) as lab:
         record_race(lab)
+        record_curves(lab)
     record_hands_on()

@@ -21,6 +21,7 @@ MEASURES = (TOTAL_TIME, task_measure("median", "wait"), WAIT_95)
 def measure(lab: Lab, scale: float, rounds: int) -> Section:
     """Return the largest error for each scenario and strategy, as a multiple of the tolerance."""
     scenarios = [scenario for scenario in SCENARIOS.values() if not scenario.faults and not scenario.latency]
+    scenarios = [scenario for scenario in scenarios if not any(map(_chooses_queues, scenario.strategies))]
     scenarios += map(random_scenario, range(1, RANDOM_WORKLOADS + 1))
     section = Section(
         note="Each number is the largest error in the total time, the median wait and the p95 wait. The tolerance is"
@@ -53,10 +54,15 @@ def largest_error(model: Result, broker: Result) -> tuple[float, str]:
     return max(errors)
 
 
+def _chooses_queues(strategy: Strategy) -> bool:
+    return strategy._overrides("choose_queue")
+
+
 def random_scenario(seed: int) -> Scenario:
     """Return a workload with one strategy. The seeds take the strategies in turn, and every second one has pools."""
     random = Random(seed)
-    built_in = list(STRATEGIES.values())
+    # A millisecond changes what routing by load chooses next, so single runs of it can't be compared.
+    built_in = [strategy for strategy in STRATEGIES.values() if not _chooses_queues(strategy)]
     strategy = Strategy.named("polling") if seed % 10 == 0 else built_in[seed % len(built_in)]
     slots = 1 if seed % 2 else random.randint(2, 4)
     strategy = replace(strategy, concurrency=slots, ack_when=random.choice(["after", "after", "before"]))

@@ -41,6 +41,7 @@ from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
 OVERTAKEN = Style("finished out of order", VERMILLION)
+PAUSED = Style("paused", FAINT, "||", MIDDLE)
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
 ROW_FILL = 0.88
@@ -204,6 +205,8 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
         entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
     if events := list(dict.fromkeys(fault.event for fault in faults if _has_line(fault))):
         entries.append(Line2D([], [], label=shorten(some(events, 2), 5.0), **FAULT_LINE))
+    if any(band.history.paused for band in bands):
+        entries.append(PAUSED)
     if any(band.history.downtimes for band in bands):
         entries.append(Style("broker down", FAINT, BROKER_DOWN["hatch"], BROKER_DOWN["edgecolor"]))
     return entries
@@ -292,6 +295,11 @@ def _draw_faults(panel: Panel, band: _Band, row_height: float) -> None:
     history = band.history
     for start, stop in history.downtimes:
         panel.barh(band.number, stop - start, BAND_FILL, left=start, zorder=1, **BROKER_DOWN)
+    for worker, start, stop in history.paused:
+        if worker in history.workers:
+            # A task that spans the pause would otherwise look like one long task.
+            bar = np.array([(start, min(stop, history.end), *band.edges(worker))])
+            draw_bars(panel, bar, zorder=2.8, **PAUSED.patch_style())
     size = min(17.0, max(11.0, row_height * 72))  # points
     for worker, time in history.crashes:
         if worker in history.workers:

@@ -29,7 +29,7 @@ MAX_NOTES = 2  # below the chart; its description has them all
 LOG_FROM = 40  # the ratio of the largest to the smallest value from which the setting's axis is logarithmic
 DWARFING = 12  # a line that gets this many times as high as another would flatten it on a linear axis
 MARKS: dict[str, dict[str, Any]] = {
-    "backlog never settles": {
+    "backlog still growing": {
         "marker": "^",
         "markersize": 12,
         "markerfacecolor": PAPER,

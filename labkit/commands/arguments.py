@@ -15,7 +15,7 @@ from labkit.log import ignoring
 from labkit.setup import bootstrap, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers
 from labkit.setup.paths import state_directory, state_path
-from labkit.setup.progress import say
+from labkit.setup.progress import say, say_if_possible, waiting
 from labkit.words import listed
 
 if TYPE_CHECKING:
@@ -93,16 +93,26 @@ def find_broker(yes: bool = False, install: bool = True, url: str | None = None)
 
 
 @contextlib.contextmanager
-def broker_meanwhile(yes: bool = False, install: bool = True) -> Iterator[Broker]:
-    """Yield the lab's broker, running. If it was down before, stop it at the end of the block, or later."""
+def broker_meanwhile(yes: bool = False, install: bool = True, *, quiet: bool = False) -> Iterator[Broker]:
+    """Yield the lab's broker, running. If it was down before, stop it at the end of the block, or later.
+
+    With ``quiet``, starting and stopping leave no lines behind unless something is unusual.
+    """
     from labkit.commands import broker_use
 
     broker = find_broker(yes=yes, install=install)
     with contextlib.ExitStack() as undo:
         if broker_use.register(broker):
-            undo.callback(broker_use.release, broker)
-        broker.start(on_progress=say)
+            undo.callback(broker_use.release, broker, say_if_unusual if quiet else say_if_possible)
+        with waiting("Starting RabbitMQ", shown=quiet):
+            broker.start(on_progress=say_if_unusual if quiet else say)
         yield broker
+
+
+def say_if_unusual(message: str) -> None:
+    """Print a broker's message, unless it only says that the broker is starting or stopping."""
+    if not message.startswith(("Starting ", "RabbitMQ is ready", "Stopping ", "Stopped ", "Killed ")):
+        say_if_possible(message)
 
 
 def running_broker(url: str | None) -> Broker:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -31,7 +32,7 @@ def register(broker: Broker) -> bool:
     return True
 
 
-def release(broker: Broker) -> None:
+def release(broker: Broker, on_progress: Callable[[str], object] = say_if_possible) -> None:
     """Stop the broker if no other command needs it any more."""
     folder = _folder(broker)
     try:
@@ -41,7 +42,7 @@ def release(broker: Broker) -> None:
     if any(processes.alive(json.loads(file.read_text(encoding="utf-8"))) for file in folder.iterdir()):
         say_if_possible("RabbitMQ will keep running, because the lab is still using it in another terminal.")
         return
-    broker.stop(on_progress=say_if_possible)
+    broker.stop(on_progress=on_progress)
     forget(broker)
 
 

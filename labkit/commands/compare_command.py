@@ -1,4 +1,4 @@
-"""Race dispatch strategies on the same tasks, and print a table and a verdict.
+"""Race dispatch strategies on the same tasks, and print a verdict.
 
 examples:
   labkit compare --list
@@ -205,8 +205,8 @@ def _race(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     from labkit.lab import Lab
 
     with (
-        arguments.broker_meanwhile(install=False) as broker,
-        Lab("compare", broker=broker, on_progress=say) as lab,
+        arguments.broker_meanwhile(install=False, quiet=not args.details) as broker,
+        Lab("compare", broker=broker, on_progress=say if args.details else arguments.say_if_unusual) as lab,
         # Some arguments can be refused only once RabbitMQ's version and plugins are known.
         blaming_arguments(),
     ):
@@ -240,7 +240,7 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
     if has_file(args):
-        say(f"\n{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
+        say(f"{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
 
 
 def _save(comparison: Comparison, folder: Path | None, details: bool) -> None:

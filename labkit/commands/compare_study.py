@@ -39,8 +39,10 @@ def run(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
     with contextlib.ExitStack() as cleanup:
         lab = None
         if not args.simulate:
-            broker = cleanup.enter_context(arguments.broker_meanwhile(install=False))
-            lab = cleanup.enter_context(Lab("compare", broker=broker, progress=False, on_progress=say))
+            broker = cleanup.enter_context(arguments.broker_meanwhile(install=False, quiet=True))
+            lab = cleanup.enter_context(
+                Lab("compare", broker=broker, progress=False, on_progress=arguments.say_if_unusual)
+            )
         with blaming_arguments():
             study = run_with_progress(design, lab, options)
     _print_study(study, details=args.details)

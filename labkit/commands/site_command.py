@@ -28,7 +28,7 @@ EXECUTED = bootstrap.STATE / "site"  # has the lessons with their outputs
 EXAMPLES = EXECUTED / "examples"
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
-SECONDS_PER_SCENARIO = 85  # to record it with every strategy, and to draw its charts
+SECONDS_PER_SCENARIO = 105  # to record it with every strategy, and to draw its charts
 GC_THRESHOLD = 50_000  # with Python's default, Sphinx spends a fifth of its time collecting garbage
 
 

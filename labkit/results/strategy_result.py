@@ -13,7 +13,7 @@ from labkit.results.facts import RunFacts
 from labkit.results.run import Run
 from labkit.results.task_measures import Waits
 from labkit.tasks import Task
-from labkit.tasks.schedule import Schedule
+from labkit.tasks.schedule import Schedule, slot_speeds
 
 TIMING_ERROR = 0.01  # share of a time by which clocks and sleeps may be wrong
 MIN_MEASURABLE = 0.01  # seconds: shorter tasks measure this machine and not the strategy
@@ -228,10 +228,8 @@ def with_ideal(
     if not seconds_per_dot:
         return replace(result, greedy=0.0, bound=0.0, too_short=0)
     slots = slots or _slots_of_team(result.facts, len(speeds))
-    # A slot counts as a worker of its own. The order is that in which RabbitMQ fills them: one per worker in turn.
-    team = list(zip(speeds, slots, strict=True))
-    slot_speeds = [speed for turn in range(max(slots)) for speed, count in team if turn < count]
-    ideal = Schedule(tasks, slot_speeds, seconds_per_dot)
+    # A slot counts as a worker of its own.
+    ideal = Schedule(tasks, slot_speeds(speeds, slots), seconds_per_dot)
     # Tasks without any work aren't meant to be timed, and neither is work that the network's latency dwarfs.
     limit = 0.0 if result.facts.conditions.latency else MIN_MEASURABLE * max(speeds)
     too_short = sum(0 < task.cost * seconds_per_dot < limit for task in tasks)

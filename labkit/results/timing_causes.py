@@ -90,7 +90,10 @@ def _longer_run(better: Result, worse: Result, enough: float) -> str:
     last = activity.last_attempt(facts)
     if cause := _reconnecting(facts, enough) or _joining(better, worse, enough):
         return cause
-    better_fetching = activity.fetching_per_slot(better.facts, activity.last_attempt(better.facts).worker)
+    rival = activity.last_attempt(better.facts).worker
+    # Waiting just as long for each of more tasks isn't a matter of slow deliveries.
+    more_tasks = facts.deliveries_per_worker[last.worker] / better.facts.deliveries_per_worker[rival]
+    better_fetching = activity.fetching_per_slot(better.facts, rival) * max(1.0, more_tasks)
     if activity.fetching_per_slot(facts, last.worker) - better_fetching > enough:
         fetches = activity.fetch_times(facts, last.worker)
         how = (

@@ -6,6 +6,8 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, workload
 
 from labkit.charts.comparison_columns import columns_of
+from labkit.charts.comparison_timeline import comparison_timeline
+from labkit.compare import simulate
 from labkit.ledger import Kind
 from labkit.ledger.routing import Subscription
 from labkit.results import Comparison, failure_causes, timing_causes
@@ -72,6 +74,14 @@ def test_a_worker_is_idle_only_while_it_is_there():
         assert result.facts.busy_shares == pytest.approx({"Ada": 1, "Ben": share}), seed
         assert history_of(result.facts).busy_shares == pytest.approx({"Ada": 1, "Ben": share}), seed
         assert result.spread == pytest.approx((1 + share) ** 2 / 2 / (1 + share**2)), seed
+
+
+def test_the_timeline_shows_a_pause_in_the_middle_of_a_task():
+    events = [(1, Kind.PAUSED, None, "Ada"), (4, Kind.RESUMED, None, "Ada")]
+    result = scripted("a", workload(2.0), [(1, "Ada", 0, 0, 5)], events)
+    (panel,) = comparison_timeline(Comparison((result,))).axes
+    (pause,) = (bars for bars in panel.collections if bars.get_hatch() == "||")
+    assert pause.get_paths()[0].get_extents().intervalx.tolist() == [1, 4]
 
 
 def shedding(name, lost, argument="x-max-length"):
@@ -147,6 +157,11 @@ def test_a_lost_connection_is_not_blamed_for_a_minority_of_the_duplicates():
     attempts += [(number, "Ben", number + 2, number + 2, number + 3) for number in (1, 2, 3)]
     result = scripted("a", EIGHT[:3], attempts, [(1, Kind.DISCONNECTED, None, "Ada")])
     assert (result.done_twice, failure_causes.of_duplicates(result)) == (3, "")
+
+
+def test_more_tasks_are_not_mistaken_for_slower_deliveries():
+    assert "deliver each task" not in simulate(["random", "prefetch"], scenario="latency").text
+    assert "deliver each task" in simulate(["prefetch=20", "prefetch"], scenario="latency").text
 
 
 def test_disorder_is_explained_by_its_most_common_cause():

@@ -109,7 +109,7 @@ class Design:
     @property
     def has_random_routing(self) -> bool:
         """True if a strategy may choose its queues at random."""
-        return any(type(own).choose_queue is not Strategy.choose_queue for own in self.base.strategies)
+        return any(strategy._overrides("choose_queue") for strategy in self.base.strategies)
 
     @property
     def labels(self) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import pickle
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures.process import BrokenProcessPool
 from itertools import islice, product
@@ -42,12 +43,17 @@ def _simulated(design: Design) -> Iterator[list[Sample]]:
     done = 0
     if design.cost >= PARALLEL_FROM:
         jobs = (joblib.delayed(simulated_samples)(design, value, seed) for value, seed in _points(design))
+        results = joblib.Parallel(n_jobs=CORES, return_as="generator")(jobs)
         try:
-            for samples in joblib.Parallel(n_jobs=CORES, return_as="generator")(jobs):
+            for samples in results:
                 yield samples
                 done += 1
         except (pickle.PicklingError, BrokenProcessPool):
             logger.debug("A strategy can't be sent to other processes, so it's simulated here", exc_info=True)
+        finally:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")  # joblib warns about the unused results of a canceled study
+                results.close()
     for value, seed in islice(_points(design), done, None):
         yield simulated_samples(design, value, seed)
 

@@ -34,7 +34,7 @@ def variable_settings(strategies: Sequence[Strategy], pattern: Pattern | None) -
         for strategy in strategies
         for field in fields(strategy)
         if checks.is_number(getattr(strategy, field.name)) or field.name == "prefetch"
-        if field.name != "refresh" or type(strategy).choose_queue is not Strategy.choose_queue
+        if field.name != "refresh" or strategy._overrides("choose_queue")
     ]
     return list(dict.fromkeys([*GENERAL, *of_workload, *of_strategies]))
 

@@ -6,6 +6,7 @@ import math
 from statistics import fmean
 
 from labkit import lesson
+from labkit.compare import Study
 from labkit.exercises import lesson_05b
 from labkit.lab import Lab
 from labkit.lesson import Prediction
@@ -289,6 +290,67 @@ def reveal_polling(lab: Lab, prediction: Prediction, comparison: Comparison) -> 
         {
             "some tasks waited for the next poll": Timed(comparison[-1].waits_by_class["email"].p95 > 0.2),
             "every task was done": all(result.done == 10 for result in comparison),
+        },
+    )
+
+
+def reveal_herd(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:
+    """Show the outcome for “Why not send each task to the shortest queue?”"""
+    averages = [(result.name, fmean(result.facts.times.took.values())) for result in comparison]
+    (_, baseline), *others = averages
+    outcomes = {(name, "the time is"): lesson_05b.compared(seconds, baseline) for name, seconds in others}
+    times = [f"{duration(seconds)} with “{name}”" for name, seconds in averages]
+    prediction.reveal(
+        outcomes,
+        "With an exact count, the shortest queue usually has a free worker. But the management API's numbers"
+        " change only about once per second. Until they do, the producer keeps publishing to the queue that used"
+        " to be the shortest, and buries its worker while the others run out of work. Random choices ignore the"
+        " numbers, so they can't be misled.",
+        measured=f"On average, a task took {listed(times)}, from publishing to finishing.",
+        restated=None,
+    )
+    lesson.claims(
+        lab,
+        {
+            "exact loads beat random choices": Timed(averages[1][1] < baseline),
+            "the API's loads did worse than random choices": Timed(averages[-1][1] > baseline),
+            "every task was done": all(result.done == result.total for result in comparison),
+        },
+    )
+
+
+def reveal_curves(lab: Lab, prediction: Prediction, curves: Study) -> None:
+    """Show the outcome for “When does fair dispatch start to matter?”"""
+    waits = [
+        point.estimates["waiting_mean_seconds"].mean
+        for points in curves.points
+        for point in points
+        if point.strategy == "round-robin"
+    ]
+    growth = waits[-1] / waits[0] if waits and waits[0] else 1.0
+    outcome = (
+        "it grows more than tenfold"
+        if growth > 10
+        else "it roughly triples"
+        if growth > 2
+        else "it stays the same"
+    )
+    prediction.reveal(
+        outcome,
+        "When the workers are mostly idle, a task rarely finds its worker busy, so the strategy hardly matters."
+        " The closer they get to being always busy, the longer it takes them to catch up after a few tasks"
+        " arrive together. Every strategy's waits then soar, but they soar later if no worker is left idle while"
+        " a task waits for another.",
+        measured=f"{curves.headline}.",
+        restated=None,
+        explanation=" ".join([curves.description, *curves.caveats]),
+    )
+    winners = [point.strategy for point in curves.points[-1] if point.wins]
+    lesson.claims(
+        lab,
+        {
+            "round-robin's wait grew more than tenfold": growth > 10,
+            "prefetch 1 won at the highest utilization": (winners, ["prefetch 1"]),
         },
     )
 

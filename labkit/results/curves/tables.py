@@ -15,7 +15,7 @@ from labkit.words import csv_text
 NAME_WIDTH = 18  # characters of a strategy's name in a line
 UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001}
 MIN_UNITS = 5  # a unit is used once the largest value is this many of it
-MARKS = {"*": "wins", "+": "the backlog never settles", "!": "some tasks weren't done"}
+MARKS = {"*": "wins", "+": "backlog still growing", "!": "some tasks weren't done"}
 
 
 def unit_for(quantity: Quantity, largest: float) -> tuple[str, float]:

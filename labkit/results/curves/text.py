@@ -23,7 +23,7 @@ def headline(curves: Curves) -> str:
     positions = range(len(curves.points))
     overloaded = [position for position in positions if not any(p.settles for p in curves.points[position])]
     if len(overloaded) == len(positions):
-        return f"No strategy keeps up {_where(curves, overloaded)}".rstrip()
+        return f"No strategy's backlog settles {_where(curves, overloaded)}".rstrip()
     clauses = _winning_clauses(curves)
     if not clauses:
         return _without_winner(curves)
@@ -36,7 +36,7 @@ def headline(curves: Curves) -> str:
         )
         text += ", and is never clearly beaten" if is_unbeaten else ", with no clear winner elsewhere"
     elif overloaded:
-        text += f"; no strategy keeps up {_where(curves, overloaded)}"
+        text += f"; no backlog settles {_where(curves, overloaded)}"
     return f"{text}, but that may be chance" if curves.may_be_chance else text
 
 
@@ -105,7 +105,7 @@ def _single_line(curves: Curves) -> str:
 
     usable = [position for position, point in enumerate(points) if point.settles and point.complete]
     if not usable:
-        problem = "the backlog never settles" if all(p.complete for p in points) else "some tasks aren't done"
+        problem = "the backlog keeps growing" if all(p.complete for p in points) else "some tasks aren't done"
         return f"With {quoted(curves.labels[0])}, {problem}"
     if len(usable) == 1:
         return f"{subject} is {reading(usable[0])}"
@@ -153,7 +153,7 @@ def source(curves: Curves) -> str:
 def warnings(curves: Curves) -> Iterator[str]:
     """Yield a sentence about each kind of point whose value can't be taken as it is."""
     if overloaded := _affected(curves, lambda point: not point.settles):
-        yield f"The backlog never settles for {overloaded}, so longer runs would have longer waits."
+        yield f"The backlog was still growing for {overloaded}, so longer runs would have longer waits."
     if incomplete := _affected(curves, lambda point: not point.complete):
         yield f"Some tasks weren't done for {incomplete}; those numbers cover only the other tasks."
     if duplicates := _affected(curves, lambda point: point.estimates["done_twice"].mean > 0):
