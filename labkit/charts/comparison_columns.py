@@ -48,6 +48,7 @@ LOST = Style("lost", VERMILLION, "xx")
 STRANDED = Style("stranded", ORANGE, "//")
 UNACCOUNTED = Style("not done", FAINT, "..", MIDDLE)
 NEVER_FINISHED = Style("", FAINT, "//", SHADE)
+ABSENCES = ("crash", "stop", "pause", "join")  # faults that take time out of a worker's busy share
 MAX_COLUMNS = 3  # columns that merely add detail are only shown up to this number
 UNKNOWN = "unknown"
 
@@ -295,4 +296,6 @@ def _busy(results: Sequence[Result]) -> Column:
             entries.append(ColumnEntry(value_range(shares, ".0%"), per_worker=shares))
         else:
             entries.append(ColumnEntry(UNKNOWN))
-    return Column("Holding tasks" if holding else "Workers busy", entries, 1.0, 1.0)
+    had_absences = any(fault.kind in ABSENCES for result in results for fault in result.facts.faults)
+    heading = "Busy while active" if had_absences else "Workers busy"
+    return Column("Holding tasks" if holding else heading, entries, 1.0, 1.0)

@@ -288,7 +288,10 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
         return "The tasks were spread about evenly" + (" with every strategy" if len(runs) > 1 else "")
     if max(numbers) == sum(numbers):
         return f"With {quoted(run.name)}, one worker received all {plural(max(numbers), 'task')}"
-    return f"With {quoted(run.name)}, workers received {value_range(numbers)} tasks each"
+    title = f"With {quoted(run.name)}, workers received {value_range(numbers)} tasks each"
+    # The strategy alone may not be to blame.
+    fault = next((fault for fault in run.facts.faults if fault.worker), None)
+    return title if fault is None else f"{title}, in a run in which {fault.event}"
 
 
 def _note_incomplete(chart: Chart, comparison: Comparison) -> None:

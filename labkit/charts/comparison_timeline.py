@@ -60,6 +60,7 @@ MIN_OUTLINED_SLOT = 0.04
 NUMBER_MARGIN = 0.03
 WORKER_NAME_WIDTH = 1.0
 KEY_LABEL_WIDTH = 1.6
+MAX_FAULT_LABEL = 5.0
 
 
 class _Band(NamedTuple):
@@ -204,7 +205,10 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
         label = one_line(crashes[0]) if len(set(crashes)) == 1 else "a worker crashed or disconnected"
         entries.append(Line2D([], [], label=shorten(label, 3.5), markersize=13, **CROSS))
     if events := list(dict.fromkeys(fault.event for fault in faults if _has_line(fault))):
-        entries.append(Line2D([], [], label=shorten(some(events, 2), 5.0), **FAULT_LINE))
+        label = some(events, 2)
+        if len(events) > 1 and width_of(label) > MAX_FAULT_LABEL:
+            label = f"{len(events)} faults; see the verdict"
+        entries.append(Line2D([], [], label=shorten(label, MAX_FAULT_LABEL), **FAULT_LINE))
     if any(band.history.paused for band in bands):
         entries.append(PAUSED)
     if any(band.history.downtimes for band in bands):

@@ -67,7 +67,7 @@ def curves(study: Curves, *, compact: bool = False) -> Chart:
         f"; {'bands' if has_lines else 'whiskers'} are 95% confidence intervals" if study.seeds > 1 else ""
     )
     if text.has_overlapping_winner(study):
-        intervals += ", but winners are decided on the same tasks, seed by seed"
+        intervals += ", but strategies are compared on the same tasks, seed by seed"
     source = f"{text.source(study)}{intervals}."
     chart.footnote(source if compact else " ".join([study.description, source, *study.notes[:MAX_NOTES]]))
     if meanings := [meaning for meaning in MARKS if any(mark[0] == meaning for mark in marks)]:

@@ -86,7 +86,9 @@ def _workload_settings(args: argparse.Namespace) -> dict[str, Any]:
     if text is None:
         text = DEFAULT_WORKLOAD
     kind = "Costs" if looks_like_costs(text) else "Workload"
-    title = called(" ".join([kind, *text.split()]), MAX_TITLE_LENGTH)
+    title = " ".join([kind, *text.split()])
+    if len(title) > MAX_TITLE_LENGTH:
+        title = called(title.partition(":")[0], MAX_TITLE_LENGTH)
     return {"workload": tasks.from_text(text, seconds_per_dot=_seconds_per_dot(args)), "title": title}
 
 

@@ -13,6 +13,8 @@ def describe(
 ) -> str:
     """Return a few sentences about the comparison. The tasks, ``pace`` and ``latency`` are not yet sped up."""
     shortest = duration(min(task.cost for task in tasks) * pace)
+    if shortest == duration(0) and min(task.cost for task in tasks) * pace:
+        shortest = "under 1 ms"
     longest = duration(max(task.cost for task in tasks) * pace)
     text = plural(len(team), "worker")
     if len(set(team)) > 1:
@@ -20,7 +22,7 @@ def describe(
     text += " processes" if len(team) == 1 else " process"
     text += f" {plural(len(tasks), 'task')}"
     if pace and any(task.cost for task in tasks):
-        text += f" of {shortest}" if shortest == longest else f" of {shortest} to {longest}"
+        text += f" of {shortest}" if longest in (shortest, duration(0)) else f" of {shortest} to {longest}"
         if len(tasks) > 1:
             text += " each"
     if len(tasks) > 1:

@@ -10,10 +10,13 @@ from labkit import checks
 from labkit.errors import UsageError
 from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
 from labkit.faults import JOIN as JOIN
+from labkit.ledger import Kind
+from labkit.results.fault_records import SAME_MOMENT
 from labkit.results.run import Run
 from labkit.words import listed, some
 
 MAX_AFTER = 3600.0  # seconds
+DROP_ACK = "swallow_ack"
 ENDED_BY = {"pause": ("resume", "stop", "crash"), "silence": ("release", "cut", "disconnect")}
 
 
@@ -109,6 +112,11 @@ def checked_schedule(
     return tuple(replace(fault, after=fault.after / speed_up) for fault in ordered)
 
 
+def _lost_connection(run: Run, worker: str | None, since: float) -> bool:
+    disconnects = run.ledger.events({Kind.DISCONNECTED})
+    return any(event.worker == worker and event.time >= since - SAME_MOMENT for event in disconnects)
+
+
 def faults_that_hit(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
     """Return the faults that really hit the run, in the order they happened, for ``run.about["faults"]``."""
     # A broker takes seconds to go down, so its faults are timed and confirmed by the ledger.
@@ -118,6 +126,8 @@ def faults_that_hit(faults: Iterable[Fault], run: Run) -> list[dict[str, Any]]:
         outages = [seconds for seconds in outages if seconds < run.makespan]
     confirmed = []
     for fault in faults:
+        if fault.what == DROP_ACK and not _lost_connection(run, fault.worker, start + fault.after):
+            continue  # no ack came that could have been dropped
         if fault.kind.target != "broker":
             confirmed.append(fault)
         elif outages:

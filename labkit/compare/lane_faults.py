@@ -11,7 +11,7 @@ from functools import partial
 import pika
 
 from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget, Outcome, new_worker_name
-from labkit.compare.faults import Fault
+from labkit.compare.faults import DROP_ACK, Fault
 from labkit.compare.labs import HasLanes
 from labkit.errors import LabError
 from labkit.faults import JOIN
@@ -75,6 +75,8 @@ class LaneInjector(FaultInjector):
                 notes.append(f"This fault had no effect: {as_given}. {self._errors[fault].what}")
             elif remaining[fault.what]:
                 remaining[fault.what] -= 1
+            elif fault.what == DROP_ACK:
+                notes.append(f"In at least one run, {fault.worker} sent no ack that could have been dropped.")
             else:
                 notes.append(f"At least one run had already finished before this fault was due: {as_given}.")
         return notes

@@ -16,6 +16,7 @@ from labkit.tasks import Task
 from labkit.words import called
 
 FLOOD_SHARE = 0.5  # of all tasks or of all work: the busiest customers flood the queue if they have more
+FLOOD_FACTOR = 2  # times as much as each other customer has, on average
 BUSY_CUSTOMER_SHARE = 1 / 3  # of the largest backlog: a customer with at least this is one of the busiest
 MAX_CLASS_LENGTH = 20  # characters
 class_of: Callable[[Task], str] = attrgetter("task_class")
@@ -144,10 +145,15 @@ def _own_wait(facts: RunFacts, tasks: Sequence[Task]) -> float:
 
 
 def _is_flooded(facts: RunFacts) -> bool:
-    """Return True if the busiest customers have most of the tasks, or most of the work."""
-    task_ids = facts.task_ids(key_of, _busiest_keys(facts))
+    """Return True if the busiest customers have most of the tasks or of the work, and far more than the others."""
+    busiest = _busiest_keys(facts)
+    others = len(set(map(key_of, facts.tasks))) - len(busiest)
+    task_ids = facts.task_ids(key_of, busiest)
     work = sum(facts.work[task_id] for task_id in task_ids)
-    return len(task_ids) > FLOOD_SHARE * len(facts.tasks) or work > FLOOD_SHARE * sum(facts.work.values())
+    return any(
+        own > FLOOD_SHARE * total and own / len(busiest) >= FLOOD_FACTOR * (total - own) / others
+        for own, total in ((len(task_ids), len(facts.tasks)), (work, sum(facts.work.values())))
+    )
 
 
 def fullest(results: Sequence[Result]) -> RunFacts:

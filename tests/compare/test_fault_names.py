@@ -73,3 +73,13 @@ def test_a_new_speed_fault_needs_only_its_row(factor, model, monkeypatch):
     worker = SimpleNamespace(speed=2.0)
     fault_targets._speed_actions()["new"](worker)
     assert worker.speed == 2 * factor
+
+
+def test_an_ack_is_not_said_to_be_dropped_if_the_worker_sends_none(lab):
+    fault = Fault("swallow_ack", "worker-1", after=0.2)
+    manual, automatic = comparison = lab.compare(
+        ["prefetch", "ack=automatic"], [2] * 16, 2, seconds_per_dot=0.1, faults=[fault], loads=False
+    )
+    assert (manual.redelivered, len(manual.facts.faults)) == (1, 1)
+    assert (automatic.redelivered, len(automatic.facts.faults)) == (0, 0)
+    assert comparison.verdict.doubt.reason == "faults"

@@ -84,6 +84,18 @@ def test_a_difference_too_small_to_matter_has_no_winner():
     assert made_up([[100, 101], [100, 103]]).leaders == [[0, 1], [0]]
 
 
+def test_the_best_value_of_a_strategy_s_own_setting_is_named():
+    (hint,) = made_up([[3, 9], [1, 9], [1, 9], [2, 9]], tuned=(0,)).caveats
+    assert list(claims(hint)) == [([0], [1, 2])]
+
+
+def test_more_seeds_are_suggested_only_for_a_lead_that_might_matter():
+    study = made_up([[1, 1]])
+    assert not study.has_open_leads
+    study.samples[AVERAGE_WAIT.column][0, 1, 0] += 3
+    assert study.has_open_leads and len(study.caveats) == 1
+
+
 def test_the_broker_s_largest_distance_from_the_model_is_stated():
     dots = (Dot(0, 0, 1.2, 1.1, 50, True), Dot(1, 1, 4.0, 2.5, 50, True), Dot(1, 0, 1.0, 1.2, 50, True))
     (sentence,) = made_up([[1, 2], [1, 2]], dots=dots).caveats

@@ -5,6 +5,7 @@ import random
 import pytest
 from support.simulated_runs import fault, scripted, simulated, workload
 
+from labkit import tasks
 from labkit.charts.comparison_columns import columns_of
 from labkit.charts.comparison_timeline import comparison_timeline
 from labkit.compare import simulate
@@ -162,6 +163,12 @@ def test_a_lost_connection_is_not_blamed_for_a_minority_of_the_duplicates():
 def test_more_tasks_are_not_mistaken_for_slower_deliveries():
     assert "deliver each task" not in simulate(["random", "prefetch"], scenario="latency").text
     assert "deliver each task" in simulate(["prefetch=20", "prefetch"], scenario="latency").text
+
+
+@pytest.mark.parametrize(("counts", "focus"), [((14, 13, 12, 12, 5, 11), "order"), ((30, 28, 4, 5), "key")])
+def test_customers_flood_the_queue_only_if_they_have_far_more_than_the_others(counts, focus):
+    keys = [f"account-{key}" for key, count in enumerate(counts) for _ in range(count)]
+    assert simulate(None, [tasks.timed(1, key=key) for key in keys]).focus == focus
 
 
 def test_disorder_is_explained_by_its_most_common_cause():

@@ -122,4 +122,5 @@ def _curves(
         tuple(dict.fromkeys([*design.notes(), *(design.model_notes if race_notes is None else race_notes)])),
         simulated=is_simulated,
         may_be_chance=is_random and (design.seeds == 1 or not varies_with_seed),
+        tuned=tuple(strategy for strategy, follows in enumerate(design.follows) if follows),
     )

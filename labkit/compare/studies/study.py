@@ -49,8 +49,10 @@ class Study(Curves):
 
     @property
     def caveats(self) -> list[str]:
-        """Sentences about the check on the broker, unreliable points, and assumptions."""
-        return list(filter(None, [text.broker_check(self), *text.warnings(self), *self.notes]))
+        """Sentences about the best values, the check on the broker, unreliable points, and assumptions."""
+        return list(
+            filter(None, [*text.hints(self), text.broker_check(self), *text.warnings(self), *self.notes])
+        )
 
     def table(self, width: int = WIDTH) -> str:
         """Return the finding, the deciding measure at each point, and the caveats, as text of this width."""
@@ -155,8 +157,9 @@ def study(
 def racing_notice(design: Design, seconds: float) -> str:
     """Return why every point has to be raced, and how long that will take."""
     races = plural(len(design.axis.values) * design.seeds, "race")
+    longer = ", or longer if the faults slow the workers down" if design.base.faults else ""
     reason = design.obstacle.what if design.obstacle else ""
-    return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races})."
+    return f"{reason} Racing every point instead will take about {duration(math.ceil(seconds))} ({races}){longer}."
 
 
 def run_with_progress(design: Design, lab: HasLanes | None, options: Mapping[str, Any]) -> Study:

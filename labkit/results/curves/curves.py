@@ -124,6 +124,7 @@ class Curves:
         simulated: True if the model worked out the points, and False if each one was raced on the broker.
         may_be_chance: True if the result depends on random numbers that weren't varied.
         dots: The races that checked the model.
+        tuned: The indices of the strategies whose own setting is varied.
     """
 
     axis: Axis
@@ -135,6 +136,7 @@ class Curves:
     simulated: bool = True
     may_be_chance: bool = False
     dots: tuple[Dot, ...] = ()
+    tuned: tuple[int, ...] = ()
 
     @property
     def seeds(self) -> int:
@@ -167,6 +169,15 @@ class Curves:
             best = self.best_of([(position, strategy) for strategy in contenders], len(self.axis.values))
             leaders.append([contenders[index] for index in best])
         return leaders
+
+    @property
+    def has_open_leads(self) -> bool:
+        """True if two leaders are far enough apart to matter, but the difference isn't significant."""
+        for position, leaders in enumerate(self.leaders):
+            means = self.samples[self.quantity.column][position, leaders].mean(axis=1)
+            if len(leaders) > 1 and np.ptp(means) > self._negligible((position, leaders[means.argmin()])):
+                return True
+        return False
 
     def best_of(self, cells: Sequence[tuple[int, int]], tests: int = 1) -> list[int]:
         """Return the indices of the best of these pairs of a position and a strategy, as one of several ``tests``."""

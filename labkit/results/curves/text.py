@@ -37,7 +37,13 @@ def headline(curves: Curves) -> str:
         text += ", and is never clearly beaten" if is_unbeaten else ", with no clear winner elsewhere"
     elif overloaded:
         text += f"; no backlog settles {_where(curves, overloaded)}"
-    return f"{text}, but that may be chance" if curves.may_be_chance else text
+    if curves.may_be_chance:
+        return f"{text}, but that may be chance"
+    return (
+        f"{text}; the two are too close to call"
+        if [*map(len, clauses)] == [2] and not curves.axis.name
+        else text
+    )
 
 
 def _winning_clauses(curves: Curves) -> dict[tuple[int, ...], list[int]]:
@@ -150,6 +156,21 @@ def source(curves: Curves) -> str:
     return f"{origin} once" if curves.seeds == 1 else f"{origin} with {curves.seeds:,} seeds"
 
 
+def hints(curves: Curves) -> Iterator[str]:
+    """Yield the best value for each strategy that has the varied setting, and whether more seeds might help."""
+    for strategy in curves.tuned if len(curves.labels) > 1 else ():
+        usable = [
+            position
+            for position, points in enumerate(curves.points)
+            if points[strategy].settles and points[strategy].complete
+        ]
+        best = [usable[index] for index in curves.best_of([(position, strategy) for position in usable])]
+        if len(best) < len(usable) and not curves.may_be_chance:
+            yield f"{quoted(curves.labels[strategy])} does best {_where(curves, best)}."
+    if curves.may_be_chance or curves.has_open_leads:
+        yield "More seeds may show whether a lead that isn't clear yet is real."
+
+
 def warnings(curves: Curves) -> Iterator[str]:
     """Yield a sentence about each kind of point whose value can't be taken as it is."""
     if overloaded := _affected(curves, lambda point: not point.settles):
@@ -173,12 +194,13 @@ def _affected(curves: Curves, is_affected: Callable[[Point], bool]) -> str:
 
 
 def has_overlapping_winner(curves: Curves) -> bool:
-    """Return True if a strategy wins although its confidence interval overlaps another strategy's."""
+    """Return True if a leading strategy beats another although their confidence intervals overlap."""
     column = curves.quantity.column
     return any(
-        winner.wins and other is not winner and other.estimates[column].low < winner.estimates[column].high
-        for points in curves.points
-        for winner, other in product(points, repeat=2)
+        points[other].estimates[column].low < points[leader].estimates[column].high
+        for points, leaders in zip(curves.points, curves.leaders, strict=True)
+        for leader, other in product(leaders, range(len(points)))
+        if other not in leaders and points[other].complete
     )
 
 
