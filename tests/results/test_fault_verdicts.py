@@ -165,7 +165,7 @@ def test_more_tasks_are_not_mistaken_for_slower_deliveries():
     assert "deliver each task" in simulate(["prefetch=20", "prefetch"], scenario="latency").text
 
 
-@pytest.mark.parametrize(("counts", "focus"), [((14, 13, 12, 12, 5, 11), "order"), ((30, 28, 4, 5), "key")])
+@pytest.mark.parametrize(("counts", "focus"), [((19, 8, 8, 8, 6, 6), "order"), ((30, 28, 4, 5), "key")])
 def test_customers_flood_the_queue_only_if_they_have_far_more_than_the_others(counts, focus):
     keys = [f"account-{key}" for key, count in enumerate(counts) for _ in range(count)]
     assert simulate(None, [tasks.timed(1, key=key) for key in keys]).focus == focus
