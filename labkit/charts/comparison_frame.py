@@ -10,6 +10,7 @@ from labkit.charts.chart import Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, value_range
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.time_scale import TimeScale
+from labkit.faults import JOIN
 from labkit.results.circumstances import about_text
 from labkit.results.comparison import Comparison, Result
 from labkit.results.phrases import one_line
@@ -63,6 +64,8 @@ def framed(comparison: Comparison, title: str, sentence: str, source: str, compa
     size = plural(max(result.total for result in comparison), "task")
     teams = [result.workers for result in comparison]
     team = plural(teams[0], "worker") if len(set(teams)) == 1 else f"{value_range(teams)} workers"
+    if any(fault.kind == JOIN for result in comparison for fault in result.facts.faults):
+        team += " in all"
     if name := shorten(about_text(comparison.results, "title"), WORKLOAD_WIDTH):
         workloads = [f"{name} ({size}, {team})", f"{name} ({size})", name]
     else:

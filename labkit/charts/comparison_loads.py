@@ -290,8 +290,10 @@ def _totals_title(runs: Sequence[ChartInput], counts: Sequence[dict[str, int | N
         return f"With {quoted(run.name)}, one worker received all {plural(max(numbers), 'task')}"
     title = f"With {quoted(run.name)}, workers received {value_range(numbers)} tasks each"
     # The strategy alone may not be to blame.
-    fault = next((fault for fault in run.facts.faults if fault.worker), None)
-    return title if fault is None else f"{title}, in a run in which {fault.event}"
+    faults = [fault.event for fault in run.facts.faults]
+    if len(faults) > 1:
+        return f"{title}, in a run with {len(faults)} faults"
+    return f"{title}, in a run in which {faults[0]}" if faults else title
 
 
 def _note_incomplete(chart: Chart, comparison: Comparison) -> None:

@@ -289,8 +289,12 @@ def _write_numbers(panel: Panel, band: _Band, style: Style, spans: Sequence[Span
         x = (span.started + span.ended) / 2
         reach = (width_of(label) / 2 + NUMBER_MARGIN) * per_inch
         is_clear = x + reach <= span.ended and all(abs(line - x) > reach for line in lines)
+        is_covered = any(
+            worker == span.worker and start < x + reach and x - reach < stop
+            for worker, start, stop in band.history.paused
+        )
         has_own_place = span.lane == 0 or span.worker in band.lanes
-        if is_clear and has_own_place and span.how != "crashed":
+        if is_clear and not is_covered and has_own_place and span.how != "crashed":
             y = sum(band.bar_edges(span.worker, span.lane)) / 2
             panel.write(x, y, label, ha="center", color=ink_on(style.colour), bbox=ground, zorder=4)
 

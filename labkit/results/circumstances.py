@@ -51,6 +51,8 @@ def sentences(verdict: Verdict, audience: Audience) -> Iterator[str]:
     yield from _seeds(verdict, audience)
     if shedding := [result for result in results if result.sheds_load]:
         yield f"The times for {names(shedding)} cover only the tasks that were done."
+    if _may_be_timing(results):
+        yield "Whether a fault causes a duplicate depends on its exact timing, so another run may differ."
     yield from fault_sentences(results)
     yield from _downtime(results)
     if verdict.focus == "key":
@@ -78,6 +80,16 @@ def close_rivals(verdict: Verdict) -> list[Result]:
         if not result.is_among(verdict.winners)
         and all(may_be_chance(winner, result, verdict.measures) for winner in verdict.winners)
     ]
+
+
+def _may_be_timing(results: Sequence[Result]) -> bool:
+    """Return True if strategies that acknowledge alike differ only in whether a fault caught a task halfway."""
+    counts: dict[object, set[int]] = {}
+    for result in results:
+        if result.facts.faults:
+            manner = (result.settings.get("ack"), result.settings.get("ack_when"))
+            counts.setdefault(str(manner), set()).add(result.done_twice)
+    return {0, 1} in counts.values()
 
 
 def _seeds(verdict: Verdict, audience: Audience) -> Iterator[str]:

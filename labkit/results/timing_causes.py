@@ -8,7 +8,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import accumulate
-from statistics import fmean
+from statistics import fmean, median
 
 from labkit.results import routing_causes
 from labkit.results import worker_activity as activity
@@ -23,13 +23,9 @@ from labkit.tasks import Task
 from labkit.words import called, plural, some
 
 MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
-SAMPLES = (
-    0.5,
-    0.3,
-    0.7,
-    0.1,
-    0.9,
-)  # the tasks that stand for an average, as shares of the time that tasks lost
+# The tasks that stand for an average, as shares of the time that tasks lost
+SAMPLES = (0.5, 0.3, 0.7, 0.1, 0.9)
+MIN_FETCHES = 3  # that show how long a worker usually waits for a delivery
 
 
 def of_difference(measure: Measure, better: Result, worse: Result) -> str:
@@ -102,6 +98,8 @@ def _longer_run(better: Result, worse: Result, enough: float) -> str:
             else "waiting for RabbitMQ to deliver"
         )
         return f"{worker_names([last.worker])} spent an average of {facts.time_text(fmean(fetches))} {how} each task"
+    if cause := _slow_deliveries(better, worse, enough):
+        return cause
     if worse.slots < better.slots:
         return ""
     # The wait for a first attempt says nothing about why a later attempt ended so late.
@@ -140,6 +138,27 @@ def _reconnecting(facts: RunFacts, enough: float) -> str:
         return f"{worker_names([worker])} was the first to resubscribe, and got all {len(batch):,} remaining tasks"
     share = f"{len(batch):,} of the {len(remaining):,} remaining tasks"
     return f"{worker_names([worker])} got {share} as soon as it reconnected"
+
+
+def _slow_deliveries(better: Result, worse: Result, enough: float) -> str:
+    """Return the cause if some workers of a shared queue waited for every delivery."""
+
+    def usual_fetches(facts: RunFacts) -> dict[str, list[float]]:
+        # The median leaves out a single long wait, such as that of a standby worker.
+        times = {name: activity.fetch_times(facts, name) for name in facts.workers}
+        return {name: [median(own)] * len(own) for name, own in times.items() if len(own) >= MIN_FETCHES}
+
+    facts = worse.facts
+    if len(worse.run.about.get("queue_arguments", ())) != 1 or facts.conditions.poll_intervals:
+        return ""
+    fetches = usual_fetches(facts)
+    longest = max((own[0] for own in fetches.values()), default=0.0)
+    slow = {name: own for name, own in fetches.items() if own[0] > MAJORITY * longest}
+    extra = sum(map(sum, slow.values())) - sum(map(sum, usual_fetches(better.facts).values()))
+    if extra / worse.slots <= enough:
+        return ""
+    usual = facts.time_text(median(own[0] for own in slow.values()))
+    return f"{worker_names(facts.conditions.in_order(slow))} typically waited {usual} for RabbitMQ to deliver each task"
 
 
 def _joining(better: Result, worse: Result, enough: float) -> str:
@@ -330,7 +349,9 @@ def _idle_workers(facts: RunFacts, wait: TaskWait, enough: float) -> str:
     name = wait.attempt.worker
     worker = worker_names([name])
     if wait.was_paused:
-        return f"for {worker}, which was paused" if wait.paused_seconds > enough else ""
+        paused = facts.time_text(wait.paused_seconds)
+        part = "" if paused == facts.time_text(wait.seconds) else f" for {paused} of that time"
+        return f"for {worker}, which was paused{part}" if wait.paused_seconds > enough else ""
     if max(wait.idle_seconds.values()) <= enough:
         return ""
     if name not in wait.idle_workers:

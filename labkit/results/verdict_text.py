@@ -22,7 +22,7 @@ MAX_IN_HEADLINE = 2  # strategies that are named in one clause
 LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them along with duplicates
 MAY_BE_CHANCE = "; the difference may be chance"
 NOTHING_LOST = "Nothing was lost. "
-NO_CAUSE = "The record doesn't show a single cause for the difference"
+NO_CAUSE = "The lab didn't find a single cause for the difference"
 
 
 def headline(verdict: Verdict) -> str:

@@ -171,6 +171,16 @@ def test_customers_flood_the_queue_only_if_they_have_far_more_than_the_others(co
     assert simulate(None, [tasks.timed(1, key=key) for key in keys]).focus == focus
 
 
+def test_slow_deliveries_to_some_workers_explain_a_run_that_another_worker_ends():
+    about = {"queue_arguments": {"tasks": {}}}
+    quick = [(task + 1, ("Ada", "Ben")[task % 2], 0, task // 2, task // 2 + 1) for task in range(16)]
+    slowed = [(task + 1, "Ada", 3 * task + 2, 3 * task + 2, 3 * task + 3) for task in range(3)]
+    slowed += [(task + 4, "Ben", task, task, task + 1) for task in range(13)]
+    better, worse = (scripted("a", workload(*[1.0] * 16), run, **about) for run in (quick, slowed))
+    cause = timing_causes.of_difference(TOTAL_TIME, better, worse)
+    assert "Ada typically waited 2.0 s" in cause
+
+
 def test_disorder_is_explained_by_its_most_common_cause():
     attempts = [(1, "Ada", 0, 0, 0.1, [Kind.FAILED, Kind.REQUEUED]), (1, "Ada", 1, 1, 2)]
     attempts += [(2, "Ada", 0, 2, 3), (3, "Ada", 0, 3, 4), (4, "Ben", 0, 0, 1)]

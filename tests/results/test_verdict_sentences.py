@@ -102,7 +102,7 @@ def test_a_single_strategy_has_no_baseline_and_no_goal():
 def test_several_winners_are_all_named(winners, expected):
     results = simulated("x", STREAM, 1, fetch=0.5), *named(winners, simulated("", STREAM, 1))
     assert findings(*results) == expected.format(
-        cause="The record doesn't show a single cause for the difference."
+        cause="The lab didn't find a single cause for the difference."
     )
 
 

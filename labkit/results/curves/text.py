@@ -153,7 +153,9 @@ def amount(curves: Curves, value: float) -> str:
 def source(curves: Curves) -> str:
     """Return where the numbers come from."""
     origin = "Simulated" if curves.simulated else "Raced on RabbitMQ"
-    return f"{origin} once" if curves.seeds == 1 else f"{origin} with {curves.seeds:,} seeds"
+    if curves.seeds > 1:
+        return f"{origin} with {curves.seeds:,} seeds"
+    return f"{origin} once per point" if len(curves.points) > 1 else f"{origin} once"
 
 
 def hints(curves: Curves) -> Iterator[str]:
@@ -168,7 +170,7 @@ def hints(curves: Curves) -> Iterator[str]:
         if len(best) < len(usable) and not curves.may_be_chance:
             yield f"{quoted(curves.labels[strategy])} does best {_where(curves, best)}."
     if curves.may_be_chance or curves.has_open_leads:
-        yield "More seeds may show whether a lead that isn't clear yet is real."
+        yield "Where the result is close, more seeds may reveal a winner."
 
 
 def warnings(curves: Curves) -> Iterator[str]:
