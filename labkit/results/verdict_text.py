@@ -163,7 +163,8 @@ def _with_duplicates(verdict: Verdict) -> Iterator[str]:
         if results[-1].done_twice
         else names([result for result in results if result.done_twice])
     )
-    summary = counts if is_alike else f"{who} had duplicates"
+    amount = "a duplicate" if results[0].done_twice == 1 else "duplicates"
+    summary = counts if is_alike else f"{who} had {amount}"
     if is_alike:
         del details[0]
     winner = verdict.baseline_first(verdict.winners)[:1]

@@ -395,7 +395,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     until(lambda: not left_behind(broker), "the previous page's race to end")
     open_tab(page, "Workload & faults")
     assert page.get_by_label("Task costs").input_value() == "4x90s"
-    page.get_by_role("main").get_by_role("heading", name="Dispatch playground").wait_for(timeout=RUN)
+    page.get_by_role("main").get_by_role("heading", name="Playground", exact=True).wait_for(timeout=RUN)
     assert page.get_by_role("heading", level=1).count() == 1, "the notebook behind the page is hidden"
 
     # A second race, on an uploaded file, runs to its end.

@@ -62,8 +62,11 @@ def test_whatever_a_headline_claims_is_true(case):
                 assert strategies[0] not in best
                 continue
             assert strategies == best
+            if study.headline.startswith("Only"):
+                assert strategies == complete
+                continue
             assert overloaded.isdisjoint((position, strategy) for strategy in strategies)
-            assert "shortest" not in study.headline or len(complete) == levels.shape[1]
+            assert study.headline.startswith(("Of the", "The winner")) or len(complete) == levels.shape[1]
     winners = {point.strategy for points in study.points for point in points if point.wins}
     assert "winner changes" in study.headline or all(f"“{name}”" in study.headline for name in winners)
     assert max(map(len, study.table(60).splitlines())) <= 60
@@ -73,11 +76,31 @@ def test_the_headline_names_each_winner_with_its_range():
     assert list(claims(made_up([[1, 2], [1, 2], [2, 2], [3, 2]]).headline)) == [([0], [0, 1]), ([1], [3])]
 
 
+def test_being_the_only_one_to_finish_is_stated_for_every_value_and_not_put_down_to_chance():
+    study = made_up(
+        [[1, 2], [1, 2]], seeds=1, incomplete=[(0, 0), (1, 0)], overloaded=[(1, 1)], may_be_chance=True
+    )
+    assert list(claims(study.headline)) == [([1], [0, 1])]
+    assert not re.search("chance|seeds", study.table())
+
+
+def test_a_large_lead_that_isn_t_significant_is_named_with_a_doubt():
+    study = made_up([[1, 1]], seeds=3)
+    study.samples[AVERAGE_WAIT.column][0, 0, :2] += 5
+    assert study.leaders == [[0, 1]] and re.fullmatch("“B”.*may be chance", study.headline)
+
+
 def test_the_comparison_is_paired_so_that_bands_may_overlap():
     ((first, second),) = made_up([[1, 1.1]]).points
     assert (
         first.wins and first.estimates[AVERAGE_WAIT.column].high > second.estimates[AVERAGE_WAIT.column].low
     )
+
+
+def test_one_seed_with_a_huge_lead_doesn_t_hide_a_consistent_one():
+    study = made_up([[1, 3]], seeds=10)
+    study.samples[AVERAGE_WAIT.column][0, 1, 0] = 60
+    assert study.leaders == [[0]]
 
 
 def test_a_difference_too_small_to_matter_has_no_winner():

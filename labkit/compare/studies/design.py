@@ -202,7 +202,8 @@ class Design:
         if self.is_poisson:
             parts = ["Poisson arrivals", f"{options['durations']} durations"]
             if "mean" in options:
-                parts[-1] += f" of {duration(options['mean'] * base.pace)} on average"
+                parts[-1] += f" of {duration(options['mean'] * base.pace)}"
+                parts[-1] += "" if options["durations"].lower() == "constant" else " on average"
             if "count" in options:
                 parts.append(plural(options["count"], "task"))
             if "utilization" in options:

@@ -13,6 +13,7 @@ Samples = npt.NDArray[np.float64]
 
 RISK = 0.05  # that a band misses the true value, or that a study names a winner by chance
 BISECTIONS = 50
+MIN_OFFSET = 0.001
 
 
 class Estimate(NamedTuple):
@@ -44,13 +45,16 @@ def leaders(samples: Samples, risk: float, negligible: float) -> list[int]:
         negligible: A difference of this size doesn't count, even if it is significant.
     """
     contenders, seeds = samples.shape
-    best = int(samples.mean(axis=1).argmin())
+    means = samples.mean(axis=1)
+    best = int(means.argmin())
     pairs = max(1, math.comb(contenders, 2))
+    # On a log scale, one seed with very long waits doesn't drown out the others. The offset allows for zeros.
+    logs = np.log(samples + max(negligible, MIN_OFFSET))
 
     def is_beaten(row: int) -> bool:
-        differences = samples[row] - samples[best]
+        differences = logs[row] - logs[best]
         margin = critical_t(seeds - 1, risk / pairs) * _standard_error(differences) if seeds > 1 else 0.0
-        return float(differences.mean()) > max(margin, negligible)
+        return bool(differences.mean() > margin and means[row] - means[best] > negligible)
 
     return [row for row in range(contenders) if not is_beaten(row)]
 

@@ -6,6 +6,7 @@ import csv
 import io
 import math
 import textwrap
+from statistics import median
 
 from labkit.results.curves.curves import Curves, Point, Quantity
 from labkit.results.phrases import one_line
@@ -14,15 +15,15 @@ from labkit.words import csv_text
 
 NAME_WIDTH = 18  # characters of a strategy's name in a line
 UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001}
-MIN_UNITS = 5  # a unit is used once the largest value is this many of it
+MIN_UNITS = 5  # a unit is used once a value is this many of it
 MARKS = {"*": "wins", "+": "backlog still growing", "!": "some tasks weren't done"}
 
 
-def unit_for(quantity: Quantity, largest: float) -> tuple[str, float]:
-    """Return the heading of a measure with the unit that suits its largest value, and that unit's size."""
+def unit_for(quantity: Quantity, value: float) -> tuple[str, float]:
+    """Return the heading of a measure with the unit that suits this value, and that unit's size."""
     if not quantity.is_time:
         return quantity.noun.capitalize(), 1.0
-    unit = next((unit for unit, size in UNITS.items() if largest >= MIN_UNITS * size), "milliseconds")
+    unit = next((unit for unit, size in UNITS.items() if value >= MIN_UNITS * size), "milliseconds")
     return f"{quantity.noun[0].upper()}{quantity.noun[1:]} in {unit}", UNITS[unit]
 
 
@@ -30,7 +31,7 @@ def table(curves: Curves, quantity: Quantity, width: int) -> str:
     """Return one measure, with a row for each value. Strategies that don't fit continue in another table."""
     points = [point for row in curves.points for point in row]
     means = [point.estimates[quantity.column].mean for point in points]
-    heading, size = unit_for(quantity, max((mean for mean in means if not math.isnan(mean)), default=0.0))
+    heading, size = unit_for(quantity, median([mean for mean in means if not math.isnan(mean)] or [0.0]))
     decides = quantity == curves.quantity
     cells = [[_cell(point, quantity, size, decides) for point in row] for row in curves.points]
     if curves.seeds > 1:
@@ -76,7 +77,7 @@ def _number(value: float) -> str:
         return "–"
     if value >= 10 or not value:
         return f"{value:,.0f}" if value >= 100 or not value else f"{value:.1f}"
-    return f"{value:.2f}" if value >= 0.1 else f"{value:.2g}"
+    return f"{value:#.3g}" if value >= 0.1 else f"{value:.2g}"
 
 
 def as_csv(curves: Curves) -> str:
@@ -96,7 +97,11 @@ def as_csv(curves: Curves) -> str:
                     *([point.value] if setting else []),
                     csv_text(point.strategy),
                     *("" if math.isnan(number) else f"{round(number, 6):.12g}" for number in numbers),
-                    *map(int, (point.wins, point.settles, curves.seeds, curves.simulated)),
+                    int(point.wins),
+                    # Tasks that were never done leave no trace in the waits.
+                    int(point.settles) if point.complete else "",
+                    curves.seeds,
+                    int(curves.simulated),
                 ]
             )
     return file.getvalue()

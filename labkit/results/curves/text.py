@@ -21,7 +21,12 @@ def headline(curves: Curves) -> str:
     if len(curves.labels) == 1:
         return _single_line(curves)
     positions = range(len(curves.points))
-    overloaded = [position for position in positions if not any(p.settles for p in curves.points[position])]
+    finishers = {tuple(point.strategy for point in points if point.complete) for points in curves.points}
+    if [*map(len, finishers)] == [1]:
+        return f"Only {quoted(*finishers.pop())} got every task done {_where(curves, positions)}".rstrip()
+    overloaded = [
+        position for position in positions if not any(point.settles for point in curves.points[position])
+    ]
     if len(overloaded) == len(positions):
         return f"No strategy's backlog settles {_where(curves, overloaded)}".rstrip()
     clauses = _winning_clauses(curves)
@@ -81,7 +86,7 @@ def _winners(curves: Curves, clauses: dict[tuple[int, ...], list[int]]) -> str:
         f"has the shortest {curves.quantity.noun}" if curves.quantity.is_time else "best keeps tasks in order"
     )
     (name, place), *others = parts
-    first = f"{name} {'does best without leaving tasks undone' if has_dropouts else best} {place}".rstrip()
+    first = f"{'Of the strategies that got every task done, ' * has_dropouts}{name} {best} {place}".rstrip()
     *earlier, last = [first, *map(" ".join, others)]
     return f"{', '.join(earlier)}, and {last}" if earlier else last
 
@@ -98,6 +103,15 @@ def _without_winner(curves: Curves) -> str:
     last = max(behind, key=lambda label: len(behind[label]))
     if behind[last] and not curves.may_be_chance:
         return f"There's no clear winner, but {quoted(last)} falls behind {_where(curves, behind[last])}".rstrip()
+    means = curves.samples[curves.quantity.column].mean(axis=2)
+    ahead = {
+        min(leaders, key=row.__getitem__)
+        for leaders, row in zip(curves.leaders, means, strict=True)
+        if leaders
+    }
+    all_complete = all(point.complete for points in curves.points for point in points)
+    if len(ahead) == 1 and all_complete and curves.has_open_leads:
+        return f"{quoted(curves.labels[ahead.pop()])} is ahead on the {curves.quantity.noun}, but that may be chance"
     return f"There's no clear winner on the {curves.quantity.noun} {_where(curves, range(len(curves.points)))}".rstrip()
 
 
@@ -111,7 +125,11 @@ def _single_line(curves: Curves) -> str:
 
     usable = [position for position, point in enumerate(points) if point.settles and point.complete]
     if not usable:
-        problem = "the backlog keeps growing" if all(p.complete for p in points) else "some tasks aren't done"
+        problem = (
+            "the backlog keeps growing"
+            if all(point.complete for point in points)
+            else "some tasks aren't done"
+        )
         return f"With {quoted(curves.labels[0])}, {problem}"
     if len(usable) == 1:
         return f"{subject} is {reading(usable[0])}"
@@ -169,7 +187,8 @@ def hints(curves: Curves) -> Iterator[str]:
         best = [usable[index] for index in curves.best_of([(position, strategy) for position in usable])]
         if len(best) < len(usable) and not curves.may_be_chance:
             yield f"{quoted(curves.labels[strategy])} does best {_where(curves, best)}."
-    if curves.may_be_chance or curves.has_open_leads:
+    has_rivals = any(sum(point.complete for point in points) > 1 for points in curves.points)
+    if has_rivals and (curves.may_be_chance or curves.has_open_leads):
         yield "Where the result is close, more seeds may reveal a winner."
 
 
@@ -178,7 +197,8 @@ def warnings(curves: Curves) -> Iterator[str]:
     if overloaded := _affected(curves, lambda point: not point.settles):
         yield f"The backlog was still growing for {overloaded}, so longer runs would have longer waits."
     if incomplete := _affected(curves, lambda point: not point.complete):
-        yield f"Some tasks weren't done for {incomplete}; those numbers cover only the other tasks."
+        most = plural(int(curves.samples["missing"].max()), "task")
+        yield f"Up to {most} per run went undone for {incomplete}; those numbers cover only the other tasks."
     if duplicates := _affected(curves, lambda point: point.estimates["done_twice"].mean > 0):
         yield f"Some tasks were done twice for {duplicates}."
 
