@@ -30,7 +30,9 @@ NEVER_IN_THE_MODEL = ("redelivered", "done_twice", "lost", "stranded", "missing"
 def simulated_samples(design: Design, value: float, seed: int) -> list[Sample]:
     """Return each strategy's sample at this value and seed."""
     setup = design.setup(value, seed)
-    samples = simulate_setup(setup, seed, is_poisson=design.is_poisson)
+    # The routing's random numbers follow the workload's seed, so that studies with other seeds are independent.
+    first_seed = design.pattern.options.get("seed", 1) if design.pattern else 1
+    samples = simulate_setup(setup, first_seed - 1 + seed, is_poisson=design.is_poisson)
     return with_loads(design, setup, samples)
 
 
