@@ -310,7 +310,6 @@ def test_a_fault_for_a_worker_that_is_not_running_is_refused(lab, referee):
         referee.race.inject("explode", "worker-1")
 
 
-@pytest.mark.night
 def test_a_restart_from_outside_the_race_is_noticed(lab, referee):
     if not lab.broker.can_restart:
         pytest.skip("This broker can't be restarted.")

@@ -83,6 +83,7 @@ def test_routing_by_api_loads_survives_a_broker_restart(lab):
     comparison = race(
         lab, ["shortest-queue,loads=api", "two-choices"], stream(40, 0.5, 0.05), 2, faults=faults
     )
+    assert all(result.run.ledger.downtime() > 0 for result in comparison)
     assert [result.done for result in comparison] == [40, 40]
 
 

@@ -80,7 +80,7 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
         ("1", "1"),
         ("1", "0"),
     ]
-    # A worker crashed, and no longer counts as idle from then on.
+    # The saved table counts a crashed worker as idle, which understates the balance.
     for old, new in zip(before, now, strict=True):
         assert float(old.pop("spread_jain")) < float(new["spread_jain"]) <= 1
     assert_same_numbers(before, now)
