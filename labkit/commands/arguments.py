@@ -69,6 +69,15 @@ def add_url(parser: argparse.ArgumentParser) -> None:
     add_option(parser, "--url URL", broker, url)
 
 
+def add_course(parser: argparse.ArgumentParser) -> None:
+    """Declare ``--course``. The command line selects the course before the command runs."""
+    course = (
+        "use a teacher's course instead of the lab's own lessons. A course is code that runs on this machine,"
+        " so only use one that you trust"
+    )
+    add_option(parser, "--course FOLDER", course, folder)
+
+
 def find_broker(yes: bool = False, install: bool = True, url: str | None = None) -> Broker:
     """Return the lab's broker without starting it. If there is none, install RabbitMQ first.
 
@@ -189,6 +198,11 @@ def name(text: str) -> str:
     if not 1 <= len(text.encode("utf-8", "surrogateescape")) <= 255:
         raise argparse.ArgumentTypeError("a name must be 1 to 255 bytes long")
     return text
+
+
+def folder(text: str) -> Path:
+    """Return the path of a folder (for argparse). Not every shell expands the tilde."""
+    return Path(os.path.expanduser(text))  # noqa: PTH111 - never raises
 
 
 def url(text: str) -> str:

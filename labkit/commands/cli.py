@@ -19,6 +19,7 @@ from labkit.commands import help_text
 from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import LabError, SetupError
 from labkit.log import ignoring
+from labkit.setup import course_folder
 from labkit.setup.paths import INSTALLED
 from labkit.setup.streams import prepare_output
 from labkit.typed_commands import as_typed
@@ -65,12 +66,14 @@ def main(argv: Sequence[str] | None = None) -> int:
         number = getattr(signal, name, None)
         if number and signal.getsignal(number) is signal.SIG_DFL:  # under nohup SIGHUP stays ignored
             signal.signal(number, _interrupt)
-    _make_absolute("LABKIT_HOME", "LABKIT_RABBITMQ_HOME")
+    _make_absolute("LABKIT_HOME", "LABKIT_RABBITMQ_HOME", course_folder.COURSE_VARIABLE)
     prepare_output()
     try:
         args = _parse(argv)
         args.argv = argv
         _require_packages(args.command)
+        if getattr(args, "course", None):
+            _use_course(args.course)
         return importlib.import_module(f"labkit.commands.{args.command}_command").run(args)
     except LabError as error:
         message = [f"labkit: {error.what}", *([f"  → {error.do}"] if error.do else [])]
@@ -93,6 +96,15 @@ def _require_packages(command: str) -> None:
             do='Install "labkit[plan] @ git+URL#subdirectory=labkit" for `labkit plan`, or git+URL for the full'
             " package.",
         )
+
+
+def _use_course(folder: Path) -> None:
+    """Select a course and say what that means. A command that restarts itself in ``.venv`` says it only once."""
+    previous = course_folder.current_course()
+    course_folder.select_course(folder)
+    if course_folder.current_course() != previous:
+        notice = f"Using the course in {folder}. A course is code: it runs on this machine, with your permissions."
+        print(plain(notice), file=sys.stderr)
 
 
 def _make_absolute(*names: str) -> None:

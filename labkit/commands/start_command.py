@@ -27,6 +27,7 @@ def add_server_arguments(parser: argparse.ArgumentParser) -> None:
     )
     port = f"the port for JupyterLab (default: the first free port, starting at {FIRST_PORT})"
     arguments.add_option(parser, "--port N", port, arguments.port)
+    arguments.add_course(parser)
     parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
