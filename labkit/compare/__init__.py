@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
 from labkit.compare.compare import compare
+from labkit.compare.course_file import load_course
 from labkit.compare.faults import Fault
 from labkit.compare.lane import Lane
 from labkit.compare.measurement import measure
@@ -50,6 +51,7 @@ __all__ = [
     "Study",
     "compare",
     "file_names",
+    "load_course",
     "measure",
     "plan_comparison",
     "save",

@@ -18,6 +18,7 @@ from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import checked_strategies as checked_strategies
 from labkit.compare.turns import reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
@@ -309,26 +310,6 @@ def _timers(entry: Entry, joins: int) -> timers.StrategyTimers:
 def _sped_up(entry: Entry, speed_up: float, notes: tuple[str, ...]) -> Entry:
     layout = timers.scaled_layout(entry.layout, speed_up)
     return replace(entry, layout=replace(layout, notes=(*layout.notes, *notes)), speed_up=speed_up)
-
-
-def checked_strategies(strategies: Any) -> list[Strategy]:
-    """Return one strategy or several, given as objects or as text, as a list. UsageError for anything else."""
-    if isinstance(strategies, str | Strategy):
-        strategies = [strategies]
-    given = list(strategies) if isinstance(strategies, Iterable) else []
-    for strategy in given:
-        if isinstance(strategy, type) and issubclass(strategy, Strategy):
-            name = strategy.__name__
-            raise UsageError(
-                f"{name} is a class, not a strategy.",
-                do=f"Write {name}() or {name}(prefetch=1).",
-                field="strategies",
-            )
-    if not given or not all(isinstance(strategy, Strategy | str) for strategy in given):
-        raise checks.refused(
-            "strategies", strategies, 'Pass a list, for example ["round-robin", Strategy(prefetch=1)].'
-        )
-    return [Strategy.parse(strategy) if isinstance(strategy, str) else strategy for strategy in given]
 
 
 def _baseline(baseline: object, strategies: Sequence[Strategy]) -> int | None:

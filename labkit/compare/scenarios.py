@@ -7,16 +7,17 @@ as the slowest one, and a race takes about 20 seconds at most.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from random import Random
 from typing import Literal, get_args
 
 from labkit import checks, tasks
 from labkit.compare.faults import JOIN, Fault
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.task_attributes import LONG, SHORT, URGENT
-from labkit.tasks import Task
+from labkit.errors import UsageError
+from labkit.tasks import WORKLOADS, Task
 
 Focus = Literal["time", "finish", "class", "key", "order", "safety"]
 FOCUSES: tuple[Focus, ...] = get_args(Focus)
@@ -37,7 +38,7 @@ class Scenario:
         question: A question to think about before running it.
         description: A short description of the workload.
         make_tasks: A function that returns the tasks.
-        strategies: The strategies to compare by default.
+        strategies: The strategies to compare by default. Strings such as ``"prefetch=1"`` are converted.
         focus: What the verdict is about: the total ``"time"``, each task's time to ``"finish"``, the waiting time by
             ``"class"`` or by ``"key"``, the ``"order"`` of tasks with the same key, or ``"safety"``. An empty string
             leaves the choice to the verdict.
@@ -45,6 +46,9 @@ class Scenario:
         seconds_per_dot: How long one dot takes, in seconds.
         latency: The network delay between the workers and the broker, in seconds each way.
         faults: The faults to inject.
+
+    Raises:
+        UsageError: An attribute is invalid.
     """
 
     name: str
@@ -59,9 +63,40 @@ class Scenario:
     latency: float = 0.0
     faults: tuple[Fault, ...] = ()
 
+    def __post_init__(self) -> None:
+        try:
+            if not callable(self.make_tasks):
+                raise UsageError("make_tasks must be a function.", do="Put lambda: in front of the tasks.")
+            if self.focus:
+                checks.one_of("focus", self.focus, FOCUSES)
+            if self.strategies:
+                object.__setattr__(self, "strategies", tuple(checked_strategies(self.strategies)))
+            object.__setattr__(self, "speeds", tuple(checks.workers(self.speeds)))
+            faults = self.faults if isinstance(self.faults, Iterable) else [self.faults]
+            object.__setattr__(self, "faults", tuple(faults))
+        except UsageError as error:
+            what = f"The scenario {self.name!r} is invalid: {error.what}"
+            raise UsageError(what, do=error.do, field=error.field) from error
+
     def tasks(self) -> list[Task]:
-        """Return the scenario's tasks, with new IDs."""
-        return tasks.workload(self.make_tasks())
+        """Return the scenario's tasks, with new IDs. Raises UsageError if ``make_tasks`` returns none."""
+        items = self.make_tasks()
+        workload = [] if items is None else tasks.workload(items)
+        if not workload:
+            raise UsageError("make_tasks returned no tasks.", do="Return a list of tasks.", field="workload")
+        return workload
+
+    def register(self, name: str) -> None:
+        """Make the scenario available under this name, in ``Lab.compare`` and in the playground.
+
+        Raises:
+            UsageError: The name belongs to a built-in scenario or workload.
+        """
+        if checks.text("A scenario's name", name) in RESERVED_NAMES:
+            raise UsageError(
+                f"The name {name!r} belongs to a built-in scenario or workload.", do="Rename your scenario."
+            )
+        SCENARIOS[name] = replace(self, name=name)
 
 
 def _task(seconds: float, *, key: str, task_class: str = "", priority: int = 0, delay: float = 0.0) -> Task:
@@ -155,7 +190,7 @@ def _strategies(*texts: str) -> tuple[Strategy, ...]:
     return tuple(map(Strategy.parse, texts))
 
 
-#: The built-in scenarios, by name.
+#: The available scenarios, by name. Add your own with ``Scenario.register``.
 SCENARIOS: dict[str, Scenario] = {
     scenario.name: scenario
     for scenario in (
@@ -258,6 +293,8 @@ SCENARIOS: dict[str, Scenario] = {
         ),
     )
 }
+# Lessons rely on the built-in scenarios, and the playground lists scenarios and other workloads in one menu.
+RESERVED_NAMES = frozenset([*SCENARIOS, *WORKLOADS, "costs", "your file", "own"])
 
 
 def scenario_of(scenario: Scenario | str) -> Scenario:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 import functools
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
 from random import Random
 from typing import Any, ClassVar, Literal, get_args
@@ -486,3 +486,23 @@ class UndefinedStrategy(Strategy):
             "was saved from a class that isn't defined here",
             do="Run the code that defines the class, and load the comparison again.",
         )
+
+
+def checked_strategies(strategies: Any) -> list[Strategy]:
+    """Return one strategy or several, given as objects or as text, as a list. UsageError for anything else."""
+    if isinstance(strategies, str | Strategy):
+        strategies = [strategies]
+    given = list(strategies) if isinstance(strategies, Iterable) else []
+    for strategy in given:
+        if isinstance(strategy, type) and issubclass(strategy, Strategy):
+            name = strategy.__name__
+            raise UsageError(
+                f"{name} is a class, not a strategy.",
+                do=f"Write {name}() or {name}(prefetch=1).",
+                field="strategies",
+            )
+    if not given or not all(isinstance(strategy, Strategy | str) for strategy in given):
+        raise checks.refused(
+            "strategies", strategies, 'Pass a list, for example ["round-robin", Strategy(prefetch=1)].'
+        )
+    return [Strategy.parse(strategy) if isinstance(strategy, str) else strategy for strategy in given]
