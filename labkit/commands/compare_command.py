@@ -87,6 +87,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         " counting from 1 (default: the first)",
     )
     option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.above_zero)
+    arguments.add_course(parser)
 
     curves = parser.add_argument_group("curves and chance (the default workload is then poisson)")
     option = partial(arguments.add_option, curves)
@@ -146,6 +147,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Compare the strategies, print the table, and save the results if ``--save`` is given."""
     bootstrap.ensure_environment(args.argv)
+    from labkit.compare import load_course
+
+    load_course()
     if args.list:
         print_catalog()
         return 0
@@ -239,7 +243,7 @@ def _simulate(args: argparse.Namespace, settings: Mapping[str, Any]) -> None:
         say_wrapped(f"{plan.title}: {plan.description}")
     print_results(comparison, details=args.details)
     _save(comparison, args.save, args.details)
-    if has_file(args):
+    if has_file(args) and long_comparison.can_plan(args):
         say(f"{long_comparison.FIND_WORKERS}\n  {long_comparison.plan_command(args)}")
 
 

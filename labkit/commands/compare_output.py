@@ -62,7 +62,7 @@ def print_saved(paths: Sequence[Path], *, details: bool = False, say: Callable[[
 
 
 def print_catalog() -> None:
-    """Print the built-in strategies and scenarios."""
+    """Print the strategies and scenarios, including those of the course."""
     from labkit.compare import SCENARIOS, STRATEGIES
 
     say("Strategies (--strategy NAME):")

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 # The options that a simulation has in common with a race, by their names in the parsed arguments
 SHARED_OPTIONS = (
+    "course",
     "scenario",
     "workload",
     *READING_OPTIONS,
@@ -75,6 +76,14 @@ def prefers_model(plan: ComparisonPlan | RoughPlan, args: argparse.Namespace, *,
     raise UsageError("The comparison wasn't started.", do=advice)
 
 
+def can_plan(args: argparse.Namespace) -> bool:
+    """Return False if one of the strategies comes from a course, because ``plan`` doesn't load courses."""
+    from labkit.compare import load_course
+
+    names = {text.partition(",")[0].strip() for text in args.strategy or ()}
+    return names.isdisjoint(load_course().strategies)
+
+
 def plan_command(args: argparse.Namespace) -> str:
     """Return the ``plan`` command for the same file and strategies; for all strategies if none were chosen."""
     # A file name that starts with a dash would be taken for an option.
@@ -102,7 +111,7 @@ def _advice(
     if can_simulate:
         simulate = _command("compare", *_options(args, SHARED_OPTIONS), "--simulate")
         lines += ["To simulate it instead, without a broker:", f"  {simulate}"]
-    if can_simulate and is_file:
+    if can_simulate and is_file and can_plan(args):
         lines += [FIND_WORKERS, f"  {plan_command(args)}"]
     anyway = "To run it on the broker anyway, add --yes."
     if isinstance(plan, ComparisonPlan) and plan.suggested_speed_up is not None:

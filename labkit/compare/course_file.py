@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 import traceback
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import ModuleType
@@ -19,6 +20,7 @@ from labkit.setup.course_folder import current_course
 
 COURSE_FILE = "course.py"
 BUILT_IN_STRATEGIES = frozenset([*STRATEGIES, "default"])
+BUILT_IN_CLASSES = frozenset(map(type, STRATEGIES.values()))
 WORD_BOUNDARY = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])|_")
 
 
@@ -60,6 +62,16 @@ def load_course(folder: str | Path | None = None) -> CourseContents:
                 STRATEGIES.pop(name, None)
         _loaded[version] = _load(path)
     return _loaded[version]
+
+
+def course_behind(scenario_name: str, strategies: Iterable[Strategy]) -> Path | None:
+    """Return the folder of the loaded course, if it defines this scenario or the class of one of these strategies."""
+    for (path, _), contents in _loaded.items():
+        classes = {type(strategy) for strategy in contents.strategies.values()} - BUILT_IN_CLASSES
+        has_class = any(type(strategy) in classes for strategy in strategies)
+        if has_class or SCENARIOS.get(scenario_name) in contents.scenarios.values():
+            return path.parent
+    return None
 
 
 def _load(path: Path) -> CourseContents:

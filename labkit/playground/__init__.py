@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from labkit.compare import Strategy
+from labkit.compare import Scenario, Strategy, load_course
 from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import UsageError
 from labkit.playground.playground import Playground
@@ -23,20 +23,25 @@ _shown: Playground | None = None  # the latest one in this kernel
 
 
 def show(
-    playground: Playground | None = None, *, scenario: str | None = None, strategies: Iterable[Strategy] = ()
+    playground: Playground | None = None,
+    *,
+    scenario: Scenario | str | None = None,
+    strategies: Iterable[Strategy] = (),
 ) -> Playground:
     """Display the playground in a notebook, and stop any playground that was displayed earlier.
 
     Args:
         playground: The playground to display. By default, a new one is created.
-        scenario: The name of the scenario to start with, such as ``"flood"``.
+        scenario: The scenario to start with: a name such as ``"flood"``, or your own ``Scenario``. The default is
+            the first scenario in the course's ``course.py``, if there is one.
         strategies: Instances of your own strategies, which are listed after the built-in ones.
 
     Returns:
         The playground, which holds the latest comparison in ``results``.
 
     Raises:
-        UsageError: If the scenario is unknown, or if one of the ``strategies`` isn't a ``Strategy``.
+        UsageError: If the scenario is unknown, if one of the ``strategies`` isn't a ``Strategy``, or if the
+            course's ``course.py`` fails.
     """
     global _shown
     from labkit.playground.page import Page
@@ -46,8 +51,9 @@ def show(
             f"Expected a Playground, got {playground!r}.",
             do='To open a scenario, write show(scenario="flood").',
         )
+    first_scenario = next(iter(load_course().scenarios), FIRST_SCENARIO)
     if playground is None:
-        playground = Playground(Settings.for_scenario(scenario or FIRST_SCENARIO))
+        playground = Playground(Settings.for_scenario(scenario or first_scenario))
     elif scenario is not None:
         playground.settings = Settings.for_scenario(scenario)
     page = Page(playground, strategies)

@@ -237,7 +237,7 @@ class Form:
 
     def workloads(self) -> list[tuple[str, str]]:
         """Return the name and the text of each workload."""
-        scenario = [(self.scenario, SCENARIOS[self.scenario].title)] if self.scenario else []
+        scenario = [(self.scenario, SCENARIOS[self.scenario].title)] if self.scenario in SCENARIOS else []
         ready_made = [(name, f"Built-in: {name}") for name in WORKLOADS]
         return [*scenario, (COSTS, "Custom costs"), (FILE, "Uploaded file"), *ready_made]
 

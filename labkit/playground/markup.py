@@ -9,6 +9,7 @@ from typing import Any
 import jinja2
 
 from labkit.compare import SCENARIOS
+from labkit.compare.scenarios import RESERVED_NAMES
 from labkit.compare.worker_pool import WORKER_KINDS
 from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
@@ -73,6 +74,7 @@ def _layout() -> jinja2.Template:
         OPTIONS=OPTIONS,
         OWN_WORKLOAD=OWN_WORKLOAD,
         RACE=RACE,
+        RESERVED_NAMES=RESERVED_NAMES,
         SCENARIOS=SCENARIOS,
         TABLE=TABLE,
         TABS=TABS,

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from labkit import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
+from labkit.compare.course_file import BUILT_IN_STRATEGIES
 from labkit.errors import UsageError
 from labkit.playground.settings import MAX_STRATEGIES, without_scenario_name
 
@@ -119,7 +120,9 @@ class Picks:
         self.offered = dict(STRATEGIES)
         self.picked: list[Pick] = []
         self.edited = 0
-        self._own: dict[str, Strategy] = {}
+        self._own = {
+            kind: strategy for kind, strategy in STRATEGIES.items() if kind not in BUILT_IN_STRATEGIES
+        }
         for strategy in own if isinstance(own, Iterable) and not isinstance(own, str) else [own]:
             if not isinstance(strategy, Strategy):
                 raise checks.refused(

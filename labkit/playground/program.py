@@ -6,7 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.compare import Strategy
+from labkit.compare.course_file import course_behind
 from labkit.compare.pika_lines import literal
+from labkit.compare.scenarios import RESERVED_NAMES
 from labkit.playground.scheduled_fault import ScheduledFault
 
 INDENT = "    "
@@ -24,7 +26,8 @@ def program(
     ``workload`` is a Python expression, or "" for a scenario's tasks, and ``arguments`` are those of ``compare``.
     ``scheduled_faults`` are injected with ``happen``.
     """
-    lines = [*_imports(workload, arguments, scheduled_faults), "", 'lab = Lab("playground")']
+    lines = [*_imports(workload, arguments, scheduled_faults), *_course(strategies, arguments)]
+    lines += ["", 'lab = Lab("playground")']
     lines += _definitions(strategies, workload)
     passed = _passed(workload, arguments)
     contexts = ["live.watch(lab)", *(fault.code() for fault in scheduled_faults)]
@@ -39,10 +42,26 @@ def program(
 def simulating_program(strategies: Sequence[Strategy], workload: str, arguments: Mapping[str, Any]) -> str:
     """Return the source code of a program that uses the model. The arguments are the same as for ``program``."""
     names = "Strategy, charts, tasks" if workload else "Strategy, charts"
-    lines = [f"from labkit import {names}", "from labkit.compare import simulate", ""]
+    lines = [
+        f"from labkit import {names}",
+        "from labkit.compare import simulate",
+        *_course(strategies, arguments),
+        "",
+    ]
     lines += _definitions(strategies, workload)
     lines += ["results = simulate(", *(f"{INDENT}{code}," for code in _passed(workload, arguments)), ")"]
     return "\n".join([*lines, "print(results)", "charts.comparison(results)", ""])
+
+
+def _course(strategies: Sequence[Strategy], arguments: Mapping[str, Any]) -> list[str]:
+    """Return the lines that provide a scenario or strategies that aren't built in."""
+    scenario = arguments.get("scenario", "")
+    lines = []
+    if folder := course_behind(scenario, strategies):
+        lines += ["from labkit.compare import load_course", "", f"load_course({literal(str(folder))})"]
+    if scenario and scenario not in RESERVED_NAMES and not course_behind(scenario, ()):
+        lines += ["", f"# Define the scenario here, and call its register({literal(scenario)}) method."]
+    return lines
 
 
 def _definitions(strategies: Sequence[Strategy], workload: str) -> list[str]:

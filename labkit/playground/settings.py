@@ -14,7 +14,7 @@ from labkit.compare.faults import never_ends
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.rough_plan import RoughPlan, rough_plan
-from labkit.compare.scenarios import SCENARIOS, scenario_of
+from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
@@ -86,13 +86,21 @@ class Settings:
     simulated: bool = False
 
     @classmethod
-    def for_scenario(cls, name: str, **changes: Any) -> Settings:
+    def for_scenario(cls, name: Scenario | str, **changes: Any) -> Settings:
         """Return the settings for a scenario. Keyword arguments override individual settings.
 
+        Args:
+            name: The name of a scenario, or your own ``Scenario``, which is then registered under its name.
+            **changes: The settings to override.
+
         Raises:
-            UsageError: If no scenario has this name.
+            UsageError: If no scenario has this name, or if your own has the name of a built-in one.
         """
         scenario = scenario_of(name)
+        if SCENARIOS.get(scenario.name) != scenario:
+            # On the page, an error in make_tasks would have no traceback.
+            scenario.tasks()
+            scenario.register(scenario.name)
         settings = cls(
             workload=scenario.name,
             options={},
