@@ -15,7 +15,7 @@ from labkit import checks
 from labkit.compare.planning import plan_comparison
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.strategy import STRATEGIES, Strategy
-from labkit.errors import LabError, UsageError
+from labkit.errors import UsageError
 from labkit.setup.course_folder import current_course
 
 COURSE_FILE = "course.py"
@@ -183,17 +183,16 @@ def run_file(path: Path, module_name: str) -> ModuleType:
 
 def file_error(path: Path, error: BaseException, subject: str = "") -> UsageError:
     """Return the error for an exception in the user's file, or in a ``subject`` in it, with the line that raised it."""
-    frames = traceback.extract_tb(error.__traceback__)
+    cause = error.__cause__ or error
+    frames = [*traceback.extract_tb(error.__traceback__), *traceback.extract_tb(cause.__traceback__)]
     lines = [frame.lineno for frame in frames if frame.filename == str(path)]
     reason = checks.error_text(error)
-    advice = "Fix the file, and run the command again."
     if isinstance(error, SyntaxError) and error.filename == str(path):
         lines = [error.lineno]
         reason = error.msg
-    if isinstance(error, LabError):
-        reason = error.what
-        advice = error.do or advice
     place = f" on line {lines[-1]}" if lines else ""
-    return UsageError(
-        f"{subject or path.name} failed{place} with {type(error).__name__}: {reason}", do=advice
-    )
+    failure = f"{subject or path.name} failed{place}"
+    advice = "Fix the file, and run the command again."
+    if isinstance(error, UsageError):
+        return UsageError(f"{failure}: {error.what}", do=error.do or advice)
+    return UsageError(f"{failure} with {type(error).__name__}: {reason}", do=advice)

@@ -71,12 +71,17 @@ class Scenario:
                 checks.one_of("focus", self.focus, FOCUSES)
             if self.strategies:
                 object.__setattr__(self, "strategies", tuple(checked_strategies(self.strategies)))
+            if not isinstance(self.speeds, Iterable):
+                raise checks.refused("speeds", self.speeds, "Pass one speed per worker, such as [1, 0.5].")
             object.__setattr__(self, "speeds", tuple(checks.workers(self.speeds)))
             faults = self.faults if isinstance(self.faults, Iterable) else [self.faults]
             object.__setattr__(self, "faults", tuple(faults))
         except UsageError as error:
             what = f"The scenario {self.name!r} is invalid: {error.what}"
-            raise UsageError(what, do=error.do, field=error.field) from error
+            advice = error.do
+            if error.field == "strategies":
+                advice += " Pass a strategy of your own as an object, such as VipLane(prefetch=1)."
+            raise UsageError(what, do=advice, field=error.field) from error
 
     def tasks(self) -> list[Task]:
         """Return the scenario's tasks, with new IDs. Raises UsageError if ``make_tasks`` returns none."""

@@ -117,12 +117,13 @@ class Picks:
     """The strategies on offer, by kind, and those that are picked. The ``edited`` one has its settings shown."""
 
     def __init__(self, own: Iterable[Strategy] = ()) -> None:
-        self.offered = dict(STRATEGIES)
         self.picked: list[Pick] = []
         self.edited = 0
         self._own = {
             kind: strategy for kind, strategy in STRATEGIES.items() if kind not in BUILT_IN_STRATEGIES
         }
+        # The built-in strategies fill the screen, so a course's come first.
+        self.offered = self._own | STRATEGIES
         for strategy in own if isinstance(own, Iterable) and not isinstance(own, str) else [own]:
             if not isinstance(strategy, Strategy):
                 raise checks.refused(
@@ -140,6 +141,7 @@ class Picks:
         """Return the kind that a strategy belongs to; one of an unknown class is offered from now on."""
         equal = [kind for kind, offered in self.offered.items() if offered == strategy]
         similar = [kind for kind, offered in self.offered.items() if type(offered) is type(strategy)]
+        similar.sort(key=lambda kind: kind in self._own)
         return (equal or similar or [self._offer(strategy)])[0]
 
     def put(self, strategies: Iterable[Strategy]) -> None:

@@ -70,7 +70,12 @@ class Workload:
                     field="seconds_per_dot",
                 )
             return list(self.recorded().tasks(seconds_per_dot))
-        checks.one_of("workload", self.name, [*SCENARIOS, *WORKLOADS, COSTS, FILE])
+        if self.name not in WORKLOADS:
+            names = ", ".join([*SCENARIOS, *WORKLOADS, COSTS, FILE])
+            advice = (
+                f"Use one of these: {names}. For a course's scenario, start the playground with --course."
+            )
+            raise checks.refused("workload", self.name, advice)
         count = self.options.get("count", 1)
         if checks.is_number(count) and count > MAX_TASKS:
             raise _too_many("count")
