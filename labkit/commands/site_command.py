@@ -2,13 +2,14 @@
 
 The lesson pages include their outputs, charts for light and dark themes, and playable recordings. The
 Playground page races recordings of every scenario. The site loads nothing from other servers.
-To publish it, see docs/website.md.
+With --course, it contains only that course's lessons and scenarios. To publish it, see docs/website.md.
 """
 
 from __future__ import annotations
 
 import argparse
 import gc
+import hashlib
 import os
 import re
 from collections.abc import Sequence
@@ -17,15 +18,14 @@ from pathlib import Path
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
 from labkit.commands import arguments
 from labkit.commands.temporary_brokers import temporary_brokers
-from labkit.errors import LabError, SetupError
+from labkit.errors import LabError, SetupError, UsageError
 from labkit.setup import bootstrap
-from labkit.setup.lesson_copies import NOTEBOOKS, Copies
+from labkit.setup.course_folder import current_course, lesson_folder
+from labkit.setup.lesson_copies import Copies
 from labkit.setup.paths import INSTALLED
 from labkit.setup.progress import say
 from labkit.words import plural
 
-EXECUTED = bootstrap.STATE / "site"  # has the lessons with their outputs
-EXAMPLES = EXECUTED / "examples"
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
 SECONDS_PER_SCENARIO = 105  # to record it with every strategy, and to draw its charts
@@ -40,9 +40,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="LESSON",
         help="run only these lessons (such as 03 or playground); the rest keep their outputs from the last build",
     )
-    parser.add_argument(
-        "--to", type=Path, default=Path("site"), metavar="DIR", help="output folder (default: site)"
-    )
+    parser.add_argument("--to", type=Path, metavar="DIR", help="output folder (default: site)")
+    arguments.add_course(parser)
     parser.add_argument(
         "--repository",
         default="",
@@ -72,36 +71,61 @@ def _web_address(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """Write the website. Return 1 if a lesson or a scenario failed or Sphinx printed a warning, and 0 otherwise."""
-    if INSTALLED:
+    course = current_course()
+    if INSTALLED and not course:
         raise SetupError(
             "The website needs the manual, which isn't part of the installed package.",
-            do="Run this command in a clone of the repository.",
+            do="Run this command in a clone of the repository, or build a course's website with --course FOLDER.",
         )
-    chosen = [name for lesson in args.lessons or ["all"] for name in Copies().file_names(lesson)]
+    target = args.to or Path("site")
+    if course and not args.to and target.resolve().is_relative_to(course):
+        raise UsageError(
+            "The website would end up inside the course's folder.",
+            do="Choose a folder for it, for example with: --to ../site",
+        )
+    # The Playground page doesn't need a playground.ipynb.
+    wanted = args.lessons or ["all"]
+    wants_playground = any(Path(lesson).stem in ("all", "playground") for lesson in wanted)
+    chosen = [
+        name
+        for lesson in wanted
+        if lesson != "playground"
+        for name in Copies(lesson_folder()).file_names(lesson)
+    ]
     also = [bootstrap.SITE_REQUIREMENTS]
     bootstrap.ensure_environment(args.argv, also=also, beside=lambda: arguments.install_rabbitmq(args.yes))
 
     from labkit import site
+    from labkit.site.playground import site_scenarios
 
-    arguments.create_folder(args.to)
-    EXECUTED.mkdir(parents=True, exist_ok=True)
+    scenarios = site_scenarios()
+    arguments.create_folder(target)
+    executed = _cache()
+    executed.mkdir(parents=True, exist_ok=True)
     lessons = [name for name in chosen if Path(name).stem != site.PLAYGROUND]
     failures = 0
-    with temporary_brokers(EXECUTED, min(len(lessons), os.cpu_count() or 1) or 1, yes=args.yes) as homes:
+    with temporary_brokers(executed, min(len(lessons), os.cpu_count() or 1) or 1, yes=args.yes) as homes:
         if lessons:
             failures += _run_and_retry(lessons, homes)
         # The recordings need the machine to themselves.
         failures += _record_openings([Path(name).stem for name in lessons], homes[0])
-        if lessons != chosen:
-            failures += _record_scenarios(EXECUTED / site.PLAYGROUND, homes[0])
+        if scenarios and wants_playground:
+            failures += _record_scenarios(executed / site.PLAYGROUND, homes[0])
     say("Writing the pages…")
     gc.set_threshold(GC_THRESHOLD)
     repository = args.repository.removesuffix("/").removesuffix(".git")
-    if not site.write_website(EXECUTED, args.to, repository, args.url):
+    if not site.write_website(executed, target, repository, args.url):
         say("  ✘ Sphinx printed warnings (see above), so some links or pages may be broken.")
         failures += 1
-    say(f"\n{args.to / 'index.html'}")
+    say(f"\n{target / 'index.html'}")
     return 1 if failures else 0
+
+
+def _cache() -> Path:
+    """Return the folder that keeps the lessons with their outputs. Each course has its own."""
+    if course := current_course():
+        return bootstrap.STATE / f"site-{hashlib.sha256(bytes(course)).hexdigest()[:8]}"
+    return bootstrap.STATE / "site"
 
 
 def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
@@ -121,13 +145,13 @@ def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
     """Record the run at the top of each lesson's page, using the broker in ``home``. Return how many failed."""
     from labkit import site
 
-    lessons = [lesson for lesson in lessons if lesson in site.OPENINGS]
-    if lessons:
-        say(f"Recording {plural(len(lessons), 'opening animation')}.")
+    openings = {lesson: opening for lesson in lessons if (opening := site.find_opening(lesson))}
+    if openings:
+        say(f"Recording {plural(len(openings), 'opening animation')}.")
     failures = 0
-    for lesson in lessons:
+    for lesson, opening in openings.items():
         try:
-            site.record_opening(lesson, EXECUTED, home)
+            site.record_opening(lesson, opening, _cache(), home)
         except LabError as error:
             say(f"  ✘ {lesson} · {error.what}")
             failures += 1
@@ -137,16 +161,16 @@ def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
 def _record_scenarios(recordings: Path, home: Path | None) -> int:
     """Replace the Playground page's recordings, using the broker in ``home``. Return how many scenarios failed."""
     from labkit.brokers.private_broker import PrivateBroker
-    from labkit.compare import SCENARIOS
     from labkit.lab import Lab
     from labkit.site import playground
 
-    minutes = max(1, round(len(SCENARIOS) * SECONDS_PER_SCENARIO / 60))
-    say(f"Recording {plural(len(SCENARIOS), 'scenario')}. This takes about {plural(minutes, 'minute')}.")
+    scenarios = playground.site_scenarios()
+    minutes = max(1, round(len(scenarios) * SECONDS_PER_SCENARIO / 60))
+    say(f"Recording {plural(len(scenarios), 'scenario')}. This takes about {plural(minutes, 'minute')}.")
     failures = 0
     broker = None if home is None else PrivateBroker(root=home)
     with Lab("site", broker=broker, progress=False, on_progress=say) as lab:
-        for scenario in SCENARIOS.values():
+        for scenario in scenarios.values():
             try:
                 recording = playground.record(lab, scenario)
             except LabError as error:
@@ -165,10 +189,11 @@ def _runnable(name: str) -> Path:
     from labkit import site
 
     if name[0].isdigit():
-        return NOTEBOOKS / name
-    EXAMPLES.mkdir(exist_ok=True)
-    nbformat.write(site.with_example(NOTEBOOKS / name), EXAMPLES / name)
-    return EXAMPLES / name
+        return lesson_folder() / name
+    example = _cache() / "examples" / name
+    example.parent.mkdir(exist_ok=True)
+    nbformat.write(site.with_example(lesson_folder() / name), example)
+    return example
 
 
 def _run_lessons(paths: Sequence[Path], homes: Sequence[Path | None]) -> list[Path]:
@@ -180,7 +205,7 @@ def _run_lessons(paths: Sequence[Path], homes: Sequence[Path | None]) -> list[Pa
     failed = []
     for lesson in run_notebooks(paths, homes):
         say(f"  {'✔' if lesson.good else '✘'} {lesson.summary}")
-        nbformat.write(lesson.notebook, EXECUTED / lesson.path.name)
+        nbformat.write(lesson.notebook, _cache() / lesson.path.name)
         if not lesson.good:
             failed.append(lesson.path)
     return failed

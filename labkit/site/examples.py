@@ -61,5 +61,5 @@ def with_example(path: Path) -> NotebookNode:
     """Read a notebook, and replace its interactive cells with an example. Lessons are returned unchanged."""
     notebook: NotebookNode = nbformat.read(path, as_version=4)
     replacements = _replacements(path.stem)
-    notebook.cells = [new for cell in notebook.cells for new in replacements.get(cell.id, [cell])]
+    notebook.cells = [new for cell in notebook.cells for new in replacements.get(cell.get("id"), [cell])]
     return notebook

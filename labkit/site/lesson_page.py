@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import html
 import re
+import string
 from collections.abc import Collection, Iterator
 
 from nbformat import NotebookNode
@@ -21,16 +22,21 @@ from labkit.log import ignoring
 from labkit.site.build_machine import remove_build_machine
 from labkit.site.notebook_only import cells_for_web
 from labkit.site.pictures import PICTURE, without_player
+from labkit.site.playground import site_scenarios
 from labkit.site.programs import PROGRAM, listing
 
 ANCHOR = re.compile(r"(\]\([^)\s]*#)([^)\s]+)(?=\))")
 OPENS_PLAYGROUND = re.compile(r'(?:\w+ = )?playground\.show\(scenario="(?P<scenario>[\w-]+)"\)')
 PLAYGROUND_LINK = '<p class="lk-start"><a href="playground.html#{scenario}">Open the Playground</a></p>'
+CREATES_LAB = re.compile(r"^lab = Lab\(", re.MULTILINE)
+CONTENT = re.compile(r"lk-film|lk-chart|Predict: ")  # an animation, a chart or a prediction
+TITLE = re.compile(r"^# +\S", re.MULTILINE)
 SECTION = re.compile(r"^#{1,3} ", re.MULTILINE)
 MINOR_HEADING = re.compile(r"^(?=#{4,6} )", re.MULTILINE)
 PREDICTION = "Predict: "
+CARDS = ('<div class="lk-prediction"', '<div class="lk-outcome"')
 SCAFFOLDING = re.compile(r"# (Make a prediction|What happened\?|Hints)")
-USES_LAB = re.compile(r"\b(?:lab|lesson_\w+|on_call|ready_for_work)[.,)]")
+LESSON_IMPORT = re.compile(r"(?<=from labkit\.exercises import )[\w, ]+")
 SETUP = """\
 <details class="lk-folded"><summary>The experiments use <code>labkit</code>, the course's Python package, to start and
 watch programs. Show the setup code.</summary>
@@ -48,8 +54,7 @@ OPENING = """\
 
 def lesson_page(notebook: NotebookNode, pages: Collection[str]) -> NotebookNode:
     """Prepare the notebook for Sphinx and return it. ``pages`` are the names of the notebooks that it may link to."""
-    setup = next(cell for cell in notebook.cells if cell.cell_type == "code")
-    notebook.cells.remove(setup)
+    setup = _remove_setup(notebook)
     cells = []
     questions: set[str] = set()
     has_picture = False
@@ -58,12 +63,19 @@ def lesson_page(notebook: NotebookNode, pages: Collection[str]) -> NotebookNode:
             continue  # for teachers
         if cell.cell_type == "markdown":
             cell.source = ANCHOR.sub(lambda link: link[1] + link[2].lower(), cell.source)
+            for name, formats in cell.pop("attachments", {}).items():
+                for media_type, content in formats.items():
+                    cell.source = cell.source.replace(
+                        f"attachment:{name}", f"data:{media_type};base64,{content}"
+                    )
             # Sphinx numbers heading levels by nesting, so a "####" below a "##" would look like a new section.
             cell.source = MINOR_HEADING.sub("\n{.lk-minor}\n", cell.source)
             has_picture = has_picture and not SECTION.search(cell.source)
         elif program := PROGRAM.fullmatch(cell.source):
             cell = new_markdown_cell(listing(program["file"], program["code"], folded=_is_folded(cell)))
         elif playground := OPENS_PLAYGROUND.fullmatch(cell.source.strip()):
+            if playground["scenario"] not in site_scenarios():
+                continue
             cell = new_markdown_cell(PLAYGROUND_LINK.format(scenario=playground["scenario"]))
         else:
             cell.outputs = list(_outputs_for_readers(cell, has_picture=has_picture))
@@ -72,7 +84,8 @@ def lesson_page(notebook: NotebookNode, pages: Collection[str]) -> NotebookNode:
                 _mark_up(output, questions, pages)
             cell.metadata["tags"] = _tags(cell)
         cells.append(cell)
-    _insert_setup(cells, setup.source)
+    if setup:
+        _insert_setup(cells, setup)
     notebook.cells = cells
     return for_readers(notebook)
 
@@ -84,10 +97,31 @@ def insert_opening(notebook: NotebookNode, player: str, caption: str) -> None:
     notebook.cells[0].source = "\n\n".join([title, introduction, opening, *rest])
 
 
+def with_title(markdown: str, name: str) -> str:
+    """Return the Markdown, with the plain text ``name`` as its title if it has none."""
+    escaped = "".join(f"\\{letter}" if letter in string.punctuation else letter for letter in name)
+    return markdown if TITLE.search(markdown) else f"# {escaped}\n\n{markdown}"
+
+
+def _remove_setup(notebook: NotebookNode) -> str:
+    """Remove the first code cell if it only sets up the lab. Return its code, or an empty string."""
+    cell = next((cell for cell in notebook.cells if cell.cell_type == "code"), None)
+    if (
+        cell is None
+        or not CREATES_LAB.search(cell.source)
+        or any(map(CONTENT.search, map(_markup, cell.outputs)))
+    ):
+        return ""
+    notebook.cells.remove(cell)
+    return str(cell.source)
+
+
 def _insert_setup(cells: list[NotebookNode], code: str) -> None:
     """Put the setup code, folded, above the first visible code that depends on it."""
+    names = "|".join(["lab", *LESSON_IMPORT.findall(code)]).replace(", ", "|")
+    uses_lab = re.compile(rf"\b(?:{names})[.,)]")
     for index, cell in enumerate(cells):
-        if cell.cell_type == "code" and not cell.metadata["tags"] and USES_LAB.search(cell.source):
+        if cell.cell_type == "code" and not cell.metadata["tags"] and uses_lab.search(cell.source):
             cells.insert(index, new_markdown_cell(SETUP.format(code=code)))
             return
 
@@ -150,8 +184,8 @@ def _tags(cell: NotebookNode) -> list[str]:
         return ["remove-input"] if (has_widget or has_prose) and _is_one_statement(cell.source) else []
     if not cell.outputs:
         return ["remove-cell"]
-    has_outcome = any(_markup(output).startswith('<div class="lk-outcome"') for output in cell.outputs)
-    if has_widget or has_outcome or SCAFFOLDING.match(cell.source) or _is_one_statement(cell.source):
+    has_card = any(_markup(output).startswith(CARDS) for output in cell.outputs)
+    if has_widget or has_card or SCAFFOLDING.match(cell.source) or _is_one_statement(cell.source):
         return ["remove-input"]
     return ["hide-input"]
 

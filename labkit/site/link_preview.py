@@ -17,7 +17,7 @@ from sphinx.application import Sphinx
 
 from labkit.setup.paths import ROOT
 
-PICTURE_SOURCE = ROOT / "docs" / "images" / "hands-on.png"
+PICTURE_SOURCE = ROOT / "docs" / "images" / "hands-on.png"  # an installed package lacks it
 PICTURE = "_static/preview.png"
 PICTURE_DESCRIPTION = "Tasks move from a queue to two workers, next to a chart of each worker's load."
 MAX_DESCRIPTION = 200  # characters
@@ -46,6 +46,7 @@ def _add_tags(
     names = {"description": description, "twitter:card": "summary"}
     if url := app.config.html_baseurl:
         properties["og:url"] = context["pageurl"]
+    if url and PICTURE_SOURCE.exists():
         properties["og:image"] = url + PICTURE
         properties["og:image:alt"] = PICTURE_DESCRIPTION
         names["twitter:card"] = "summary_large_image"
@@ -55,5 +56,5 @@ def _add_tags(
 
 
 def _copy_picture(app: Sphinx, error: Exception | None) -> None:
-    if error is None and app.config.html_baseurl:
+    if error is None and app.config.html_baseurl and PICTURE_SOURCE.exists():
         shutil.copy(PICTURE_SOURCE, Path(app.outdir) / PICTURE)

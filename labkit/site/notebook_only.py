@@ -22,7 +22,7 @@ SPAN = re.compile(
     rf'(?P<space> ?)<span class="{TAG}"(?: data-web="(?P<instead>[^"]*)")?>.*?</span>(?P<space_after> ?)'
 )
 EMPTY_LIST_ITEM = re.compile(r"^(?:-|\d+\.) *(?:\n|\Z)", re.MULTILINE)
-CHECKER = re.compile(r"lesson_\w+\.\w+\.check\(.*\)", re.DOTALL)
+CHECKER = re.compile(r"lesson_\w+\.\w+\.check\(.*\)|\w+\.check\(.+\)", re.DOTALL)
 BLANK = re.compile(r"\w+ = (?:\.\.\.|\[\.\.\.\])")  # for the learner to fill in
 
 
@@ -30,7 +30,7 @@ def cells_for_web(cells: list[NotebookNode]) -> list[NotebookNode]:
     """Return the cells that belong on the website, and change their text and code in place to suit it."""
     kept = []
     for cell in cells:
-        if TAG in cell.metadata.get("tags", ()):
+        if TAG in cell.metadata.get("tags", ()) or cell.cell_type == "raw":
             continue
         if cell.cell_type == "markdown":
             cell.source = text_for_web(cell.source)
@@ -57,9 +57,10 @@ def text_for_web(markdown: str) -> str:
 
 def _starter_code(source: str) -> str | None:
     """Return an exercise's code without its checker and its blanks, or None if the cell isn't an exercise."""
-    if source.startswith("%"):
+    try:
+        statements = ast.parse(source).body
+    except SyntaxError:  # a magic or a shell command
         return None
-    statements = ast.parse(source).body
     if not statements or not CHECKER.fullmatch(ast.unparse(statements[-1])):
         return None
     lines = source.splitlines()

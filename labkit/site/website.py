@@ -8,20 +8,22 @@ import tempfile
 from pathlib import Path
 
 import nbformat
+from nbformat.v4 import new_markdown_cell
 from sphinx.application import Sphinx
 from sphinx.util.docutils import docutils_namespace
 
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.run import Run
+from labkit.setup.course_folder import current_course
 from labkit.setup.paths import ROOT
 from labkit.site.api_reference import write_reference
+from labkit.site.course_pages import collect_course, connect_fixes, course_settings
 from labkit.site.examples import with_example
 from labkit.site.home_page import home_page
-from labkit.site.lesson_page import insert_opening, lesson_page
-from labkit.site.opening_recorder import opening_path
-from labkit.site.openings import OPENINGS
+from labkit.site.lesson_page import insert_opening, lesson_page, with_title
+from labkit.site.opening_recorder import find_opening, opening_path
 from labkit.site.pictures import without_player, write_player
-from labkit.site.playground import copy_assets, playground_page
+from labkit.site.playground import copy_assets, playground_page, site_scenarios
 
 HERE = Path(__file__).parent
 PLAYGROUND = "playground"  # the name of its notebook, its page, and the folder with its recordings
@@ -37,24 +39,34 @@ def write_website(executed: Path, target: Path, repository: str = "", url: str =
     """
     with tempfile.TemporaryDirectory(prefix="labkit-site-") as folder:
         source = Path(folder)
-        for name in ("docs", "notebooks"):
-            shutil.copytree(ROOT / name, source / name)
-        shutil.copy(ROOT / "SECURITY.md", source)
-        readme = (ROOT / "README.md").read_text(encoding="utf-8")
-        (source / "index.md").write_text(home_page(readme), encoding="utf-8")
-        write_reference(source)
-        player = player_html(scenes_of(Run.load(HERE / "home.jsonl")))
-        (source / "run.html").write_text(without_player(player), encoding="utf-8")
-        for page in source.glob("docs/*.md"):
-            text = page.read_text(encoding="utf-8").replace("(../README.md", "(../index.md")
-            link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
-            page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")
+        if course := current_course():
+            collect_course(course, source)
+        else:
+            _collect_lab(source, repository)
+        (source / "notebooks" / f"{PLAYGROUND}.ipynb").unlink(missing_ok=True)
         lessons = list(source.glob("notebooks/*.ipynb"))
         names = [lesson.stem for lesson in lessons]
+        if site_scenarios():
+            names.append(PLAYGROUND)
         for lesson in lessons:
-            if lesson.stem != PLAYGROUND:
-                nbformat.write(_page(lesson, executed, names), lesson)
+            nbformat.write(_page(lesson, executed, names), lesson)
         return build_pages(source, executed / PLAYGROUND, target, repository, url)
+
+
+def _collect_lab(source: Path, repository: str) -> None:
+    """Put the lab's own lessons, home page, manual and API reference into the folder ``source``."""
+    for name in ("docs", "notebooks"):
+        shutil.copytree(ROOT / name, source / name)
+    shutil.copy(ROOT / "SECURITY.md", source)
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    (source / "index.md").write_text(home_page(readme), encoding="utf-8")
+    write_reference(source)
+    player = player_html(scenes_of(Run.load(HERE / "home.jsonl")))
+    (source / "run.html").write_text(without_player(player), encoding="utf-8")
+    for page in source.glob("docs/*.md"):
+        text = page.read_text(encoding="utf-8").replace("(../README.md", "(../index.md")
+        link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
+        page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")
 
 
 def _page(lesson: Path, executed: Path, names: list[str]) -> nbformat.NotebookNode:
@@ -62,20 +74,28 @@ def _page(lesson: Path, executed: Path, names: list[str]) -> nbformat.NotebookNo
     with_outputs = executed / lesson.name
     notebook = nbformat.read(with_outputs, as_version=4) if with_outputs.exists() else with_example(lesson)
     page = lesson_page(notebook, names)
+    if not page.cells or page.cells[0].cell_type != "markdown":
+        page.cells.insert(0, new_markdown_cell())
+    page.cells[0].source = with_title(page.cells[0].source, lesson.stem)
     recording = opening_path(executed, lesson.stem)
-    if lesson.stem in OPENINGS and recording.exists():
-        insert_opening(page, player_html(scenes_of(Run.load(recording))), OPENINGS[lesson.stem].caption)
+    if recording.exists() and (opening := find_opening(lesson.stem)):
+        insert_opening(page, player_html(scenes_of(Run.load(recording))), opening.CAPTION)
     return page
 
 
 def build_pages(source: Path, recordings: Path, target: Path, repository: str = "", url: str = "") -> bool:
     """Add the Playground page to the folder ``source`` and build all pages. Return False if Sphinx warned."""
-    nbformat.write(playground_page(recordings), source / "notebooks" / f"{PLAYGROUND}.ipynb")
-    settings = {"html_context": {"repository": repository}, "html_baseurl": url}
+    if site_scenarios():
+        nbformat.write(playground_page(recordings), source / "notebooks" / f"{PLAYGROUND}.ipynb")
+    course = current_course()
+    settings = course_settings(course) if course else {}
+    settings.update(html_context={"repository": repository, "course": course}, html_baseurl=url)
     doctrees = source / ".doctrees"
     # Without the namespace, a second build in this process warns about what the first one has registered.
     with docutils_namespace():
         sphinx = Sphinx(source, HERE, target, doctrees, "html", settings, status=None, warningiserror=True)
+        if course:
+            connect_fixes(sphinx)
         sphinx.build()
     write_player(target / "_static")
     copy_assets(recordings, target)

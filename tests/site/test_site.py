@@ -14,7 +14,7 @@ from support.notebook_wording import notebook_wording
 from support.terminal import labkit
 
 from labkit.compare import SCENARIOS, STRATEGIES
-from labkit.site import PLAYGROUND, public_names
+from labkit.site import PLAYGROUND, find_opening, public_names
 
 pytestmark = pytest.mark.timeout(3000)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do
@@ -25,6 +25,8 @@ LESSON_PAGES = [
     for path in NOTEBOOKS
     if path.stem != PLAYGROUND
 ]
+# An opening is optional. The page of On call starts with its recorded incident.
+ANIMATED_PAGES = [page for page in LESSON_PAGES if find_opening(*page.values) or "on_call" in page.values]
 # Temporary folders, and addresses with a port other than the usual ones that the lessons mention.
 BUILD_MACHINE = re.compile(
     r"labkit-\w{8}\b|\.labkit[/\\]|site-packages|(?:127\.0\.0\.1|localhost)\W{1,3}(?!(?:5672|15672|8080|9100)\b)\d{4,}"
@@ -175,7 +177,7 @@ def test_the_arrow_keys_move_through_a_predictions_options_and_enter_submits_one
     assert lesson.locator(".lk-echo b").first.inner_text() == radios.nth(2).get_attribute("value")
 
 
-@pytest.mark.parametrize("name", LESSON_PAGES)
+@pytest.mark.parametrize("name", ANIMATED_PAGES)
 def test_a_lesson_shows_something_moving_within_two_screens(site, page, name):
     page.goto(f"{site[1]}notebooks/{name}.html")
     film = page.locator(".lk-film").first
@@ -207,7 +209,8 @@ def test_nothing_plays_by_itself_for_a_reader_who_prefers_reduced_motion(site, p
 @pytest.mark.parametrize("name", LESSON_PAGES)
 def test_a_lesson_is_accessible_and_written_for_the_web(site, page, name):
     page.goto(f"{site[1]}notebooks/{name}.html")
-    page.locator(".lk-live").first.wait_for()
+    if page.locator(".lk-film").count():
+        page.locator(".lk-live").first.wait_for(state="attached")
     assert violations(page) == []
     if page.locator(".lk-predict").count():
         show_all(page)

@@ -10,7 +10,7 @@ from nbformat.v4 import new_code_cell, new_output
 from support.lessons import FOLDER, NOTEBOOKS, named
 from support.notebook_wording import notebook_wording
 
-from labkit.site import OPENINGS, PLAYGROUND, with_example
+from labkit.site import PLAYGROUND, find_opening, with_example
 from labkit.site.build_machine import without_build_machine
 from labkit.site.home_page import home_page
 from labkit.site.lesson_page import lesson_page
@@ -51,8 +51,12 @@ def test_no_heading_loses_its_whole_section(path):
     assert re.findall(r"^(##+) (.*)\n+(?!\1#)#+ ", text, re.MULTILINE) == []
 
 
-def test_every_lesson_has_an_opening_run():
-    assert {*OPENINGS} == {path.stem for path in WITH_CODE}
+def test_every_opening_belongs_to_a_notebook_but_a_notebook_needs_no_opening():
+    openings = [opening for path in PAGES if (opening := find_opening(path.stem))]
+    files = (FOLDER.parent / "labkit" / "exercises").rglob("*opening.py")
+    assert {opening.__file__ for opening in openings} == {str(file) for file in files}
+    assert all(opening.CAPTION and callable(opening.experiment) for opening in openings)
+    assert find_opening("99_new") is None
 
 
 @settings(derandomize=True, deadline=None)

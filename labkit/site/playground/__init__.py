@@ -4,8 +4,8 @@
 ``page`` turns the saved scenarios into the page.
 """
 
-from labkit.site.playground.page import copy_assets, playground_page
+from labkit.site.playground.page import copy_assets, playground_page, site_scenarios
 from labkit.site.playground.recording import Recording, record
 from labkit.site.playground.scenario_files import write_scenario
 
-__all__ = ["Recording", "copy_assets", "playground_page", "record", "write_scenario"]
+__all__ = ["Recording", "copy_assets", "playground_page", "record", "site_scenarios", "write_scenario"]

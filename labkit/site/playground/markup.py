@@ -6,6 +6,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 from sphinx.highlighting import PygmentsBridge
 
+from labkit.setup.course_folder import current_course
 from labkit.words import listed
 
 _ENVIRONMENT = Environment(
@@ -24,6 +25,7 @@ def _highlighted(code: str) -> Markup:
 
 _ENVIRONMENT.filters["highlighted"] = _highlighted
 _ENVIRONMENT.filters["listed"] = listed
+_ENVIRONMENT.globals["course"] = current_course
 
 
 def render(template: str, **values: object) -> str:

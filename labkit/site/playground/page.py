@@ -10,7 +10,8 @@ from typing import Any
 from nbformat import NotebookNode
 from nbformat.v4 import new_markdown_cell, new_notebook
 
-from labkit.compare import SCENARIOS
+from labkit.compare import SCENARIOS, Scenario, load_course
+from labkit.setup.course_folder import current_course
 from labkit.site.playground.markup import render
 from labkit.site.playground.recording import MAX_LANES
 from labkit.site.playground.scenario_files import ASSETS, SUMMARY
@@ -18,12 +19,17 @@ from labkit.site.playground.scenario_files import ASSETS, SUMMARY
 STATIC = Path(__file__).with_name("static")
 
 
+def site_scenarios() -> dict[str, Scenario]:
+    """Return the page's scenarios by name: only the course's if one is in use, and otherwise the lab's own."""
+    return load_course().scenarios if current_course() else SCENARIOS
+
+
 def playground_page(recordings: Path) -> NotebookNode:
     """Return the page for Sphinx. It's a notebook, so that the lessons' links to playground.ipynb lead to it."""
     if summaries := _summaries(recordings):
         body = render("page", scenarios=summaries, max_lanes=MAX_LANES, assets=f"../{ASSETS}")
     else:
-        body = render("unrecorded", scenarios=SCENARIOS.values())
+        body = render("unrecorded", scenarios=site_scenarios().values())
     cell = new_markdown_cell(f"# Playground\n\n``````{{raw}} html\n{body}\n``````")
     notebook: NotebookNode = new_notebook(cells=[cell])
     return notebook
@@ -35,11 +41,11 @@ def copy_assets(recordings: Path, website: Path) -> None:
     if target.exists():
         shutil.rmtree(target)
     shutil.copytree(STATIC, target)
-    for summary in recordings.glob(f"*/{SUMMARY}"):
-        shutil.copytree(summary.parent, target / summary.parent.name, ignore=shutil.ignore_patterns(SUMMARY))
+    for name in (summary["name"] for summary in _summaries(recordings)):
+        shutil.copytree(recordings / name, target / name, ignore=shutil.ignore_patterns(SUMMARY))
 
 
 def _summaries(recordings: Path) -> list[dict[str, Any]]:
-    """Return the summaries of the saved scenarios, in the order of ``SCENARIOS``."""
-    paths = [recordings / name / SUMMARY for name in SCENARIOS]
+    """Return the summaries of the saved scenarios, in the order of ``site_scenarios``."""
+    paths = [recordings / name / SUMMARY for name in site_scenarios()]
     return [json.loads(path.read_text(encoding="utf-8")) for path in paths if path.exists()]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
@@ -37,6 +38,11 @@ class Recording:
 
 def record(lab: Lab, scenario: Scenario) -> Recording:
     """Race the scenario's own strategies and then all other built-in ones, a few at a time."""
+    if not re.fullmatch(r"\w[\w .-]*", scenario.name):
+        raise UsageError(
+            f"The name {scenario.name!r} isn't suitable for a folder. Use letters, digits and hyphens.",
+            do="Rename the scenario.",
+        )
     plans = {}
     refusals = {}
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)

@@ -209,7 +209,9 @@ if (predictions.length) {
     update();
   };
   const label = element("label", {}, showAll, "Show all results without asking me to predict them");
-  document.querySelector("article section > section").before(element("div", { className: "lk-settings" }, label, clear));
+  // A teacher's lesson may have no subheadings.
+  const start = document.querySelector("article section > section") ?? document.querySelector("article .cell");
+  start.before(element("div", { className: "lk-settings" }, label, clear));
   update();
   revealLinkTarget();
   addEventListener("hashchange", revealLinkTarget);

@@ -129,7 +129,7 @@ globalThis.labkitData = {};
   }
 
   function linkedScenario() {
-    return scenarioInputs.find((input) => `#${input.value}` === location.hash);
+    return scenarioInputs.find((input) => `#${input.value}` === decodeURIComponent(location.hash));
   }
 
   part("controls").addEventListener("change", ({ target }) => {
