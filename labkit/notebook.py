@@ -20,12 +20,12 @@ def in_notebook() -> bool:
     return getattr(shell, "kernel", None) is not None
 
 
-def show(text: str, markup: str) -> None:
-    """Show the HTML ``markup`` in a notebook, and print the ``text`` anywhere else."""
+def show(text: str, markup: str, metadata: dict[str, Any] | None = None) -> None:
+    """Show the HTML ``markup`` in a notebook, which saves ``metadata`` with it. Print the ``text`` anywhere else."""
     if in_notebook():
         from IPython.display import display
 
-        display({"text/html": markup, "text/plain": text}, raw=True)
+        display({"text/html": markup, "text/plain": text}, raw=True, metadata=metadata)
     else:
         print(printable(text))
 

@@ -48,13 +48,16 @@ def _translate(command: re.Match[str]) -> str:
 
 def join_command(words: Sequence[str]) -> str:
     """Return a program and its arguments as one line, quoted for the user's shell."""
-    if sys.platform != "win32":
-        return shlex.join(words)
-    line = " ".join(
-        word if _POWERSHELL_BARE_WORD.fullmatch(word) else _powershell_string(word) for word in words
-    )
+    line = " ".join(map(shell_word, words))
     # Without the call operator, PowerShell would take a quoted program for a string.
-    return f"& {line}" if line.startswith("'") else line
+    return f"& {line}" if sys.platform == "win32" and line.startswith("'") else line
+
+
+def shell_word(word: str) -> str:
+    """Return one argument of a command, quoted if the user's shell needs that."""
+    if sys.platform != "win32":
+        return shlex.quote(word)
+    return word if _POWERSHELL_BARE_WORD.fullmatch(word) else _powershell_string(word)
 
 
 def _powershell_string(text: str) -> str:

@@ -35,6 +35,7 @@ from labkit.lesson import votes
 from labkit.log import SWITCH, ignoring
 from labkit.setup import processes
 from labkit.setup.ca_file import authority
+from labkit.setup.course_folder import COURSE_VARIABLE
 from labkit.setup.ports import LOOPBACK, port_free
 
 SETTINGS = "LABKIT_CLASS"  # an environment variable: what hub_config.py has to know, as JSON
@@ -64,6 +65,7 @@ def environment(member: Member, roster: Roster, broker: Broker, *, alone: str = 
         "LABKIT_NAME": member.name,  # on the pages of ``labkit report``
         "LABKIT_HOME": folder,
         "LABKIT_MINE": folder,
+        COURSE_VARIABLE: os.environ.get(COURSE_VARIABLE, ""),
         SWITCH: os.environ.get(SWITCH, ""),
         "AMQP_URL": url,
         **({"LABKIT_CA": file} if (file := authority()) else {}),

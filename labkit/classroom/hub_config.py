@@ -24,7 +24,7 @@ from labkit.classroom.hub import END_TIMEOUT, PYTHON, SERVER_TIMEOUT, SETTINGS, 
 from labkit.classroom.join_class import CODE, PATH
 from labkit.classroom.roster import TEACHER, Roster
 from labkit.setup import jupyter_settings
-from labkit.setup.lesson_copies import Copies
+from labkit.setup.lesson_copies import Copies, copies_folder
 from labkit.setup.ports import LOOPBACK
 
 LOGIN_FORM = """
@@ -79,7 +79,7 @@ def prepare(spawner: Any) -> None:
     """Prepare the folder and the environment of a member's server before it starts."""
     member = roster[spawner.user.name]
     folder = roster.folder(member)
-    Copies(mine=folder).refresh()
+    Copies(mine=copies_folder(folder)).refresh()
     overview.write_overview(folder)
     spawner.home_dir, spawner.default_url = str(folder), f"/lab/tree/{overview.FILE}"
     spawner.environment = environment(member, roster, broker, alone=settings["alone"]) | {

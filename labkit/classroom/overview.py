@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import quote
 
-from labkit.setup.lesson_copies import NOTEBOOKS
+from labkit.setup.course_folder import current_course, lesson_folder, notebooks_in, read_notebook, source_of
+from labkit.setup.lesson_copies import copies_folder
 from labkit.setup.paths import FILES
 
 FILE, PLANS = "overview.md", "teaching.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
-SITUATION = re.compile(r"^\*\*(.+?)\*\*", re.MULTILINE | re.DOTALL)  # with which a lesson begins
-MINUTES = re.compile(r"\*\*Time:\*\* about (\d+) minutes, plus (\d+)")
+SITUATION = re.compile(r"\n\n\*\*((?:[^*\n]|\n(?!\n))+)\*\*(?:\n\n|\s*\Z)")  # with which a lesson begins
+MINUTES = re.compile(r"\*\*Time:\*\* about (\d+) minutes(?:, plus (\d+))?")
 OTHER_PAGE = re.compile(r"\[([^]]+)\]\((?!#)[^)]*\.md[^)]*\)")
+LESSON_LINK = re.compile(r"\[([^]]+)\]\([^)]*\.ipynb\)")
 HEAD = """# The lessons
 
 Start with the first lesson. Click a title to open it.
@@ -32,14 +34,29 @@ def write_overview(folder: Path) -> None:
 def write_plans(folder: Path) -> None:
     """Write the manual's page for teachers into the teacher's folder, where its links open the lessons."""
     text = (FILES / "docs" / PLANS).read_text(encoding="utf-8").replace("(../notebooks/", "(")
+    if current_course():  # it may not have those lessons
+        text = LESSON_LINK.sub(r"\1", text)
     (folder / PLANS).write_text(OTHER_PAGE.sub(r"\1", text), encoding="utf-8")
 
 
 def _rows() -> Iterator[str]:
-    """Yield a row of the table for each lesson that says how long it takes."""
-    for path in sorted(NOTEBOOKS.glob("*.ipynb")):
-        text = "".join(json.loads(path.read_text(encoding="utf-8"))["cells"][0]["source"])
-        title, situation, minutes = (part.search(text) for part in (TITLE, SITUATION, MINUTES))
-        if title and situation and minutes:
-            why = " ".join(situation[1].split())
-            yield f"| [{title[1]}]({path.name}) | {minutes[1]} | {minutes[2]} | {why} |\n"
+    """Yield a row of the table for each notebook, with whatever its first text cell says about it."""
+    for path in notebooks_in(lesson_folder()):
+        cells = read_notebook(path)["cells"]
+        text = next((source_of(cell) for cell in cells if cell["cell_type"] == "markdown"), "")
+        title = _cell(TITLE, text) or path.stem
+        link = quote((copies_folder(Path()) / path.name).as_posix())
+        columns = [
+            f"[{title}]({link})",
+            _cell(MINUTES, text),
+            _cell(MINUTES, text, 2),
+            _cell(SITUATION, text),
+        ]
+        yield f"| {' | '.join(columns)} |\n"
+
+
+def _cell(pattern: re.Pattern[str], text: str, group: int = 1) -> str:
+    """Return a part of the text as a cell of a Markdown table, or an empty string if the text doesn't have it."""
+    match = pattern.search(text)
+    part = (match[group] or "") if match else ""
+    return re.sub(r"[][|]", r"\\\g<0>", " ".join(part.split()))

@@ -16,14 +16,13 @@ from pathlib import Path
 from labkit.commands import arguments, start_command
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
+from labkit.setup.lesson_copies import Copies
 from labkit.setup.ports import port_free
 from labkit.setup.progress import say, say_if_possible, waiting
 from labkit.words import some
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000
-RESTARTING = "04 08 11 12"  # lessons that restart the broker, or measure it
-ALWAYS_ALONE = "09 10"  # lessons that need a cluster, or create users: impossible on the class's broker
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -59,6 +58,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         help="write each learner's exercise results to a CSV file, or update an earlier export, and exit",
     )
+    arguments.add_course(parser)
     parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
     parser.add_argument(
         "--allow-root",
@@ -110,10 +110,14 @@ def _hold(args: argparse.Namespace) -> int:
     from labkit.classroom.hub import Hub, free_ports
     from labkit.classroom.listener import VoteListener
     from labkit.classroom.login_slips import write_slips
+    from labkit.classroom.own_brokers import lessons_with_own_broker
     from labkit.classroom.results import Results
     from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
 
+    Copies().programs.files()  # refuses a course that can't be copied
+    start_command.mention_edited_lessons()
+    alone = " ".join(lessons_with_own_broker(waits_for_restarts=args.restarts == "wait"))
     roster = Roster(HOME)
     roster.grow(args.learners)
     with arguments.broker_meanwhile(yes=args.yes) as broker:
@@ -121,7 +125,6 @@ def _hold(args: argparse.Namespace) -> int:
             with management.of(broker) as api:
                 accounts.create_accounts(roster, broker, api)
             port = args.port or free_ports(1, but=FIRST_PORT - 1)[0]
-            alone = f"{RESTARTING} {ALWAYS_ALONE}" if args.restarts == "own" else ALWAYS_ALONE
             results = Results(roster, {roster.account(each.name, broker): each.name for each in roster})
             listener = VoteListener(roster.url(roster[TEACHER], broker, CLASS), results.add, CHECK)
             with (

@@ -41,6 +41,7 @@ COMMANDS = {
     "plan": "find the prefetch count and the number of workers that your workload needs",
     "playground": "compare strategies in your browser, without writing code",
     "class": "host a class at a single address, with a shared broker and a JupyterLab server for each learner",
+    "course": "create or check your own course: a folder of adapted and new lessons",
     "join": "join a class from your own copy of the lab",
     "report": "run lessons and save each one as a web page that you can read, print or hand in",
     "site": "run all the lessons and build a website that contains the course and the manual",
@@ -103,7 +104,9 @@ def _use_course(folder: Path) -> None:
     previous = course_folder.current_course()
     course_folder.select_course(folder)
     if course_folder.current_course() != previous:
-        notice = f"Using the course in {folder}. A course is code: it runs on this machine, with your permissions."
+        notice = (
+            f"Using the course in {folder}. A course is code: it runs on this machine, with your permissions."
+        )
         print(plain(notice), file=sys.stderr)
 
 

@@ -29,7 +29,7 @@ from labkit.setup.progress import say
 HOME = bootstrap.STATE / "jupyter"
 RUNTIME = HOME / "runtime"
 # A server with this option and the lab's runtime directory was started by this lab.
-OPTION = f"--ServerApp.root_dir={lesson_copies.MINE.parent}"
+ROOT_OPTION = "--ServerApp.root_dir="
 LAUNCHER = "LABKIT_LAUNCHER"  # the environment variable of a server that identifies its launcher
 END_TIMEOUT = 15  # seconds until a server must have ended with its kernels
 LOGS_KEPT = 5
@@ -67,7 +67,8 @@ def running() -> Iterator[JupyterServer]:
     """Yield the lab's servers that run now."""
     for process in psutil.process_iter():
         with ignoring(psutil.Error, ValueError):
-            if OPTION in process.cmdline() and process.status() != psutil.STATUS_ZOMBIE:
+            has_option = any(word.startswith(ROOT_OPTION) for word in process.cmdline())
+            if has_option and process.status() != psutil.STATUS_ZOMBIE:
                 given = process.environ()
                 if given.get("JUPYTER_RUNTIME_DIR") == str(RUNTIME):
                     yield JupyterServer(process, processes.alive(json.loads(given.get(LAUNCHER, "{}"))))
@@ -167,7 +168,7 @@ class JupyterLauncher:
 
 @contextlib.contextmanager
 def jupyterlab(
-    port: int | None, page: str = FIRST_PAGE, options: Sequence[str] = ()
+    port: int | None, page: str = FIRST_PAGE, options: Sequence[str] = (), root: Path | None = None
 ) -> Iterator[JupyterLauncher]:
     """Run JupyterLab on loopback during this block, apart from the user's own Jupyter; then end it with its kernels."""
     state_directory()  # other users cannot read it
@@ -190,7 +191,7 @@ def jupyterlab(
         f"--LabApp.default_url=/{page}",
         *("--ip=127.0.0.1", f"--port={port or FIRST_PORT}"),
         f"--ServerApp.port_retries={0 if port else PORTS_TRIED}",
-        OPTION,
+        f"{ROOT_OPTION}{root or lesson_copies.MINE.parent}",
         "--KernelManager.transport_encryption=auto",  # otherwise every local user could read what notebooks print
         "--KernelManager.shutdown_wait_time=30",  # seconds; lesson 09 restores a cluster when its kernel ends
         *options,

@@ -12,12 +12,11 @@ from nbformat import NotebookNode
 from labkit.commands import arguments
 from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.handout import run_notebooks
-from labkit.setup.lesson_copies import NOTEBOOKS
+from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS
 from labkit.setup.paths import state_directory
 from labkit.setup.progress import say
 from labkit.words import plural
 
-CORE_LESSONS = ("00", "01", "02", "03", "04", "05")
 RESTARTS_BROKER = "04"
 BROKERS = 3  # the lessons mostly wait, so this suits two cores as well
 DEEPER = "## Deeper"

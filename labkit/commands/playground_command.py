@@ -8,6 +8,8 @@ import shutil
 from labkit.commands import arguments
 from labkit.commands import start_command as start
 from labkit.setup import bootstrap
+from labkit.setup.course_folder import NOTEBOOKS, current_course
+from labkit.setup.lesson_copies import MINE, Copies
 from labkit.setup.paths import COPIES, INSTALLED
 
 # Voila, an extension of JupyterLab's server, shows what a notebook shows, and not its code.
@@ -24,6 +26,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Set up, start the broker and the page, and run until Ctrl-C, SIGTERM or the end of the server."""
     arguments.ensure_environment(args)
+    if current_course():
+        from labkit.compare import load_course
+
+        load_course()  # reports a mistake here, instead of on the page
+        if INSTALLED:  # the page is one of the lab's own notebooks
+            Copies(NOTEBOOKS, MINE).refresh()
     return start.serve(args, "Playground", PAGE, page_options(dark=args.dark))
 
 

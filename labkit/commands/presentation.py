@@ -7,10 +7,11 @@ from __future__ import annotations
 
 import json
 import shutil
+from urllib.parse import unquote
 
-from labkit.errors import UsageError
 from labkit.setup import bootstrap
-from labkit.setup.lesson_copies import MINE, NOTEBOOKS, Copies
+from labkit.setup.course_folder import lesson_folder, notebooks_in
+from labkit.setup.lesson_copies import MINE
 
 HOME = bootstrap.STATE / "jupyter"
 # Settings and open tabs are kept apart, so that the usual JupyterLab doesn't start as slides afterward.
@@ -30,16 +31,6 @@ KEYS = (
 )
 
 
-def first_page(lesson: str) -> str:
-    """Return JupyterLab's page for a lesson such as "05". Raises UsageError if there is no such lesson."""
-    names = Copies().file_names(lesson)
-    if len(names) > 1:
-        raise UsageError(
-            "A presentation has to start with a specific lesson.", do="Choose one, as in --present 05."
-        )
-    return f"lab/tree/{MINE.name}/{names[0]}"
-
-
 def options(page: str = "") -> list[str]:
     """Write the settings and the speaker notes, and return the options that make JupyterLab use them.
 
@@ -54,8 +45,8 @@ def options(page: str = "") -> list[str]:
     # A tab from the last presentation would be shown instead of the lesson that was asked for.
     shutil.rmtree(WORKSPACES, ignore_errors=True)
     MINE.mkdir(exist_ok=True)
-    first = page.rpartition("/")[2]
-    lessons = sorted(NOTEBOOKS.glob("*.ipynb"), key=lambda path: (path.name < first, path.name))
+    first = unquote(page.rpartition("/")[2])
+    lessons = sorted(notebooks_in(lesson_folder()), key=lambda path: (path.name < first, path.name))
     NOTES.write_text(speaker_notes(lessons), encoding="utf-8")
     return [OWN_SETTINGS, f"--LabApp.workspaces_dir={WORKSPACES}"]
 

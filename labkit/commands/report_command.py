@@ -15,10 +15,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
-from labkit.commands import arguments
+from labkit.commands import arguments, start_command
 from labkit.errors import SetupError, UsageError
 from labkit.setup import run_command, system_packages
-from labkit.setup.lesson_copies import MINE, NOTEBOOKS, Copies
+from labkit.setup.course_folder import NOTEBOOKS, lesson_folder
+from labkit.setup.lesson_copies import Copies, copies_folder
 from labkit.setup.progress import say
 from labkit.words import plural
 
@@ -42,8 +43,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--pdf", action="store_true", help="also save each page as a PDF (requires Chromium)")
     parser.add_argument(
-        "--to", type=Path, default=MINE / "report", metavar="DIR", help="output folder (default: mine/report)"
-    )  # fmt: skip
+        "--to", type=Path, metavar="DIR", help="output folder (default: report, next to your copies)"
+    )
+    arguments.add_course(parser)
     parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
@@ -53,6 +55,8 @@ def run(args: argparse.Namespace) -> int:
     arguments.ensure_environment(args)
     from labkit import handout
 
+    start_command.mention_edited_lessons()
+    args.to = args.to or copies_folder() / "report"
     arguments.create_folder(args.to)
     if args.pdf and system_packages.browser() is None:
         system_packages.install_browser(yes=args.yes)
@@ -78,11 +82,11 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _saved(path: Path) -> ExecutedNotebook | None:
-    """Return the notebook if it has outputs. Raises UsageError for a file that is no notebook."""
+    """Return the notebook if it's a copy with outputs. Raises UsageError for a file that is no notebook."""
     from labkit import handout
 
     try:
-        return handout.saved_notebook(path)
+        return None if path.parent == lesson_folder() else handout.saved_notebook(path)
     except (ValueError, AttributeError) as error:  # it is empty, or has the marks of a merge conflict
         raise UsageError(
             f"{path} is not a valid notebook.", do="Restore it, or choose another file."
@@ -91,7 +95,7 @@ def _saved(path: Path) -> ExecutedNotebook | None:
 
 def _author(given: str | None, path: Path) -> str:
     """Return the name for the top of a page: in a class the learner's, elsewhere only for the learner's own copy."""
-    own = path.parent != NOTEBOOKS
+    own = path.parent != lesson_folder()
     return given or os.environ.get("LABKIT_NAME") or (getpass.getuser() if own else "")
 
 
@@ -99,8 +103,11 @@ def _files(lesson: str) -> list[Path]:
     """Return the notebooks for a lesson's number or name, for "all", or for a file."""
     if lesson.endswith(".ipynb") and Path(lesson).is_file():
         return [Path(lesson).resolve()]
-    # "all" leaves out notebooks without a number, such as the playground: they do nothing without a learner.
-    return [NOTEBOOKS / name for name in Copies().file_names(lesson) if lesson != "all" or name[0].isdigit()]
+    names = Copies().file_names(lesson)
+    if lesson == "all":
+        # The lab's own notebooks without a number, such as the playground, do nothing without a learner.
+        names = [name for name in names if name[0].isdigit() or not (NOTEBOOKS / name).exists()]
+    return [lesson_folder() / name for name in names]
 
 
 def _print(page: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 
+from labkit.commands import arguments
 from labkit.setup.lesson_copies import Copies
 from labkit.setup.progress import say
 
@@ -14,8 +15,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "lesson",
         metavar="LESSON",
         help='the number or name of a lesson, such as 03 or playground; use "all" for every lesson,'
-        ' or "production" for the production programs',
+        ' "production" for the production programs, or the name of another file in a course',
     )
+    arguments.add_course(parser)
 
 
 def run(args: argparse.Namespace) -> int:

@@ -48,8 +48,9 @@ def run(args: argparse.Namespace) -> int:
     bootstrap.ensure_environment(args.argv)
     environment = {**os.environ, **broker_address()}
     command = prepare_shell(environment)
-    if Path.cwd() == lesson_copies.MINE.parent and lesson_copies.MINE.is_dir():
-        os.chdir(lesson_copies.MINE)
+    copies = lesson_copies.copies_folder()
+    if Path.cwd() in (lesson_copies.MINE.parent, lesson_copies.MINE) and copies.is_dir():
+        os.chdir(copies)
     if sys.platform != "win32":
         os.execvpe(command[0], command, environment)
     # Windows has no exec and sends Ctrl-C to this process too, where it would close the shell along with the program.

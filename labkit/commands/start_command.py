@@ -7,27 +7,32 @@ import contextlib
 import importlib
 import signal
 from collections.abc import Sequence
+from pathlib import Path
 
 from labkit.commands import arguments, presentation
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
-from labkit.setup.jupyter_settings import FIRST_PAGE, FIRST_PORT
+from labkit.setup.course_folder import current_course
+from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
 from labkit.setup.ports import port_free
 from labkit.setup.progress import say, say_if_possible, waiting
+from labkit.typed_commands import shell_word
+from labkit.words import listed
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"
 
 
-def add_server_arguments(parser: argparse.ArgumentParser) -> None:
+def add_server_arguments(parser: argparse.ArgumentParser, *, course: bool = True) -> None:
     """Declare the arguments that ``serve`` reads."""
     parser.add_argument(
         "--no-browser", action="store_true", help="print the URL instead of opening a browser"
     )
     port = f"the port for JupyterLab (default: the first free port, starting at {FIRST_PORT})"
     arguments.add_option(parser, "--port N", port, arguments.port)
-    arguments.add_course(parser)
+    if course:
+        arguments.add_course(parser)
     parser.add_argument("--yes", action="store_true", help="install anything that's missing without asking")
 
 
@@ -37,25 +42,28 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--present",
         nargs="?",
-        const="00",
+        const="",
         metavar="LESSON",
-        help="show the lessons as slides for a projector, starting with LESSON (default: 00)",
+        help="show the lessons as slides for a projector, starting with LESSON (default: the first)",
     )
 
 
 def run(args: argparse.Namespace) -> int:
     """Set the lab up, run the broker and JupyterLab, and return after Ctrl-C or SIGTERM."""
     if args.present is None:
-        return serve(args, "JupyterLab", FIRST_PAGE, [WITHOUT_VOILA])
-    page = presentation.first_page(args.present)  # before the installation, which can take minutes
+        return serve(args, "JupyterLab", lesson_page(), [WITHOUT_VOILA])
+    page = lesson_page(args.present)  # before the installation, which can take minutes
     arguments.ensure_environment(args)
     return serve(args, "JupyterLab", page, [WITHOUT_VOILA, *presentation.options(page)])
 
 
-def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str] = ()) -> int:
+def serve(
+    args: argparse.Namespace, name: str, page: str, options: Sequence[str] = (), root: Path | None = None
+) -> int:
     """Do what ``run`` does, and open this ``page`` of JupyterLab's server, which is printed under ``name``.
 
-    ``options`` are further options of the server. Raises SetupError if the server ends by itself.
+    ``options`` are further options of the server. With a ``root``, it shows that folder instead of the learner's
+    copies. Raises SetupError if the server ends by itself.
     """
     if bootstrap.reason_to_rebuild() and bootstrap.missing([bootstrap.REQUIREMENTS]):
         _require_free(args.port)  # before the installation, which can take minutes
@@ -65,10 +73,12 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
             from labkit.commands import broker_use, jupyter_servers
 
             jupyter_servers.end_orphans()
-            Copies().refresh()
+            if root is None:
+                mention_edited_lessons()
+                Copies().refresh()
             _require_free(args.port)
             say("Starting JupyterLab and RabbitMQ…")
-            jupyter = undo.enter_context(jupyter_servers.jupyterlab(args.port, page, options))
+            jupyter = undo.enter_context(jupyter_servers.jupyterlab(args.port, page, options, root))
             # The broker's start needs these. They're slow to import, so that doesn't wait for the download.
             importlib.import_module("labkit.brokers")
             if not arguments.node_directory().exists():
@@ -106,6 +116,16 @@ def serve(args: argparse.Namespace, name: str, page: str, options: Sequence[str]
         except KeyboardInterrupt:
             say_if_possible("\nStopping JupyterLab and everything it started…")
     return 0
+
+
+def mention_edited_lessons() -> None:
+    """Warn if the course in use has been edited since ``labkit course`` last made it the original."""
+    if course := current_course():
+        from labkit.course.originals import edited_lessons
+
+        if names := edited_lessons(course):
+            say(f"The course has unchecked edits in {listed(names)}, so predictions there may not be judged.")
+            say(f"  → To fix that, run `python3 -m labkit course {shell_word(str(course))}`.")
 
 
 def _require_free(port: int | None) -> None:

@@ -21,7 +21,7 @@ QUEUES = (QUEUE, f"{QUEUE}.failed", *(f"{QUEUE}.retry.{delay}s" for delay in (5,
 def copy_programs() -> None:
     """Make sure that the current folder has the production programs. Edited copies stay as they are."""
     if Path.cwd() != NOTEBOOKS:
-        Copies(mine=Path.cwd()).programs.refresh()
+        Copies(NOTEBOOKS, Path.cwd()).programs.refresh()
 
 
 def start_over(lab: Lab) -> None:

@@ -19,6 +19,8 @@ from nbformat import NotebookNode
 
 from labkit.lesson.claims import CHECKS_KEY
 from labkit.live.display import PLAYABLE_VARIABLE
+from labkit.setup.course_folder import current_course
+from labkit.setup.lesson_copies import Copies
 from labkit.words import plural
 
 CELL_TIMEOUT = 300  # seconds; the longest cell takes twenty on an idle machine
@@ -116,7 +118,7 @@ def run_notebook(path: Path) -> ExecutedNotebook:
 def run_notebooks(
     paths: Sequence[Path], homes: Sequence[Path | None] = (None,)
 ) -> Iterator[ExecutedNotebook]:
-    """Run several notebooks, each in a temporary folder.
+    """Run several notebooks, each in a temporary folder that has the supporting files of the course in use.
 
     The kernels are shut down if you stop iterating or press Ctrl-C.
 
@@ -163,6 +165,8 @@ async def _run(path: Path, environment: Mapping[str, str]) -> ExecutedNotebook:
     notebook = nbformat.read(path, as_version=4)
     began, problem = time.monotonic(), ""
     with tempfile.TemporaryDirectory(prefix="labkit-") as folder, open(os.devnull, "wb") as nowhere:  # noqa: PTH123
+        if current_course():
+            Copies(mine=Path(folder)).programs.refresh()
         client = NotebookClient(
             notebook,
             timeout=CELL_TIMEOUT,

@@ -14,6 +14,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+from labkit.compare.course_file import load_course
 from labkit.errors import LabError
 from labkit.lab import open_labs
 from labkit.lesson import changes
@@ -22,11 +23,12 @@ from labkit.lesson.cell_finder import CellFinder, Request
 from labkit.lesson.cell_history import CellHistory, Execution
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.kept_programs import keep, mention_edits, provide
-from labkit.lesson.lesson_file import KEEPS, SET_UP, Cell, LessonFile, find_lesson
+from labkit.lesson.lesson_file import SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
 from labkit.live.display import show_players
 from labkit.log import ignoring
 from labkit.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
+from labkit.setup.course_folder import KEEPS
 
 CLOSES = "lab.close()"
 NOT_READY = "There's no result to show yet"
@@ -88,7 +90,7 @@ class CellHooks:
             raise refused
         if self._postponed:
             tree.body = []
-        elif changes.current.changes and tree.body:
+        elif (changes.current.changes or changes.current.adapted) and tree.body:
             return changes.guarded(tree)
         return tree
 
@@ -146,6 +148,7 @@ class CellHooks:
         self._write_programs(lesson, cell, source)
         self._execution = self._record(lesson, cell, source)
         self._execution.load.start()
+        changes.current.adapted = bool(cell and cell.adapted)
         if cell and cell.is_outcome:
             steps = [self._history.latest(step) for step in lesson.experiment_of(cell)]
             inputs = [self._shell.user_ns.get(name) for name in sorted(names_in(source).inputs)]
@@ -154,6 +157,8 @@ class CellHooks:
                 changes=self._history.changes_behind(executions),
                 loads=self._history.loads_behind(executions),
                 runs=changes.runs_among(inputs),
+                adapted=cell.adapted,
+                wording=cell.wording,
             )
 
     def _record(self, lesson: LessonFile, cell: Cell | None, source: str) -> Execution:
@@ -283,6 +288,7 @@ def register() -> None:
     if in_notebook():
         from IPython import get_ipython
 
+        load_course()
         shell = get_ipython()
         hooks = CellHooks(shell)
         shell.register_magic_function(keep, "cell")  # %%keep

@@ -36,9 +36,12 @@ def _start_time(run: Run | Comparison) -> float:
 
 
 def show_changed(changes: Sequence[str], passages: Sequence[Passage], below: str = "") -> None:
-    """Show these passages with a note on what the learner changed, and then the HTML ``below``."""
-    note = f"You {listed(changes)}, so this result comes from your own version."
+    """Show these passages with a note on what the learner changed, if anything, and then the HTML ``below``."""
+    title = TITLE if changes else "What happened"
     content = "".join(passage.markup for passage in passages)
-    content += f'<div style="opacity:.75; font-size:.85em">{html.escape(note)}</div>'
-    lines = [TITLE, *(passage.text for passage in passages), note]
-    show("\n".join(lines), card("neutral", TITLE, content) + below)
+    lines = [title, *(passage.text for passage in passages)]
+    if changes:
+        note = f"You {listed(changes)}, so this result comes from your own version."
+        content += f'<div style="opacity:.75; font-size:.85em">{html.escape(note)}</div>'
+        lines.append(note)
+    show("\n".join(lines), card("neutral", title, content) + below)

@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import ast
 import contextlib
-from collections.abc import Iterator
+import traceback
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from labkit.lesson.cards import paragraph
 from labkit.lesson.changed_card import explanations, show_changed
-from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import Cell, LessonFile
+from labkit.lesson.program_file import digest
 from labkit.log import ignoring, logger
 from labkit.machine_load import LoadWatch
 from labkit.results.comparison import Comparison
@@ -26,12 +27,18 @@ NO_SUMMARY = "The lab can't summarize this version of the experiment. Its output
 
 @dataclass
 class Outcome:
-    """What the running cell knows about the experiment behind it; ``reported`` once its result has been shown."""
+    """What the running cell knows about the experiment behind it; ``reported`` once its result has been shown.
+
+    ``changes`` are the learner's. ``adapted`` means that the teacher has changed the experiment, so that the lab's
+    fixed text and checks don't apply. ``wording`` has the lab's own options if the teacher has edited them.
+    """
 
     changes: list[str] = field(default_factory=list)
     runs: list[Run | Comparison] = field(default_factory=list)
     reported: bool = False
     loads: list[LoadWatch] = field(default_factory=list)
+    adapted: bool = False
+    wording: Mapping[str, list[str]] = field(default_factory=dict)
 
 
 current = Outcome()  # replaced before each cell of a lesson
@@ -103,7 +110,21 @@ def tolerating_errors() -> Iterator[None]:
     """Explain the runs instead of showing a traceback if an outcome cell can't evaluate a changed experiment."""
     try:
         yield
-    except Exception:
+    except Exception as error:
+        # A teacher needs to see the errors in their own code.
+        if not (current.changes or _raised_in_answers(error)):
+            raise
         logger.debug("The outcome cell does not fit the changed experiment", exc_info=True)
-        if not current.reported:
-            show_changed(current.changes, explanations(current.runs) or [paragraph(NO_SUMMARY)])
+        explain_runs()
+
+
+def _raised_in_answers(error: Exception) -> bool:
+    frames = traceback.walk_tb(error.__traceback__)
+    return any(frame.f_globals.get("__name__", "").startswith("labkit.exercises.") for frame, _ in frames)
+
+
+def explain_runs() -> None:
+    """Show what happened in the running cell's experiment, unless the cell has done that already."""
+    if not current.reported:
+        show_changed(current.changes, explanations(current.runs) or [paragraph(NO_SUMMARY)])
+    current.reported = True

@@ -83,6 +83,9 @@ def claims(lab: Lab, statements: Mapping[str, Truth | Timed]) -> None:
             "There are no statements to check.", do='Pass at least one: {"nothing is lost": lost == []}.'
         )
     outcome = changes.current
+    if outcome.adapted:  # the statements are about the lab's version of the experiment, not the teacher's
+        changes.explain_runs()
+        return
     passed = []
     failed = []
     for sentence, claim in statements.items():

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from labkit.errors import UsageError
 from labkit.lesson.cell_names import names_in
-from labkit.lesson.notebook_paths import likely_notebooks, named_notebook, notebooks_in
+from labkit.lesson.notebook_paths import likely_notebooks, named_notebook
 from labkit.log import logger
+from labkit.setup.course_folder import KEEPS, notebooks_in, read_notebook, source_of
 
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)
-KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program
 # The lessons call their answers module; copies of earlier releases report the outcome in the cell itself.
 OUTCOME = re.compile(r"\banswers_\w+\.(?:reveal|check)_|\.reveal\(|lesson\.claims\(")
 HEADING = re.compile(r"#{1,3} ")  # smaller ones divide a section
@@ -28,6 +28,7 @@ class Cell:
 
     ``checksum`` identifies the source that the lesson came with; it is "" for a cell that the learner added.
     ``label`` is the id that the lesson came with, repeated in the metadata for front ends that don't send ids.
+    ``adapted`` and ``wording`` say what a teacher has changed; see ``labkit.course.originals``.
     """
 
     id: str
@@ -36,6 +37,8 @@ class Cell:
     uses_up: bool
     checksum: str = ""
     label: str = ""
+    adapted: bool = False
+    wording: Mapping[str, list[str]] = field(default_factory=dict, compare=False)
 
     def has_source(self, source: str) -> bool:
         """Return True if this is the cell's saved source, apart from surrounding whitespace."""
@@ -127,26 +130,42 @@ def _read(path: Path) -> LessonFile | None:
     """Return the lesson in this file; None if it is no lesson, or cannot be read."""
     try:
         return _parse(path, path.stat().st_mtime_ns)
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except (UsageError, OSError, ValueError, KeyError, TypeError, AttributeError):
         logger.debug("Could not read the lesson's notebook", exc_info=True)
         return None
 
 
 @lru_cache(maxsize=256)
 def _parse(path: Path, modified: int) -> LessonFile | None:
-    notebook = json.loads(path.read_text(encoding="utf-8"))
-    cells, section = [], ""
+    return lesson_in(read_notebook(path), modified)
+
+
+def lesson_in(notebook: Mapping[str, Any], saved_at: int = 0) -> LessonFile | None:
+    """Return the lesson in a notebook's JSON, or None if its first code cell doesn't create a lab."""
+    cells = []
+    section = ""
     for position, cell in enumerate(notebook["cells"]):
-        source = "".join(cell["source"]).replace("\r\n", "\n")
+        source = source_of(cell)
         cell_id = cell.get("id", f"cell {position}")  # notebook formats before 4.5 have no ids
         if cell["cell_type"] == "code":
-            uses_up = USES_UP in cell["metadata"].get("tags", ())
-            checksum = lesson_metadata(cell["metadata"], "checksum")
-            label = lesson_metadata(cell["metadata"], "id")
-            cells.append(Cell(cell_id, source, section, uses_up, checksum, label))
+            cells.append(_cell(cell_id, source, section, cell["metadata"]))
         elif HEADING.match(source):
             section = cell_id
     if not cells or not SET_UP.search(cells[0].source):
         return None
     independent = notebook["metadata"].get("labkit", {}).get("independent_sections", False)
-    return LessonFile(tuple(cells), independent, modified)
+    return LessonFile(tuple(cells), independent, saved_at)
+
+
+def _cell(cell_id: str, source: str, section: str, metadata: Mapping[str, Any]) -> Cell:
+    checksum = lesson_metadata(metadata, "checksum")
+    return Cell(
+        cell_id,
+        source,
+        section,
+        uses_up=USES_UP in metadata.get("tags", ()),
+        checksum=checksum,
+        label=lesson_metadata(metadata, "id"),
+        adapted=bool(lesson_metadata(metadata, "adapted")),
+        wording=metadata["labkit"].get("wording", {}) if checksum else {},
+    )

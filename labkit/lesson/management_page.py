@@ -12,6 +12,7 @@ from urllib.parse import quote, urlsplit
 from labkit import brokers, management
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
+from labkit.lesson import changes
 from labkit.lesson.asking import ask, saved_answer
 from labkit.lesson.cards import card, html_lines
 from labkit.log import ignoring
@@ -221,6 +222,8 @@ def look(
     Raises:
         UsageError: If ``at`` is not one of the pages above.
     """
+    if changes.current.adapted:  # the explanation is about the lab's version of the experiment
+        why = ""
     asked = PageQuestion(question, *page(lab, at, queue), answer, why, hint)
     lab.at_end(asked.end)
     asked._ask(login_advice(lab.broker, asked.address))

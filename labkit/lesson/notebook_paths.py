@@ -11,7 +11,8 @@ from typing import Any
 import psutil
 
 from labkit.log import ignoring
-from labkit.setup.paths import COPIES, FILES, work_folder
+from labkit.setup.course_folder import lesson_folder, notebooks_in
+from labkit.setup.paths import COPIES, work_folder
 
 VS_CODE_VARIABLE = "__vsc_ipynb_file__"
 MAX_ANCESTORS = 3  # on Windows, launchers stand between a kernel and the program that started it
@@ -23,20 +24,13 @@ def named_notebook(variables: Mapping[str, Any]) -> Path | None:
     return Path(name) if name else None
 
 
-def notebooks_in(folder: Path) -> list[Path]:
-    """Return the notebooks in a folder, or none if it can't be read."""
-    with ignoring(OSError):
-        return sorted(folder.glob("*.ipynb"))
-    return []
-
-
 def likely_notebooks() -> list[Path]:
     """Return the notebooks that nbconvert, nbclient or papermill may be running, the most likely first."""
     paths = list(_on_command_line())
     with ignoring(OSError):  # the working directory may have been deleted
         paths += notebooks_in(Path.cwd())
         paths += notebooks_in(work_folder() / COPIES)
-    return paths + notebooks_in(FILES / "notebooks")
+    return paths + notebooks_in(lesson_folder())
 
 
 @functools.cache

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit import checks
@@ -14,7 +14,12 @@ from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
 from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.prediction_note import PredictionNote
+from labkit.lesson.reworded_options import option_for
 from labkit.notebook import show
+
+ASKED = "Predict: "
+# The key in an output's metadata that tells `labkit course` whether an outcome is one of the options.
+OUTCOME_KEY = "labkit_outcome"
 
 # By question, until the outcome is known. A click on an answer selects the cell of the question, so that Shift+Enter
 # runs it once more: it must not forget the answer then.
@@ -34,6 +39,8 @@ class Prediction:
         self.question, self.options = question, options
         self.answer: Any = None  # code may set it, too
         self._entries: list[Any] = []  # the widgets for the answer
+        self._own_why = ""
+        self._outcomes: Mapping[str, str] = {}
 
     def reveal(
         self,
@@ -52,7 +59,7 @@ class Prediction:
             outcome: What happened, in the same form as an answer: an option, a number or, for a grid, a dictionary
                 that maps ``(row, column)`` to an option.
             why: The explanation to show below the outcome. It describes the original experiment, so it's collapsed
-                if the learner has changed that.
+                if the learner has changed that. A ``why`` that was passed to :func:`predict` replaces it.
             measured: Sentences with this run's numbers, which must be true for any version of the experiment.
             restated: The question that ``outcome`` answers in a changed experiment, without the original's numbers
                 and settings. By default, the original question is shown and labeled as such. None leaves the
@@ -63,18 +70,44 @@ class Prediction:
         for entry in self._entries:
             entry.disabled = True
             self._note.finish()
-        if changes.current.changes:
-            self._show_changed(outcome, why, restated, [explanation, measured])
+        current = changes.current
+        why = self._own_why or ("" if current.adapted else why)
+        if current.changes:
+            self._show_changed(self._reworded(outcome, {}), why, restated, [explanation, measured])
+        elif current.adapted and not why:
+            findings = [paragraph(finding) for finding in (explanation, measured) if finding]
+            self._show_original(outcome, "", explanations(current.runs) + findings)
         else:
             self._show_original(outcome, f"{measured} {why}".strip())
         changes.current.reported = True
 
-    def _show_original(self, outcome: Any, why: str) -> None:
+    def _show_original(self, measured: Any, why: str, passages: Sequence[Passage] = ()) -> None:
+        outcome = self._reworded(measured, changes.current.wording)
         votes.send("outcome", self.question, answer=self._as_text(outcome))
         verdict, style = self._verdict(outcome) if self.answer is not None else ("", "neutral")
         lines, inside = self._compared(outcome, self.answer)
-        markup = card(style, html.escape(self.question), inside + html_lines(verdict) + html_lines(why))
-        show("\n".join(filter(None, [self.question, *lines, verdict, why])), markup)
+        inside += html_lines(verdict) + html_lines(why) + "".join(passage.markup for passage in passages)
+        lines += [verdict, why, *(passage.text for passage in passages)]
+        facts = {
+            "question": self.question,
+            "measured": str(measured) if self.options else "",
+            "shown": self._as_text(outcome),
+            "unmatched": self._unmatched(outcome),
+            "is_number": isinstance(self, _Number),
+        }
+        markup = card(style, html.escape(self.question), inside)
+        show("\n".join(filter(None, [self.question, *lines])), markup, {OUTCOME_KEY: facts})
+
+    def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
+        """Return an outcome in this prediction's words. ``wording`` has the lab's, if a teacher has edited them."""
+        return self._label(outcome, self.options, wording.get("options", [])) if self.options else outcome
+
+    def _label(self, outcome: Any, labels: Sequence[str], originals: Sequence[str]) -> str:
+        return self._outcomes.get(str(outcome)) or option_for(str(outcome), labels, originals)
+
+    def _unmatched(self, outcome: Any) -> list[str]:
+        """Return the parts of an outcome that no learner could have predicted."""
+        return [] if outcome in self.options else [str(outcome)]
 
     def _show_changed(self, outcome: Any, why: str, restated: str | None, findings: list[str]) -> None:
         """Show what happened in the learner's version. The prediction and ``why`` are about the original."""
@@ -127,8 +160,8 @@ class Prediction:
         """Show nothing: a cell that ends with it would show it twice."""
 
     def _ask(self) -> None:
-        title = card("question", f"Predict: {html.escape(self.question)}")
-        ask(title, f"Predict: {self._plain()}", self._all_widgets, self._static_html())
+        title = card("question", ASKED + html.escape(self.question))
+        ask(title, ASKED + self._plain(), self._all_widgets, self._static_html())
 
     def _plain(self) -> str:
         return as_text(self.question, self.options)
@@ -191,6 +224,9 @@ class _Number(Prediction):
             unit = unit.removesuffix("s")
         return f"{number} {unit}".strip()
 
+    def _unmatched(self, outcome: Any) -> list[str]:
+        return [] if checks.is_number(outcome) else [str(outcome)]
+
     def _agrees(self, outcome: Any) -> bool:
         if isinstance(outcome, str):
             return False
@@ -227,6 +263,20 @@ class _Grid(Prediction):
     ) -> None:
         super().__init__(question)
         self.rows, self.columns, self.states = rows, columns, states
+
+    def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
+        reworded = {}
+        for (row, column), state in outcome.items():
+            own_row = self._label(row, self.rows, wording.get("rows", []))
+            own_column = self._label(column, self.columns, wording.get("columns", []))
+            reworded[own_row, own_column] = self._label(state, self.states, wording.get("options", []))
+        return reworded
+
+    def _unmatched(self, outcome: Any) -> list[str]:
+        unmatched = [row for row, _ in outcome if row not in self.rows]
+        unmatched += [column for _, column in outcome if column not in self.columns]
+        unmatched += [state for state in outcome.values() if state not in self.states]
+        return list(dict.fromkeys(unmatched))
 
     def _plain(self) -> str:
         table = f"{' | '.join(self.rows)}  ×  {' | '.join(self.columns)}"
@@ -328,6 +378,8 @@ def predict(
     grid: tuple[Sequence[str], Sequence[str]] | None = None,
     within: float = 0.1,
     unit: str = "",
+    why: str = "",
+    outcomes: Mapping[str, str] | None = None,
 ) -> Prediction:
     """Ask the learner for a prediction, and return without waiting for the answer.
 
@@ -341,6 +393,8 @@ def predict(
         grid: The row labels and the column labels of a table to fill in.
         within: How far off a number may be and still count as correct, as a fraction of the outcome (at most 0.5).
         unit: The unit to display after a number.
+        why: A teacher's own explanation for one of the lab's predictions. It replaces the lab's.
+        outcomes: Maps an outcome to the option that stands for it. ``labkit course`` tells you if you need this.
 
     Returns:
         The prediction. Its ``answer`` is None until the learner has answered.
@@ -363,7 +417,8 @@ def predict(
     """
     if grid is not None:
         rows, columns = grid
-        prediction: Prediction = _Grid(question, list(rows), list(columns), list(options or ("kept", "lost")))
+        labels = [list(map(str, part)) for part in (rows, columns, options or ("kept", "lost"))]
+        prediction: Prediction = _Grid(question, *labels)
     elif number:
         checks.number("within", within, most=0.5, unit="(a fraction of the outcome)")
         prediction = _Number(question, within, unit)
@@ -371,5 +426,7 @@ def predict(
         prediction = Prediction(question, [str(option) for option in options])
     else:
         raise UsageError("A prediction needs options=[…], number=True or grid=(rows, columns).")
+    prediction._own_why = why
+    prediction._outcomes = {str(outcome): option for outcome, option in (outcomes or {}).items()}
     prediction._ask()
     return prediction

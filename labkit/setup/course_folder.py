@@ -17,6 +17,7 @@ from labkit.log import ignoring
 from labkit.setup.paths import COPIES, FILES
 
 NOTEBOOKS = FILES / "notebooks"
+CORE_LESSONS = ("00", "01", "02", "03", "04", "05")
 # Kernels, terminals and the servers of a class inherit the course through this variable.
 COURSE_VARIABLE = "LABKIT_COURSE"
 KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program

@@ -1,7 +1,7 @@
 """Copy the lessons to ``mine/``, where learners work on them. git ignores that folder. Standard library only.
 
 ``mine/.originals`` has each notebook as it was when it was copied. A copy whose cells differ from that was edited, and
-is never overwritten. Outputs and metadata do not count as edits.
+is never overwritten. Outputs and metadata do not count as edits. The copies of a course have a folder inside ``mine/``.
 """
 
 from __future__ import annotations
@@ -15,13 +15,20 @@ from pathlib import Path
 
 from labkit.errors import SetupError, UsageError
 from labkit.log import ignoring, logger
-from labkit.setup.paths import COPIES, FILES, backup_path, work_folder
-from labkit.setup.program_copies import PRODUCTION, ProgramCopies
+from labkit.setup.course_folder import NOTEBOOKS as NOTEBOOKS
+from labkit.setup.course_folder import (
+    current_course,
+    lesson_folder,
+    notebook_text,
+    notebooks_in,
+    read_notebook,
+)
+from labkit.setup.paths import COPIES, backup_path, work_folder
+from labkit.setup.program_copies import ProgramCopies, reset_command
 from labkit.setup.progress import say
 from labkit.setup.shared_files import replace_file
 from labkit.words import listed
 
-NOTEBOOKS = FILES / "notebooks"
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
 ORIGINALS = ".originals"
 FIRST = "00_start_here.ipynb"
@@ -29,13 +36,28 @@ FIRST = "00_start_here.ipynb"
 FORMER_NAMES = {"03b_nack_reject_and_requeue.ipynb": "03b_answers_and_patience.ipynb"}
 
 
-class Copies:
-    """The copies in the folder ``mine`` of the notebooks in the folder ``originals``."""
+def copies_folder(mine: Path = MINE) -> Path:
+    """Return the folder for the copies of the lessons in use. Each course has its own, inside ``mine``."""
+    course = current_course()
+    return mine / course.name if course else mine
 
-    def __init__(self, originals: Path = NOTEBOOKS, mine: Path = MINE) -> None:
-        self._originals, self._mine = originals, mine
-        self._remembered = mine / ORIGINALS
-        self.programs = ProgramCopies(originals, mine, self._remembered)
+
+class Copies:
+    """The copies in the folder ``mine`` of the notebooks in the folder ``originals``; by default, those in use."""
+
+    def __init__(self, originals: Path | None = None, mine: Path | None = None) -> None:
+        self._originals = originals or lesson_folder()
+        self._mine = mine or copies_folder()
+        if self._mine.resolve() == current_course():
+            raise UsageError(
+                f"The course is in {self._mine}, which is where the lab keeps your own copies of its lessons.",
+                do="Move the course somewhere else, so that updating it can't overwrite your work.",
+            )
+        self._remembered = self._mine / ORIGINALS
+        self._label = self._mine.name  # for messages
+        if self._mine.parent == MINE:
+            self._label = f"{MINE.name}/{self._mine.name}"
+        self.programs = ProgramCopies(self._originals, self._mine, self._remembered)
 
     def refresh(self) -> None:
         """Copy lessons that are missing or out of date. An edited copy is kept, with a message.
@@ -54,7 +76,7 @@ class Copies:
                 )
                 if not mine.exists():
                     self._copy(name)
-                elif _same_bytes(original, copied):
+                elif _is_fresh(copied, original):
                     continue
                 elif _same_cells(mine, copied):
                     if _has_outputs(mine):
@@ -67,34 +89,32 @@ class Copies:
             for name in self._names():
                 self._refresh_former_copy(name)
         if updated:
-            say(f"Updated the lessons in {self._mine.name}/ that you hadn't edited: {', '.join(updated)}.")
+            say(f"Updated the lessons in {self._label}/ that you hadn't edited: {', '.join(updated)}.")
         if backups:
             say(f"Your earlier answers are saved in {listed(backups)}.")
         for short in kept:
             say(
                 f"There is a newer version of lesson {short}. You've edited your copy, so it wasn't replaced."
             )
-            say(
-                f"  → To get the new version and keep yours as a backup, run `python3 -m labkit reset {short}`."
-            )
+            say(f"  → To get the new version and keep yours as a backup, run `{reset_command(short)}`.")
 
     def reset(self, lesson: str) -> list[tuple[Path, Path | None]]:
         """Copy a lesson again: "03", the name of its file, or "all". An old copy is renamed, with the date in its name.
 
-        "production" copies the production programs instead.
+        The name of another file or folder, such as "production", copies that instead.
 
         Returns each copy with the new path of the old one (None if there was none, or if it was the same). Raises
         UsageError if there is no such lesson, SetupError if the copies cannot be written.
         """
         done: list[tuple[Path, Path | None]] = []
         with _report_write_errors(self._mine):
-            if lesson == PRODUCTION:
-                return self.programs.reset()
+            if files := self.programs.reset(lesson):
+                return files
             self._copy_pictures()
             for name in self.file_names(lesson):
                 mine = self._mine / name
                 backup = None
-                if mine.exists() and not _same_bytes(mine, self._originals / name):
+                if mine.exists() and not _is_fresh(mine, self._originals / name):
                     backup = backup_path(mine)
                     mine.rename(backup)
                 self._copy(name)
@@ -114,7 +134,7 @@ class Copies:
         if former is None:
             return
         short = _short_name(name)
-        renamed = f"Lesson {short} is now {self._mine.name}/{name}."
+        renamed = f"Lesson {short} is now {self._label}/{name}."
         if not _same_cells(former, self._remembered / former.name):
             say(f"{renamed} You've edited {former.name}, so it wasn't removed.")
             say(f"  → To rename your copy as a dated backup, run `python3 -m labkit reset {short}`.")
@@ -147,7 +167,7 @@ class Copies:
         return backup
 
     def _names(self) -> list[str]:
-        return sorted(path.name for path in self._originals.glob("*.ipynb"))
+        return [path.name for path in notebooks_in(self._originals)]
 
     def file_names(self, lesson: str) -> list[str]:
         """Return the file names for "03", "all" or a file name. Raises UsageError if there is no such lesson."""
@@ -161,8 +181,8 @@ class Copies:
         return found
 
     def _copy_pictures(self) -> None:
-        """Copy the pictures; learners do not edit them."""
-        if (pictures := self._originals / "images").is_dir():
+        """Copy the pictures of the lab's own lessons; learners do not edit them."""
+        if self._originals != current_course() and (pictures := self._originals / "images").is_dir():
             shutil.copytree(
                 pictures, self._mine / "images", dirs_exist_ok=True, copy_function=shutil.copyfile
             )
@@ -175,7 +195,7 @@ class Copies:
             self._mine / name,
         ):  # interrupted in between, the copy counts as edited
             aside = target.with_name(f"{name}.{os.getpid()}")
-            shutil.copyfile(self._originals / name, aside)
+            aside.write_bytes(_fresh_content(self._originals / name))
             replace_file(aside, target)
 
 
@@ -206,9 +226,21 @@ def _links_to(notebook: Path, name: str) -> bool:
     return any(f"]({name}" in source for _, source in _read_cells(notebook) or [])
 
 
-def _same_bytes(one: Path, other: Path) -> bool:
+def _fresh_content(original: Path) -> bytes:
+    """Return a notebook as learners get it. Any outputs that a teacher has saved would give the answers away."""
+    notebook = read_notebook(original)
+    if not any(cell.get("outputs") for cell in notebook["cells"]):
+        return original.read_bytes()
+    notebook["metadata"].pop("widgets", None)
+    for cell in notebook["cells"]:
+        if cell["cell_type"] == "code":
+            cell |= {"outputs": [], "execution_count": None}
+    return notebook_text(notebook).encode()
+
+
+def _is_fresh(copy: Path, original: Path) -> bool:
     with ignoring(OSError):
-        return one.read_bytes() == other.read_bytes()
+        return copy.read_bytes() == _fresh_content(original)
     return False
 
 

@@ -22,7 +22,8 @@ def work_folder() -> Path:
     if not INSTALLED:
         return ROOT
     here = Path.cwd()
-    return here.parent if here.name == COPIES else here  # as for kernels and JupyterLab's terminals
+    # Kernels and JupyterLab's terminals work in mine/, or in a course's folder inside it.
+    return next((folder.parent for folder in (here, here.parent) if folder.name == COPIES), here)
 
 
 def state_path(root: Path | str | None = None) -> Path:

@@ -1,56 +1,78 @@
-"""Copy the production programs to the learner's folder, never overwriting an edited one. Standard library only."""
+"""Copy the files that come with the lessons to the learner's folder, never overwriting an edited one.
+
+For the lab's own lessons, these are the production programs. Standard library only.
+"""
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
 
+from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.paths import backup_path
 from labkit.setup.progress import say
 from labkit.setup.shared_files import replace_file
+from labkit.typed_commands import shell_word
 
 PRODUCTION = "production"  # the folder's name, and what `labkit reset` calls it
 
 
-class ProgramCopies:
-    """The copies of ``originals/production`` in ``mine/production``.
+def reset_command(name: str) -> str:
+    """Return the command that gives the learner a fresh copy of a lesson or a file."""
+    course = current_course()
+    option = f" --course {shell_word(str(course))}" if course else ""
+    return f"python3 -m labkit reset {shell_word(name)}{option}"
 
-    ``remembered/production`` has each original as it was when last seen, which tells an edited copy from an old one.
+
+class ProgramCopies:
+    """The copies in ``mine`` of a course's supporting files, or of the programs in ``originals/production``.
+
+    ``remembered`` has each original as it was when last seen, which tells an edited copy from an old one.
     """
 
     def __init__(self, originals: Path, mine: Path, remembered: Path) -> None:
-        self._originals = sorted((originals / PRODUCTION).glob("*.py"))
-        self._mine = mine / PRODUCTION
-        self._remembered = remembered / PRODUCTION
+        self._originals = originals
+        self._mine = mine
+        self._remembered = remembered
+
+    def files(self) -> list[Path]:
+        """Return the relative paths of the files."""
+        if self._originals == current_course():
+            return supporting_files(self._originals)
+        return [Path(PRODUCTION, path.name) for path in sorted((self._originals / PRODUCTION).glob("*.py"))]
 
     def refresh(self) -> None:
         """Copy the programs that are missing or outdated. If an edited one has a newer version, say so once."""
-        for original in self._originals:
-            copy = self._mine / original.name
-            remembered = self._remembered / original.name
+        for file in self.files():
+            original = self._originals / file
+            copy = self._mine / file
+            remembered = self._remembered / file
             if not copy.exists() or _same_lines(copy, remembered):
                 _copy(original, copy)
             elif not _same_lines(original, remembered) and not _same_lines(original, copy):
                 say(
-                    f"There is a newer version of {PRODUCTION}/{copy.name}. "
+                    f"There is a newer version of {file.as_posix()}. "
                     "You've edited your copy, so it wasn't replaced."
                 )
                 say(
                     "  → To get the new version and keep yours as a backup, "
-                    f"run `python3 -m labkit reset {PRODUCTION}`."
+                    f"run `{reset_command(file.parts[0])}`."
                 )
             _copy(original, remembered)
 
-    def reset(self) -> list[tuple[Path, Path | None]]:
-        """Copy the programs again. Return each copy with the backup of its edited version, or None."""
+    def reset(self, name: str) -> list[tuple[Path, Path | None]]:
+        """Copy this file or folder again. Return each copy with the backup of its edited version, or None."""
         copies = []
-        for original in self._originals:
-            copy = self._mine / original.name
+        for file in self.files():
+            if file.parts[0] != name:
+                continue
+            original = self._originals / file
+            copy = self._mine / file
             backup = None
             if copy.exists() and not _same_lines(copy, original):
                 backup = copy.rename(backup_path(copy))
             _copy(original, copy)
-            _copy(original, self._remembered / original.name)
+            _copy(original, self._remembered / file)
             copies.append((copy, backup))
         return copies
 

@@ -10,7 +10,7 @@ import yaml
 from labkit import brokers, classroom, management
 from labkit.brokers.node_config import FRESH_STATISTICS
 from labkit.brokers.remote_broker import RemoteBroker
-from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
+from labkit.classroom.own_brokers import lessons_with_own_broker
 
 FOLDER = Path(classroom.__file__).with_name("kubernetes")
 
@@ -36,7 +36,7 @@ def test_each_learner_gets_a_virtual_host_that_the_lab_finds(broker, monkeypatch
     try:
         given = spawner.environment
         assert given["KEPT"] and given["LABKIT_BROKER"] == "remote"
-        assert {*RESTARTING.split(), *ALWAYS_ALONE.split()} <= {*given["LABKIT_ALONE"].split()}
+        assert {*lessons_with_own_broker()} <= {*given["LABKIT_ALONE"].split()}
         url = given["LABKIT_AMQP_URL"].replace(f"@{page.hostname}/", f"@{broker.address()}/")
         with brokers.connect(RemoteBroker(url).parameters("ada")) as connection:
             assert connection.channel().queue_declare("", exclusive=True)

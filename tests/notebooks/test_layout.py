@@ -9,29 +9,22 @@ from collections import defaultdict
 
 import nbformat
 import pytest
-from checksums import with_checksums
 from support.kernels import core
 from support.lessons import FOLDER, LESSONS, NOTEBOOKS, named, number_of
 
-from labkit.commands.class_command import ALWAYS_ALONE, RESTARTING
+from labkit.course.originals import as_original
 from labkit.lesson.lesson_file import HEADING, OUTCOME, find_lesson
 
 MOST_LINES, WIDEST = 16, 88  # lines of a code cell, and characters of a line: it has to fit on a projector
 MOST_LINES_FOLDED = 40  # of a cell that is not shown
 MOST_LINES_KEPT = 100  # of a program that a cell writes, with its empty lines and the magic command
 WIDEST_KEPT = 90  # characters of a line of such a program
-INTERRUPTS = re.compile(r"survival\.interrupt\(|bad_week\(|(?:restart|kill)_broker\(")
 RUNS_EXPERIMENT = re.compile(r"lab\.(run|finish|restart_broker|kill_broker)\(|^%%", re.M)
 REVEALS = re.compile(r"answers_\w+\.reveal_")
 CORE_MINUTES = 25
 WRITES = "%%writefile ", "%%keep "
 BRIDGE = "| pika | Celery | dramatiq | aio-pika | RabbitMQ's term |"
 SLIDES = {"slide", "subslide", "skip", "notes", None}  # None: on the slide of the cell before
-
-
-def test_in_a_class_each_lesson_that_restarts_the_broker_gets_a_private_one():
-    restart = {number_of(path) for path in LESSONS if INTERRUPTS.search(path.read_text("utf-8"))}
-    assert {"04", "11"} <= restart <= {*RESTARTING.split(), *ALWAYS_ALONE.split()}
 
 
 @pytest.mark.parametrize("path", named(LESSONS))
@@ -72,10 +65,10 @@ def test_a_notebook_is_stored_without_outputs(path):
             assert cell.execution_count is None
 
 
-@pytest.mark.parametrize("path", named(LESSONS))
+@pytest.mark.parametrize("path", named(NOTEBOOKS))
 def test_the_checksums_of_the_cells_are_current(path):
-    current = json.loads(with_checksums(path)) == json.loads(path.read_text("utf-8"))
-    assert current, "run tests/checksums.py"
+    current = as_original(path) == json.loads(path.read_text("utf-8"))
+    assert current, f"run: python3 -m labkit course notebooks {path.stem}"
 
 
 @pytest.mark.parametrize("path", named(NOTEBOOKS))

@@ -61,7 +61,7 @@ def solution(exercise, changes=None, **known):
 
 def variant(exercise, changes):
     """Return the function of the solution after these changes to its text: {old: new}."""
-    return solution(exercise, changes)[exercise._function[1]]
+    return solution(exercise, changes)[next(iter(exercise._functions))]
 
 
 def written(notebook, name):

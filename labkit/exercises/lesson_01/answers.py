@@ -44,11 +44,16 @@ def reveal_surprise(lab: Lab, prediction: Prediction, run: Run) -> None:
 
 def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
-    lab.wait(lambda: lab.management.queue("tasks").unacknowledged == 20, "the queue's statistics")
-    lab.wait(lambda: lab.samples[-1].unacknowledged == 20, "the workers' statistics")
+    published = len(lab.ledger.task_ids())
+
+    def held() -> int:
+        return published - lab.depth("tasks")[0]
+
+    lab.wait(lambda: lab.management.queue("tasks").unacknowledged == held(), "the queue's statistics")
+    lab.wait(lambda: lab.samples[-1].unacknowledged == held(), "the workers' statistics")
     lesson.look(
         lab,
-        "There are two workers and 20 tasks. How many tasks are Unacked?",
+        f"We have published {plural(published, 'task')}. How many are Unacked?",
         at="queues",
         queue="tasks",
         answer=lambda: lab.management.queue("tasks").unacknowledged,

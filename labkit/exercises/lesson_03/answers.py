@@ -58,7 +58,10 @@ def reveal_gap(lab: Lab, prediction: Prediction, run: Run, workers: list[Program
 
 def ask_ui_question(lab: Lab) -> None:
     """Ask the question that only the management UI can answer."""
-    lab.wait(lambda: lab.management.queue("forgotten").unacknowledged == 7, "RabbitMQ's metrics to catch up")
+    held = len(lab.ledger.delivered_to("Ben")) - len(lab.ledger.acknowledged_by("Ben"))
+    lab.wait(
+        lambda: lab.management.queue("forgotten").unacknowledged == held, "RabbitMQ's metrics to catch up"
+    )
     lesson.look(
         lab,
         "Ben has finished all of his tasks. How many messages would RabbitMQ redeliver if he exited now?",

@@ -73,7 +73,7 @@ def ask_ui_question(lab: Lab, persistent_count: int) -> None:
     """Ask the question that only the management UI can answer."""
     lesson.look(
         lab,
-        "How many of the ten messages would survive a restart?",
+        "How many of these messages would survive a restart?",
         at="queues",
         queue="letters",
         answer=lambda: persistent_count,

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
+
 from labkit import lesson
 from labkit.exercises import lesson_05
 from labkit.exercises.shared import shares
@@ -21,9 +24,8 @@ def reveal_prefetch(
 ) -> None:
     """Show the outcome for “The problem with taking turns”."""
     seconds = limited.makespan
-    matching = [option for option in (8, 5, 3) if abs(seconds - option) <= 0.15 * option]
     prediction.reveal(
-        f"about {matching[0]} seconds" if matching else f"{seconds:.1f} seconds",
+        _nearest_option(seconds, prediction.options),
         "RabbitMQ doesn't deliver to a worker that already has an unacknowledged task. The next task"
         " waits in the queue and goes to whichever worker becomes free first.",
         measured=_time_compared(limited, unlimited),
@@ -46,6 +48,18 @@ def reveal_prefetch(
             "no task was done twice": (limited.counts.done_twice, 0),
         },
     )
+
+
+def _nearest_option(seconds: float, options: Sequence[str]) -> str:
+    """Return the option whose time is within 15%, or else the time itself."""
+    # A teacher's options may have other times, or spell the lab's times out.
+    for candidates in (options, ["about 8 seconds", "about 5 seconds", "about 3 seconds"]):
+        numbers = {option: re.search(r"\d+(?:[.,]\d+)?", option) for option in candidates}
+        times = {float(number[0].replace(",", ".")): option for option, number in numbers.items() if number}
+        close = [time for time in times if abs(seconds - time) <= 0.15 * time]
+        if close:
+            return times[min(close, key=lambda time: abs(seconds - time))]
+    return f"{seconds:.1f} seconds"
 
 
 def _time_compared(second: Run, first: Run) -> str:

@@ -6,10 +6,12 @@ name of its answer in the notebook, ``lesson_01.share.check(share)``, and its so
 
 from __future__ import annotations
 
+import ast
 import dis
 import html
 import inspect
 import re
+import textwrap
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
@@ -20,12 +22,12 @@ from labkit.errors import LabError
 from labkit.exercises.shared.learner_errors import describe_error, raised_by
 from labkit.exercises.shared.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
+from labkit.log import ignoring
 from labkit.machine_load import TOO_BUSY
 from labkit.notebook import show
 from labkit.words import brief
 
 Function = Callable[..., object]  # that a learner wrote
-FUNCTION = re.compile(r"^def (\w+)\((.*)\):", re.M)  # in a solution
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
 UNCHANGED = "You haven't changed the starter code yet. Here's what goes wrong with it:"
 
@@ -97,8 +99,8 @@ class Exercise:
     Args:
         title: The name shown with feedback, hints and the solution.
         checker: Called with the learner's answer. It returns the feedback for a correct answer, and raises
-            :class:`Wrong` or :class:`NotAttempted` otherwise. If the solution is a function, the checker only receives
-            functions that accept the same arguments.
+            :class:`Wrong` or :class:`NotAttempted` otherwise. Returning False also counts as wrong. If the solution is
+            a function, the checker only receives functions that accept the same arguments.
         hints: The hints, starting with the one that gives away the least.
         solution: The source code of a correct answer.
         why: An explanation of the solution.
@@ -108,7 +110,7 @@ class Exercise:
     def __init__(
         self,
         title: str,
-        checker: Callable[[Any], str | None],
+        checker: Callable[[Any], str | bool | None],
         *,
         hints: Iterable[str],
         solution: str,
@@ -116,11 +118,12 @@ class Exercise:
         takes_file: bool = False,
     ) -> None:
         self.title = title
-        self._function = None if takes_file else FUNCTION.search(solution)
-        self._collection = COLLECTION.match(solution)
+        self.hints = (hints,) if isinstance(hints, str) else tuple(hints)
+        self.solution_code = textwrap.dedent(solution).strip("\n")
+        self.takes_file = takes_file
+        self._functions = {} if takes_file else _functions_in(self.solution_code)
+        self._collection = COLLECTION.match(self.solution_code)
         self._checker = checker
-        self.hints = tuple(hints)
-        self.solution_code = solution
         self.why = why
 
     def check(self, answer: object = None) -> Graded:
@@ -139,10 +142,11 @@ class Exercise:
         try:
             if _is_stub(answer):
                 raise NotAttempted
-            if self._function:
-                _expect_function(answer, *self._function.groups())
-            message = self._checker(answer) or ""
-            result = Graded(Mark.RIGHT, message)
+            if self._functions:
+                _expect_function(answer, self._functions)
+            feedback = self._checker(answer)
+            expect(feedback is not False, "Take another look, or open a hint.")
+            result = Graded(Mark.RIGHT, feedback if isinstance(feedback, str) else "")
         except NotAttempted as error:
             message = (
                 str(error)
@@ -221,8 +225,21 @@ def _is_stub(answer: Any) -> bool:
     return len(steps) <= 2 and steps[-1].opname.startswith("RETURN") and steps[0].argval in (None, ...)
 
 
-def _expect_function(answer: Any, name: str, parameters: str) -> None:
+def _functions_in(solution: str) -> dict[str, list[str]]:
+    """Return the positional parameters of each function that a solution defines, by the function's name."""
+    with ignoring(SyntaxError):  # the solution is only an excerpt
+        functions = [node for node in ast.parse(solution).body if isinstance(node, ast.FunctionDef)]
+        return {
+            node.name: [each.arg for each in (*node.args.posonlyargs, *node.args.args)] for node in functions
+        }
+    return {}
+
+
+def _expect_function(answer: Any, functions: dict[str, list[str]]) -> None:
     """Raise Wrong unless the answer is a function that can be called like the solution. It is not called here."""
+    name = getattr(answer, "__name__", "")
+    if name not in functions:
+        name = next(iter(functions))
     expect(
         callable(answer),
         f"Expected a function, got {brief(answer)}. Pass the function itself: {name}, not {name}(…).",
@@ -231,7 +248,7 @@ def _expect_function(answer: Any, name: str, parameters: str) -> None:
         signature = inspect.signature(answer)
     except (TypeError, ValueError):  # some built-in functions have none
         return
-    names = [each.partition(":")[0].partition("=")[0].strip() for each in parameters.split(",")]
+    names = functions[name]
     try:
         signature.bind(*names)
     except TypeError as error:

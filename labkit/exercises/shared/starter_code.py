@@ -5,8 +5,8 @@ from __future__ import annotations
 import linecache
 from pathlib import Path
 
-from labkit.lesson.kept_programs import digest
 from labkit.lesson.lesson_file import LessonFile, find_lesson
+from labkit.lesson.program_file import digest
 from labkit.log import ignoring
 from labkit.notebook import in_notebook
 

@@ -1,0 +1,137 @@
+"""Create or check a course: a folder of notebooks that you adapt and hand out.
+
+This makes your version of each lesson the original, so that only your students' edits count as changes. It then runs
+the lessons, and reports what a student would trip over. Your cells and outputs are never changed. See docs/courses.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import tempfile
+from pathlib import Path
+from urllib.parse import quote
+
+import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
+from labkit.commands import arguments, start_command
+from labkit.commands.temporary_brokers import temporary_brokers
+from labkit.errors import LabError
+from labkit.setup import course_folder
+from labkit.setup.lesson_copies import Copies
+from labkit.setup.paths import state_directory
+from labkit.setup.progress import say
+from labkit.typed_commands import shell_word
+from labkit.words import plural
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    """Declare the arguments of ``labkit course``."""
+    parser.add_argument(
+        "folder", type=arguments.folder, metavar="FOLDER", help="the course; it's created if it doesn't exist"
+    )
+    parser.add_argument(
+        "lessons", nargs="*", metavar="LESSON", help="run only these lessons, such as 01 (default: all)"
+    )
+    parser.add_argument(
+        "--edit", action="store_true", help="open the folder in JupyterLab instead of checking it"
+    )
+    start_command.add_server_arguments(parser, course=False)
+
+
+def run(args: argparse.Namespace) -> int:
+    """Create, open or check the course. Return 1 if a student would trip over something."""
+    arguments.ensure_environment(args)
+    from labkit.course.new_course import create_course, is_unused
+
+    is_new = is_unused(args.folder)
+    if is_new:
+        create_course(args.folder)
+    course_folder.select_course(args.folder)
+    if args.edit and not is_new:
+        return _edit(args)
+    failures = _make_originals(args.folder)
+    if not is_new:
+        return _check(args, failures)
+    command = f"python3 -m labkit course {shell_word(str(args.folder))}"
+    say(f"Created a course in {args.folder}, with the core lessons, an example of a new one, and course.py.")
+    say(f"  Edit it            {command} --edit")
+    say(f"  Then check it      {command}")
+    say(f"  More lessons       copy them from {course_folder.NOTEBOOKS}")
+    return _edit(args) if args.edit else 0
+
+
+def _edit(args: argparse.Namespace) -> int:
+    page = f"lab/tree/{quote(Copies().file_names('all')[0])}"
+    options = [start_command.WITHOUT_VOILA]
+    return start_command.serve(args, "JupyterLab", page, options, root=args.folder.resolve())
+
+
+def _make_originals(folder: Path) -> dict[str, LabError]:
+    """Update every notebook's metadata, and load ``course.py``. Return the errors by the name of the file."""
+    from labkit.compare.course_file import load_course
+    from labkit.course.originals import make_original
+
+    failures = {}
+    for path in course_folder.notebooks_in(folder):
+        try:
+            make_original(path)
+        except LabError as error:
+            failures[path.name] = error
+    try:
+        load_course()
+    except LabError as error:
+        failures["course.py"] = error
+    return failures
+
+
+def _check(args: argparse.Namespace, failures: dict[str, LabError]) -> int:
+    """Report the files that can't be used, or else run the lessons."""
+    from labkit.compare.course_file import load_course
+
+    names = [name for lesson in args.lessons or ["all"] for name in Copies().file_names(lesson)]
+    for name, error in failures.items():
+        say(f"✘ {name}\n    {error.what}\n      → {error.do}")
+    if failures:
+        say("\nThe lessons weren't run. Fix that first, and run this command again.")
+        return 1
+    course_folder.supporting_files(args.folder)  # refuses a folder that is too large
+    say(
+        f"Your version is now the original. Running {plural(len(set(names)), 'notebook')}, about a minute each.\n"
+    )
+    problems = _run_lessons([args.folder / name for name in dict.fromkeys(names)], yes=args.yes)
+    contents = load_course()
+    offered = [f"scenario {name}" for name in contents.scenarios]
+    offered += [f"strategy {name}" for name in contents.strategies]
+    if offered:
+        say(f"✔ course.py: {', '.join(offered)}")
+    if problems:
+        say(f"\nStudents would trip over {plural(problems, 'problem')}. Cell numbers include text cells.")
+        return 1
+    say(
+        f"\nNo problems found. To see it as a student: python3 -m labkit start --course {shell_word(str(args.folder))}"
+    )
+    return 0
+
+
+def _run_lessons(paths: list[Path], *, yes: bool) -> int:
+    """Run these notebooks on temporary brokers, print the findings, and return how many are problems."""
+    from labkit.course.review import findings_in, write_trial
+    from labkit.handout import run_notebooks
+
+    problems = 0
+    with (
+        tempfile.TemporaryDirectory(prefix="course-", dir=state_directory()) as folder,
+        temporary_brokers(Path(folder), min(len(paths), os.cpu_count() or 1), yes=yes) as homes,
+    ):
+        for trial in run_notebooks([write_trial(path, Path(folder)) for path in paths], homes):
+            findings = findings_in(trial, paths[0].parent)
+            count = sum(bool(finding.advice) for finding in findings)
+            problems += count
+            say(f"{'✘' if count else '✔'} {trial.path.name}")
+            for finding in findings:
+                place = f", under “{finding.heading}”" if finding.heading else ""
+                say(f"  {'✘' if finding.advice else ' '} Cell {finding.cell}{place}")
+                say(f"      {finding.text}")
+                if finding.advice:
+                    say(f"      → {finding.advice}")
+    return problems

@@ -1,0 +1,48 @@
+"""Create a course with the core lessons, the playground, and an example of a new lesson and a scenario."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+from labkit.course.review import NOTEBOOK_LINK
+from labkit.errors import UsageError
+from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS
+
+EXAMPLE = Path(__file__).with_name("example")
+# What the lessons leave behind when the teacher runs them in the course's folder.
+GITIGNORE = ".ipynb_checkpoints/\n.kept/\n__pycache__/\nbackups/\nruns/\n"
+
+
+def create_course(folder: Path) -> None:
+    """Fill a new or empty folder. Raises UsageError if it can't be written."""
+    notebooks = [path for number in CORE_LESSONS for path in NOTEBOOKS.glob(f"{number}_*.ipynb")]
+    notebooks.append(NOTEBOOKS / "playground.ipynb")
+    names = {path.name for path in notebooks}
+
+    def if_included(link: re.Match[str]) -> str:
+        return link[0] if link[2] in names else link[1]
+
+    try:
+        shutil.copytree(NOTEBOOKS / "images", folder / "images", copy_function=shutil.copyfile)
+        for path in [*notebooks, *filter(Path.is_file, EXAMPLE.iterdir())]:
+            text = NOTEBOOK_LINK.sub(if_included, path.read_text(encoding="utf-8"))
+            _write_unless_present(folder / path.name, text)
+        _write_unless_present(folder / ".gitignore", GITIGNORE)
+    except OSError as error:
+        raise UsageError(
+            f"The course can't be created in {folder}: {error.strerror}.", do="Choose another folder."
+        ) from error
+
+
+def is_unused(folder: Path) -> bool:
+    """Return True if the folder doesn't exist, or is as empty as a new git repository."""
+    if not folder.is_dir():
+        return not folder.exists()
+    return all(path.name.startswith((".", "README", "LICENSE")) for path in folder.iterdir())
+
+
+def _write_unless_present(path: Path, text: str) -> None:
+    if not path.exists():
+        path.write_text(text, encoding="utf-8", newline="\n")
