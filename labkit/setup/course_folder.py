@@ -72,6 +72,8 @@ def read_notebook(path: Path) -> dict[str, Any]:
         for cell in notebook["cells"]:
             cell.setdefault("metadata", {})
             source_of(cell)
+            if "cell_type" not in cell:
+                raise ValueError("a cell has no type")
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise UsageError(
             f"{path} is not a valid notebook ({type(error).__name__}: {error}).",

@@ -1,0 +1,146 @@
+"""Learners get their own copies of a course, on a laptop and in a class, and an update never overwrites their work."""
+
+import re
+import shutil
+from urllib.parse import unquote
+
+import nbformat
+import pytest
+from support.command_line import labkit_here
+from support.courses import course_in_use, edit
+from support.terminal import labkit
+
+from labkit.classroom.overview import FILE, write_overview
+from labkit.classroom.own_brokers import lessons_with_own_broker
+from labkit.course.new_course import create_course, is_unused
+from labkit.errors import UsageError
+from labkit.setup import course_folder
+from labkit.setup.jupyter_settings import lesson_page
+from labkit.setup.lesson_copies import Copies, copies_folder
+
+LESSON = "01_round_robin.ipynb"
+
+
+@pytest.fixture
+def course(tmp_path, monkeypatch):
+    return course_in_use(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def mine(course, tmp_path):
+    return copies_folder(tmp_path / "mine")
+
+
+def test_an_update_replaces_only_what_the_learner_has_not_edited(course, mine, capsys):
+    (course / "data").mkdir()
+    for name in ("edited.csv", "untouched.csv"):
+        (course / "data" / name).write_text("first")
+    Copies(mine=mine).refresh()
+    edit(mine, "01", who_run=[("(8,", "(99,")])
+    (mine / "data" / "edited.csv").write_text("the learner's")
+    for number in ("01", "02"):
+        edit(course, number, title=[("**Prerequisites", "**Voraussetzungen")])
+    for path in (course / "data").iterdir():
+        path.write_text("second")
+
+    Copies(mine=mine).refresh()
+
+    assert "(99," in (mine / LESSON).read_text("utf-8")
+    assert "Voraussetzungen" in (mine / "02_lost_messages.ipynb").read_text("utf-8")
+    assert [path.read_text() for path in sorted((mine / "data").iterdir())] == ["the learner's", "second"]
+    assert re.findall(r"reset (\S+) --course", capsys.readouterr().out) == ["data", "01"]
+
+
+def test_reset_gives_the_courses_version_and_keeps_the_learners(course, mine):
+    Copies(mine=mine).refresh()
+    edit(mine, "01", who_run=[("(8,", "(99,")])
+    edit(course, "01", who_run=[("(8,", "(6,")])
+    done = labkit("reset", "01", "--course", str(course), LABKIT_MINE=mine.parent, LABKIT_COURSE=None)
+    assert done.returncode == 0, done.stderr
+    assert "is code" in done.stderr
+    assert "alternating(6," in (mine / LESSON).read_text("utf-8")
+    (backup,) = mine.glob("01_round_robin-*.ipynb")
+    assert "(99," in backup.read_text("utf-8")
+
+
+def test_learners_get_neither_the_teachers_outputs_nor_what_the_lessons_left_behind(course, mine, capsys):
+    notebook = nbformat.read(course / LESSON, as_version=4)
+    notebook.cells[1].outputs = [nbformat.v4.new_output("stream", text="the spoiler")]
+    nbformat.write(notebook, course / LESSON)
+    (course / "backups").mkdir()
+    for name in ("worker.py", "backups/worker-1.py", ".env", "helper.py"):
+        (course / name).write_text("text")
+
+    Copies(mine=mine).refresh()
+    Copies(mine=mine).refresh()
+
+    assert "the spoiler" not in (mine / LESSON).read_text("utf-8")
+    others = {path.name for path in mine.iterdir() if path.suffix != ".ipynb"}
+    assert others == {".originals", "README.md", "course.py", "helper.py", "images"}
+    assert capsys.readouterr().out == ""
+
+
+def test_a_folder_that_is_too_large_is_refused_before_anything_is_copied(course, mine, monkeypatch):
+    monkeypatch.setattr(course_folder, "MAX_FILES", 2)
+    with pytest.raises(UsageError, match="too large"):
+        Copies(mine=mine).refresh()
+    assert list(mine.iterdir()) == []
+
+
+def test_a_course_cannot_be_its_own_copies(course):
+    with pytest.raises(UsageError):
+        Copies(mine=course)
+
+
+def test_jupyterlab_opens_the_courses_first_lesson(course):
+    (course / "00_start_here.ipynb").unlink()
+    assert unquote(lesson_page()) == f"lab/tree/mine/{course.name}/{LESSON}"
+    assert " " not in lesson_page()
+
+
+@pytest.mark.parametrize("command", ["start", "class", "playground", "compare", "reset 01", "report", "site"])
+@pytest.mark.parametrize("name", ["missing", "course.zip", "outer"])
+def test_every_command_refuses_what_is_not_a_course_by_name(command, name, tmp_path, capsys):
+    (tmp_path / "course.zip").touch()
+    (tmp_path / "outer" / "inner").mkdir(parents=True)
+    (tmp_path / "outer" / "inner" / LESSON).touch()
+    assert labkit_here(*command.split(), "--course", str(tmp_path / name)) == 1
+    assert str(tmp_path / name / "inner" if name == "outer" else tmp_path / name) in capsys.readouterr().err
+
+
+def test_a_new_course_keeps_the_readme_of_a_new_repository(tmp_path):
+    (tmp_path / ".git").mkdir()
+    (tmp_path / "README.md").write_text("the teacher's")
+    assert is_unused(tmp_path)
+    create_course(tmp_path)
+    assert (tmp_path / "README.md").read_text() == "the teacher's"
+    assert not is_unused(tmp_path)
+
+
+def test_a_new_course_links_only_to_its_own_lessons(course):
+    text = "".join(path.read_text("utf-8") for path in course.glob("*.ipynb"))
+    links = set(re.findall(r"\]\((\w+\.ipynb)", text))
+    assert LESSON in links
+    assert links <= {path.name for path in course.iterdir()}
+
+
+def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
+    nbformat.write(nbformat.v4.new_notebook(), course / "ohne Titel.ipynb")
+    edit(course, "01", title=[("Round-robin", "Reihum | [neu]"), ("**Time:**", "**Zeit:**")])
+    folder = tmp_path / "learner"
+    Copies(mine=copies_folder(folder)).refresh()
+    write_overview(folder)
+    rows = (folder / FILE).read_text("utf-8").splitlines()[6:]
+    targets = [folder / unquote(re.search(r"\]\((\S+)\) \|", row)[1]) for row in rows]
+    assert [path.name for path in targets if path.exists()] == sorted(
+        path.name for path in course.glob("*.ipynb")
+    )
+    assert {len(re.findall(r"(?<!\\)\|", row)) for row in rows} == {5}
+
+
+def test_in_a_class_each_lesson_that_restarts_the_broker_gets_a_private_one(course):
+    assert lessons_with_own_broker() == ["04", "08", "09", "10", "11", "12"]
+    shutil.copy(course / "04_durability.ipynb", course / "30_neustart.ipynb")
+    edit(course, "30", setup=[('Lab("04")', "Lab('30')")])
+    assert lessons_with_own_broker()[-1] == "30"
+    assert lessons_with_own_broker(waits_for_restarts=True) == ["09", "10"]
