@@ -17,8 +17,7 @@ from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatur
 from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
-from labkit.compare.strategy import Strategy
-from labkit.compare.strategy import checked_strategies as checked_strategies
+from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.turns import reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError

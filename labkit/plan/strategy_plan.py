@@ -12,9 +12,8 @@ from labkit import checks
 from labkit.compare import STRATEGIES, task_attributes
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import simulated_result
-from labkit.compare.planning import checked_strategies
 from labkit.compare.scenarios import FOCUSES
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.errors import UsageError
 from labkit.plan import advice, strategy_tables
 from labkit.plan.findings import Findings

@@ -14,7 +14,7 @@ from labkit.compare.description import describe
 from labkit.compare.faults import Fault
 from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario
-from labkit.compare.strategy import Strategy
+from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import deciding_quantity
 from labkit.compare.utilization import at_utilization, capacity_note, dots_per_second
@@ -263,7 +263,7 @@ def design_study(
 ) -> Design:
     """Check the arguments of ``study``, and return its design. Raise UsageError for an invalid or oversized study."""
     defaults = planning.defaults_of(scenario)
-    chosen = planning.checked_strategies(defaults.strategies if strategies is None else strategies)
+    chosen = checked_strategies(defaults.strategies if strategies is None else strategies)
     if len(chosen) > MAX_STRATEGIES:
         raise UsageError(
             f"A study can have at most {MAX_STRATEGIES} strategies.", do="Use fewer.", field="strategies"

@@ -11,7 +11,8 @@ from labkit.exercises.shared.exercise import NotAttempted, Wrong, expect
 from labkit.exercises.shared.learner_errors import describe_error
 from labkit.words import brief
 
-ANSWER_TIMEOUT = 5.0  # seconds that a learner's function may take
+#: How long a learner's function may take, in seconds.
+ANSWER_TIMEOUT = 5.0
 
 
 class _TimeoutReached(BaseException):
