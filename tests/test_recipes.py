@@ -14,7 +14,7 @@ from support.manual import PAGES, block, blocks, page
 from support.servers import free_port
 from support.terminal import ROOT, labkit, variables
 
-from labkit import management
+from labkit import lesson, management
 from labkit.lab import open_labs
 
 pytestmark = pytest.mark.timeout(600)
@@ -34,6 +34,7 @@ COMMANDS_RUN_ELSEWHERE = {
     "bench": "bench/test_bench.py",
     "broker": "commands/test_cli.py",
     "class": "classroom/test_class.py",
+    "course": "course/test_teacher_and_student.py",
     "doctor": "commands/test_doctor.py",
     "join": "classroom/test_class.py",
     "judge": "judge/test_framework_apps.py",
@@ -42,6 +43,7 @@ COMMANDS_RUN_ELSEWHERE = {
     "report": "handout/test_report.py",
     "send": "commands/test_terminals.py",
     "site": "site/test_site.py",
+    "start": "commands/test_start.py",
     "tap": "commands/test_tap.py",
     "test": "test_unit_run.py",
     "worker": "commands/test_terminals.py",
@@ -89,6 +91,8 @@ def test_every_command_in_a_block_is_run_by_some_test():
 
 @pytest.mark.parametrize("line", [line for line in COMMANDS if line.startswith(COMMANDS_RUN_HERE[:2])])
 def test_a_command_that_compares_or_plans_succeeds(line, folder):
+    if "--course my-course" in line:
+        assert labkit("course", "my-course", cwd=folder).returncode == 0
     done = labkit(*shlex.split(line), cwd=folder, timeout=300)
     assert done.returncode == 0 and done.stdout and "Traceback" not in done.stderr, done.stdout + done.stderr
     if "--save" in line:
@@ -106,6 +110,8 @@ def test_the_production_worker_passes_the_judge(folder):
 @pytest.mark.parametrize("name", PYTHON)
 def test_a_python_example_runs(name, folder):
     names = {"__name__": "guide"}
+    if name.startswith("courses.md"):  # its example is a cell of a lesson
+        names["lesson"] = lesson
     if "VipLane(prefetch" in PYTHON[name]:
         exec(OWN_STRATEGY, names)
     exec(PYTHON[name], names)

@@ -13,8 +13,9 @@ from labkit.setup.paths import FILES
 
 FILE, PLANS = "overview.md", "teaching.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
-SITUATION = re.compile(r"\n\n\*\*((?:[^*\n]|\n(?!\n))+)\*\*(?:\n\n|\s*\Z)")  # with which a lesson begins
-MINUTES = re.compile(r"\*\*Time:\*\* about (\d+) minutes(?:, plus (\d+))?")
+# A lesson begins with a bold sentence below its title, and then says "**Time:** about 23 minutes, plus 26 minutes".
+SITUATION = re.compile(r"\A# .+\n+\*\*([^*]*[^*:])\*\*")
+MINUTES = re.compile(r"\*\*[^*\n]+:\*\*[^*\n]*?(\d+) min(?:[^*\n]*?(\d+))?", re.IGNORECASE)
 OTHER_PAGE = re.compile(r"\[([^]]+)\]\((?!#)[^)]*\.md[^)]*\)")
 LESSON_LINK = re.compile(r"\[([^]]+)\]\([^)]*\.ipynb\)")
 HEAD = """# The lessons

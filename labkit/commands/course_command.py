@@ -131,7 +131,8 @@ def _run_lessons(paths: list[Path], *, yes: bool) -> int:
             for finding in findings:
                 place = f", under “{finding.heading}”" if finding.heading else ""
                 say(f"  {'✘' if finding.advice else ' '} Cell {finding.cell}{place}")
-                say(f"      {finding.text}")
+                for line in finding.text.splitlines():
+                    say(f"      {line}")
                 if finding.advice:
                     say(f"      → {finding.advice}")
     return problems

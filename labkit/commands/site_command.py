@@ -143,15 +143,15 @@ def _run_and_retry(names: Sequence[str], homes: Sequence[Path | None]) -> int:
 
 def _record_openings(lessons: Sequence[str], home: Path | None) -> int:
     """Record the run at the top of each lesson's page, using the broker in ``home``. Return how many failed."""
-    from labkit import site
+    from labkit.site.opening_recorder import find_opening, record_opening
 
-    openings = {lesson: opening for lesson in lessons if (opening := site.find_opening(lesson))}
-    if openings:
-        say(f"Recording {plural(len(openings), 'opening animation')}.")
+    lessons = [lesson for lesson in lessons if find_opening(lesson)]
+    if lessons:
+        say(f"Recording {plural(len(lessons), 'opening animation')}.")
     failures = 0
-    for lesson, opening in openings.items():
+    for lesson in lessons:
         try:
-            site.record_opening(lesson, opening, _cache(), home)
+            record_opening(lesson, _cache(), home)
         except LabError as error:
             say(f"  ✘ {lesson} · {error.what}")
             failures += 1

@@ -26,7 +26,7 @@ def create_course(folder: Path) -> None:
 
     try:
         shutil.copytree(NOTEBOOKS / "images", folder / "images", copy_function=shutil.copyfile)
-        for path in [*notebooks, *filter(Path.is_file, EXAMPLE.iterdir())]:
+        for path in [*notebooks, *EXAMPLE.glob("[!_]*.*")]:
             text = NOTEBOOK_LINK.sub(if_included, path.read_text(encoding="utf-8"))
             _write_unless_present(folder / path.name, text)
         _write_unless_present(folder / ".gitignore", GITIGNORE)

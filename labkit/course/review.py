@@ -19,6 +19,7 @@ from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import OUTCOME, lesson_in
 from labkit.lesson.predictions import ASKED, OUTCOME_KEY
 from labkit.setup.course_folder import notebook_text, read_notebook
+from labkit.words import listed
 
 MAY_FAIL = "raises-exception"  # nbclient's tag for a cell whose error doesn't end the run
 NOTEBOOK_LINK = re.compile(r"\[([^][\n]+)\]\(([^):#\n]+\.ipynb)(?:#[^)\n]*)?\)")
@@ -103,23 +104,34 @@ def _outcomes(cells: list[NotebookNode]) -> Iterator[Entry]:
     for cell in cells:
         for outcome in _outcomes_in(cell):
             if outcome["unmatched"]:
-                entries = ", ".join(f'{text!r}: "your option"' for text in outcome["unmatched"])
-                advice = (
-                    f"Add it as an option, or say which option means that: predict(…, outcomes={{{entries}}})"
-                )
-                if outcome["is_number"]:
-                    advice = "Reveal a number, because the prediction asks for one."
-                text = (
-                    f"The outcome “{outcome['shown']}” matches none of the options of “{outcome['question']}”"
-                )
-                yield cell.metadata.number, (text, advice)
+                yield cell.metadata.number, _mismatch(outcome)
             elif not _is_ours(cell):
-                text = f"The right answer to “{outcome['question']}” is “{outcome['shown']}”."
-                if outcome["measured"] not in ("", outcome["shown"]):
-                    text += f" It stands for the outcome “{outcome['measured']}”."
-                if cell.metadata.get("labkit", {}).get("adapted"):
-                    text += " You changed this experiment, so the lab's own text and checks are off."
-                yield cell.metadata.number, (text, "")
+                adapted = cell.metadata.get("labkit", {}).get("adapted", False)
+                yield cell.metadata.number, (_right_answer(outcome, adapted), "")
+
+
+def _mismatch(outcome: dict[str, Any]) -> tuple[str, str]:
+    question = f"Question: {outcome['question']}\n"
+    unmatched = listed([f"“{text}”" for text in outcome["unmatched"]])
+    if not outcome["options"]:
+        return f"{question}The outcome {unmatched} isn't a number.", "Reveal a number, or offer options."
+    options = ", ".join(f"“{option}”" for option in outcome["options"])
+    entries = ", ".join(f"{text!r}: 'your option'" for text in outcome["unmatched"])
+    advice = f"Correct the options. If one of them means that, say which: predict(…, outcomes={{{entries}}})"
+    return f"{question}The lab can't match the outcome {unmatched} to any of these: {options}.", advice
+
+
+def _right_answer(outcome: dict[str, Any], adapted: bool) -> str:
+    lines = [f"Question: {outcome['question']}", f"Right answer: {outcome['shown']}"]
+    if outcome["by_position"]:
+        lines.append(
+            f"Check that this means “{outcome['by_position']}”. The lab went by the order of the options."
+        )
+    if adapted:
+        source = "your explanation" if outcome["own_why"] else "an explanation of the run"
+        lines.append(f"You changed the experiment, so students get {source} instead of the lab's.")
+    lines += [f"Your run: {summary}" for summary in outcome["runs"]]
+    return "\n".join(lines)
 
 
 def _is_ours(cell: NotebookNode) -> bool:

@@ -12,7 +12,7 @@ from labkit.errors import UsageError
 from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
 from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
-from labkit.lesson.changed_card import explanations, show_changed
+from labkit.lesson.changed_card import explanations, show_changed, summaries
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
 from labkit.notebook import show
@@ -90,13 +90,22 @@ class Prediction:
         lines += [verdict, why, *(passage.text for passage in passages)]
         facts = {
             "question": self.question,
-            "measured": str(measured) if self.options else "",
+            "options": self._choices(),
             "shown": self._as_text(outcome),
             "unmatched": self._unmatched(outcome),
-            "is_number": isinstance(self, _Number),
+            "by_position": self._as_measured(measured) if outcome != self._reworded(measured, {}) else "",
+            "own_why": bool(self._own_why),
+            "runs": summaries(changes.current.runs) if changes.current.adapted else [],
         }
         markup = card(style, html.escape(self.question), inside)
         show("\n".join(filter(None, [self.question, *lines])), markup, {OUTCOME_KEY: facts})
+
+    def _choices(self) -> list[str]:
+        """Return everything that an outcome can be made of. There is nothing to choose from for a number."""
+        return list(self.options)
+
+    def _as_measured(self, outcome: Any) -> str:
+        return str(outcome)
 
     def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
         """Return an outcome in this prediction's words. ``wording`` has the lab's, if a teacher has edited them."""
@@ -263,6 +272,12 @@ class _Grid(Prediction):
     ) -> None:
         super().__init__(question)
         self.rows, self.columns, self.states = rows, columns, states
+
+    def _choices(self) -> list[str]:
+        return [*self.rows, *self.columns, *self.states]
+
+    def _as_measured(self, outcome: Any) -> str:
+        return "; ".join(f"{row}, {column}: {state}" for (row, column), state in outcome.items())
 
     def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
         reworded = {}

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
-NUMBER = re.compile(r"\d+")
+NUMBER_WORDS = {"none": 0, "nothing": 0, "never": 0, "once": 1, "one": 1, "twice": 2, "two": 2, "three": 3}
+NUMBER_OR_WORD = re.compile(rf"\d+|\b(?:{'|'.join(NUMBER_WORDS)})\b")
 NUMBERS = re.compile(r"\d+(?:[ ,.]\d+)*")
 
 
@@ -13,31 +14,56 @@ def option_for(outcome: str, options: Sequence[str], originals: Sequence[str]) -
     """Return the teacher's option for an outcome in the lab's words, or the outcome itself if that isn't clear.
 
     Options that the teacher has left alone may move. The others stand for the remaining ``originals``, in the same
-    order. An outcome with new numbers belongs to the original that differs only in its numbers, as long as the
-    teacher's option has those new numbers.
+    order, unless their numbers say otherwise. An outcome with new numbers belongs to the original that differs only
+    in its numbers, as long as the teacher's option has those new numbers.
     """
     replaced = [original for original in originals if original not in options]
     reworded = [option for option in options if option not in originals]
     if outcome in options or len(replaced) != len(reworded):
         return outcome
     pairs = dict(zip(replaced, reworded, strict=True))
+    if _look_reordered(pairs):
+        return outcome
     if outcome in pairs:
-        return outcome if _contradict(pairs[outcome], outcome) else pairs[outcome]
+        return pairs[outcome] if _fits(outcome, pairs) else outcome
     fitting = [
         option
         for original, option in pairs.items()
-        if NUMBERS.sub("#", original) == NUMBERS.sub("#", outcome) and _numbers(option) == _numbers(outcome)
+        if NUMBERS.sub("#", original) == NUMBERS.sub("#", outcome)
+        and _figures(option) == _figures(outcome)
+        and not _contradict(option, outcome)
     ]
     return fitting[0] if len(fitting) == 1 else outcome
 
 
-def _numbers(text: str) -> list[int]:
-    """Return the numbers in a text. Zero doesn't count, because the lessons write it as "none"."""
-    return [number for number in map(int, NUMBER.findall(text)) if number]
+def _figures(text: str) -> list[int]:
+    """Return the numbers that a text writes in digits. Zero doesn't count, because the lessons write "none"."""
+    return [number for number in map(int, re.findall(r"\d+", text)) if number]
+
+
+def _look_reordered(pairs: Mapping[str, str]) -> bool:
+    """Return True if the teacher's options have the originals' numbers, but in another order."""
+    before = list(map(_figures, pairs))
+    after = list(map(_figures, pairs.values()))
+    return before != after and sorted(before) == sorted(after)
+
+
+def _fits(original: str, pairs: Mapping[str, str]) -> bool:
+    """Return False if an original's numbers contradict the option in its place, or have moved to another option."""
+    figures = _figures(original)
+    if figures and _figures(pairs[original]) != figures:
+        for other, option in pairs.items():
+            if _figures(option) == figures != _figures(other):
+                return False
+    return not _contradict(pairs[original], original)
 
 
 def _contradict(first: str, second: str) -> bool:
-    """Return True if two texts have different numbers. Either may spell some of them out, or add some."""
+    """Return True if two texts have different numbers. Either may spell some out in another language, or add some."""
     fewer, more = sorted([_numbers(first), _numbers(second)], key=len)
     remaining = iter(more)
     return not all(number in remaining for number in fewer)
+
+
+def _numbers(text: str) -> list[int]:
+    return [int(NUMBER_WORDS.get(word, word)) for word in NUMBER_OR_WORD.findall(text)]

@@ -1,7 +1,7 @@
 """Write the course and the manual as a static website, with Sphinx and MyST-NB."""
 
 from labkit.site.examples import with_example
-from labkit.site.opening_recorder import find_opening, record_opening
+from labkit.site.opening_recorder import OPENINGS, record_opening
 from labkit.site.website import PLAYGROUND, write_website
 
-__all__ = ["PLAYGROUND", "find_opening", "record_opening", "with_example", "write_website"]
+__all__ = ["OPENINGS", "PLAYGROUND", "record_opening", "with_example", "write_website"]

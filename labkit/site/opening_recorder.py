@@ -6,25 +6,45 @@ import contextlib
 import importlib
 import os
 import tempfile
-from dataclasses import replace
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
-from types import ModuleType
 
 import nbformat
 
 from labkit import exercises
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.lab import Lab
-from labkit.setup.course_folder import current_course, lesson_folder, notebooks_in
+from labkit.results.run import Run
+from labkit.setup.course_folder import NOTEBOOKS, current_course, notebooks_in
 from labkit.site.programs import PROGRAM
 
 
-def find_opening(lesson: str) -> ModuleType | None:
-    """Return the module with the opening of the built-in notebook with this name, or None if it has no opening."""
-    name = f"lesson_{lesson.partition('_')[0]}/opening" if lesson[0].isdigit() else f"{lesson}_opening"
-    if current_course() or not (Path(exercises.__file__).parent / f"{name}.py").exists():
-        return None
-    return importlib.import_module(f"{exercises.__name__}.{name.replace('/', '.')}")
+@dataclass(frozen=True)
+class Opening:
+    """A short experiment, and its caption as HTML. ``nodes`` is 3 if it needs a cluster."""
+
+    experiment: Callable[[Lab], Run]
+    caption: str
+    nodes: int | None = None
+
+
+def _openings() -> Iterator[tuple[str, Opening]]:
+    for path in notebooks_in(NOTEBOOKS):
+        number = path.stem.partition("_")[0]
+        name = f"lesson_{number}/opening" if number[0].isdigit() else f"{path.stem}_opening"
+        if (Path(exercises.__file__).parent / f"{name}.py").exists():
+            module = importlib.import_module(f"{exercises.__name__}.{name.replace('/', '.')}")
+            yield path.stem, Opening(module.experiment, module.CAPTION, getattr(module, "NODES", None))
+
+
+#: The openings of the lab's own lessons, by the name of the notebook.
+OPENINGS = dict(_openings())
+
+
+def find_opening(lesson: str) -> Opening | None:
+    """Return a lesson's opening, if it has one. A course has none, because a teacher may have changed its lessons."""
+    return None if current_course() else OPENINGS.get(lesson)
 
 
 def opening_path(executed: Path, lesson: str) -> Path:
@@ -32,12 +52,13 @@ def opening_path(executed: Path, lesson: str) -> Path:
     return executed / "openings" / f"{lesson}.jsonl"
 
 
-def record_opening(lesson: str, opening: ModuleType, executed: Path, home: Path | None) -> None:
+def record_opening(lesson: str, executed: Path, home: Path | None) -> None:
     """Run the opening experiment of the notebook with this name, and save the run in the folder ``executed``.
 
     ``home`` is the folder of a private broker, or None for the lab's own broker. Raises LabError if the run fails.
     """
-    nodes = getattr(opening, "NODES", None)
+    opening = OPENINGS[lesson]
+    nodes = opening.nodes
     broker = None if home is None else PrivateBroker(root=home, cluster=nodes is not None)
     with contextlib.ExitStack() as undo:
         folder = Path(undo.enter_context(tempfile.TemporaryDirectory(prefix="labkit-opening-")))
@@ -57,7 +78,7 @@ def record_opening(lesson: str, opening: ModuleType, executed: Path, home: Path 
 
 def _write_programs(lesson: str, folder: Path) -> None:
     """Write the programs that a learner has after taking the course up to the end of this lesson."""
-    for path in notebooks_in(lesson_folder()):
+    for path in notebooks_in(NOTEBOOKS):
         if path.stem > lesson:
             break
         for cell in nbformat.read(path, as_version=4).cells:

@@ -79,7 +79,7 @@ def _page(lesson: Path, executed: Path, names: list[str]) -> nbformat.NotebookNo
     page.cells[0].source = with_title(page.cells[0].source, lesson.stem)
     recording = opening_path(executed, lesson.stem)
     if recording.exists() and (opening := find_opening(lesson.stem)):
-        insert_opening(page, player_html(scenes_of(Run.load(recording))), opening.CAPTION)
+        insert_opening(page, player_html(scenes_of(Run.load(recording))), opening.caption)
     return page
 
 

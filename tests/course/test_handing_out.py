@@ -126,7 +126,11 @@ def test_a_new_course_links_only_to_its_own_lessons(course):
 
 def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
     nbformat.write(nbformat.v4.new_notebook(), course / "ohne Titel.ipynb")
-    edit(course, "01", title=[("Round-robin", "Reihum | [neu]"), ("**Time:**", "**Zeit:**")])
+    edit(
+        course,
+        "01",
+        title=[("Round-robin", "Reihum | [neu]"), ("Time:** about 23 minutes", "Zeit:** 17 Minuten")],
+    )
     folder = tmp_path / "learner"
     Copies(mine=copies_folder(folder)).refresh()
     write_overview(folder)
@@ -135,6 +139,8 @@ def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
     assert [path.name for path in targets if path.exists()] == sorted(
         path.name for path in course.glob("*.ipynb")
     )
+    assert "| 17 | 26 | It's the day" in rows[1]
+    assert not any("In this lesson" in row for row in rows)
     assert {len(re.findall(r"(?<!\\)\|", row)) for row in rows} == {5}
 
 

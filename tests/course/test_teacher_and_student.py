@@ -76,7 +76,7 @@ def test_the_check_reports_each_mistake_by_notebook_and_cell(checked):
     _, result = checked
     assert result.returncode == 1, result.stdout + result.stderr
     assert re.findall(r"^([✔✘]) (\d\d)_", result.stdout, re.M) == [("✔", "01"), ("✔", "20"), ("✘", "21")]
-    problems = dict(re.findall(r"✘ Cell (\d+).*\n(.*)", result.stdout))
+    problems = dict(re.findall(r"✘ Cell (\d+).*\n((?: {6}.*\n)+)", result.stdout))
     assert list(problems) == ["6", "7", "10"]
     assert "some of them" in problems["6"]
     assert "NameError" in problems["7"]

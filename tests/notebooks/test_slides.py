@@ -14,6 +14,7 @@ from support.lessons import FOLDER
 from support.waiting import until
 
 from labkit.commands import jupyter_servers, presentation
+from labkit.setup.jupyter_settings import lesson_page
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -140,14 +141,14 @@ def test_a_class_votes_on_a_slide_and_watches_the_experiment_on_the_next_one(pag
 
 
 def test_a_presentation_starts_with_the_lesson_that_is_named(capsys):
-    assert presentation.first_page("05").startswith("lab/tree/mine/05_")
+    assert lesson_page("05").startswith("lab/tree/mine/05_")
     assert labkit_here("--present", "99") == 1
     assert "There is no lesson '99'" in capsys.readouterr().err
     assert labkit_here("--present", "all") == 1
 
 
 def test_the_notes_for_teachers_are_on_a_page_of_their_own():
-    presentation.options(presentation.first_page("03"))
+    presentation.options(lesson_page("03"))
     notes = html.unescape(presentation.NOTES.read_text(encoding="utf-8"))
     assert re.findall(r"<h1[^>]*>(\w+)", notes)[:3] == ["03", "03b", "04"]
     assert "01 · " in notes and "For teachers" in notes and "from labkit import" not in notes

@@ -14,7 +14,8 @@ from support.notebook_wording import notebook_wording
 from support.terminal import labkit
 
 from labkit.compare import SCENARIOS, STRATEGIES
-from labkit.site import PLAYGROUND, find_opening, public_names
+from labkit.site import PLAYGROUND, public_names
+from labkit.site.opening_recorder import find_opening
 
 pytestmark = pytest.mark.timeout(3000)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do

@@ -1,5 +1,6 @@
 """A lesson's page leaves out whatever only makes sense in a notebook. These tests need no build and no broker."""
 
+import inspect
 import re
 import socket
 
@@ -10,11 +11,12 @@ from nbformat.v4 import new_code_cell, new_output
 from support.lessons import FOLDER, NOTEBOOKS, named
 from support.notebook_wording import notebook_wording
 
-from labkit.site import PLAYGROUND, find_opening, with_example
+from labkit.site import PLAYGROUND, with_example
 from labkit.site.build_machine import without_build_machine
 from labkit.site.home_page import home_page
 from labkit.site.lesson_page import lesson_page
 from labkit.site.notebook_only import cells_for_web, text_for_web
+from labkit.site.opening_recorder import find_opening
 
 PAGES = [path for path in NOTEBOOKS if path.stem != PLAYGROUND]
 WITH_CODE = [path for path in PAGES if path.stem != "on_call"]  # its page shows only the incident
@@ -54,8 +56,8 @@ def test_no_heading_loses_its_whole_section(path):
 def test_every_opening_belongs_to_a_notebook_but_a_notebook_needs_no_opening():
     openings = [opening for path in PAGES if (opening := find_opening(path.stem))]
     files = (FOLDER.parent / "labkit" / "exercises").rglob("*opening.py")
-    assert {opening.__file__ for opening in openings} == {str(file) for file in files}
-    assert all(opening.CAPTION and callable(opening.experiment) for opening in openings)
+    assert {inspect.getfile(opening.experiment) for opening in openings} == {str(file) for file in files}
+    assert all(opening.caption and callable(opening.experiment) for opening in openings)
     assert find_opening("99_new") is None
 
 

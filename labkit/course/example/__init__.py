@@ -1,0 +1,1 @@
+"""The files that every new course starts with, besides the core lessons."""
