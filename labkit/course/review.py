@@ -103,7 +103,10 @@ def _outcomes_in(cell: NotebookNode) -> list[dict[str, Any]]:
 def _outcomes(cells: list[NotebookNode]) -> Iterator[Entry]:
     for cell in cells:
         for outcome in _outcomes_in(cell):
-            if outcome["unmatched"]:
+            if outcome["unmatched"] and _is_ours(cell):
+                text = f"This time, the lab's own experiment fell between its options: {outcome['shown']}."
+                yield cell.metadata.number, (text, "")
+            elif outcome["unmatched"]:
                 yield cell.metadata.number, _mismatch(outcome)
             elif not _is_ours(cell):
                 adapted = cell.metadata.get("labkit", {}).get("adapted", False)

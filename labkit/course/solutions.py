@@ -9,6 +9,7 @@ from typing import Any
 from labkit.checks import error_text
 from labkit.errors import UsageError
 from labkit.exercises import Exercise, Mark
+from labkit.exercises.lesson_08.incidents import Incident
 from labkit.lesson.cell_names import names_in
 from labkit.log import ignoring
 
@@ -30,8 +31,7 @@ def solution_checks(source: str) -> list[str]:
 
 def check_solution(exercise: object, argument: str, variables: dict[str, Any]) -> None:
     """Raise UsageError unless the checker accepts the solution. ``argument`` is the code that the cell passes."""
-    # The solution for a whole file may show only the lines that change.
-    if not isinstance(exercise, Exercise) or (exercise.takes_file and "…" in exercise.solution_code):
+    if not isinstance(exercise, Exercise) or not _has_complete_solution(exercise):
         return
     subject = f"The solution of “{exercise.title}”"
     try:
@@ -41,6 +41,12 @@ def check_solution(exercise: object, argument: str, variables: dict[str, Any]) -
     result = exercise.check(answer)
     if result.mark is not Mark.RIGHT:
         raise UsageError(f"{subject} fails its own checker: {result.message}")
+
+
+def _has_complete_solution(exercise: Exercise) -> bool:
+    """Return False if the answer is drawn at random, or the solution shows only the lines of a file that change."""
+    is_excerpt = exercise.takes_file and "…" in exercise.solution_code
+    return not (is_excerpt or isinstance(exercise, Incident))
 
 
 def _solved(exercise: Exercise, argument: str, variables: dict[str, Any]) -> object:
