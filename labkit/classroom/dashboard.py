@@ -57,6 +57,8 @@ class Dashboard:
         with self._lock:
             if action in ("join", "question", "progress"):
                 self._view = action
+                if self._shown and self._shown.closed and self._shown is not self.tally.present:
+                    self._shown = None  # that vote is over, and the class has moved on
             elif action == "choose":
                 self._chosen = dict(enumerate(self.tally.questions.values())).get(question)
                 self._shown = None

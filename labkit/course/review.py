@@ -126,14 +126,13 @@ def _mismatch(outcome: dict[str, Any]) -> tuple[str, str]:
 
 def _right_answer(outcome: dict[str, Any], adapted: bool) -> str:
     lines = [f"Question: {outcome['question']}", f"Right answer: {outcome['shown']}"]
-    if outcome["by_position"]:
-        lines.append(
-            f"Check that this means “{outcome['by_position']}”. The lab went by the order of the options."
-        )
-    if adapted:
-        source = "your explanation" if outcome["own_why"] else "an explanation of the run"
-        lines.append(f"You changed the experiment, so students get {source} instead of the lab's.")
-    lines += [f"Your run: {summary}" for summary in outcome["runs"]]
+    for ours, theirs in outcome["by_position"].items():
+        lines.append(f"Matched by position, so check it: “{theirs}” = “{ours}”")
+    if outcome["own_why"]:
+        lines.append(f"Your explanation: {outcome['own_why']}")
+    elif adapted:
+        lines.append("You changed the experiment, so students get this instead of the lab's own explanation:")
+        lines += outcome["explanation"]
     return "\n".join(lines)
 
 
@@ -173,7 +172,10 @@ def _dead_links(cells: list[NotebookNode], course: Path) -> Iterator[Entry]:
         for _, target in NOTEBOOK_LINK.findall(cell.source) if cell.cell_type == "markdown" else ():
             if target not in reported and not (course / unquote(target)).exists():
                 reported.add(target)
-                yield cell.metadata.number, (f"This links to {target}, which isn't in the course.", "")
+                yield (
+                    cell.metadata.number,
+                    (f"This cell has the first link to {target}, which isn't in the course.", ""),
+                )
 
 
 def _missing_setup(notebook: NotebookNode) -> Iterator[Entry]:

@@ -29,11 +29,6 @@ def explanations(runs: Sequence[Run | Comparison]) -> list[Passage]:
     return passages
 
 
-def summaries(runs: Sequence[Run | Comparison]) -> list[str]:
-    """Return the first sentence of each run's explanation, oldest first."""
-    return [run.explain().sentences[0] for run in sorted(runs, key=_start_time) if isinstance(run, Run)]
-
-
 def _start_time(run: Run | Comparison) -> float:
     if isinstance(run, Comparison):
         return min(map(_start_time, run.runs), default=0.0)

@@ -12,7 +12,7 @@ from labkit.errors import UsageError
 from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
 from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
-from labkit.lesson.changed_card import explanations, show_changed, summaries
+from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
 from labkit.notebook import show
@@ -41,6 +41,9 @@ class Prediction:
         self._entries: list[Any] = []  # the widgets for the answer
         self._own_why = ""
         self._outcomes: Mapping[str, str] = {}
+        self._by_position: dict[
+            str, str
+        ] = {}  # the teacher's labels that were matched to the lab's by their order
 
     def reveal(
         self,
@@ -93,9 +96,9 @@ class Prediction:
             "options": self._choices(),
             "shown": self._as_text(outcome),
             "unmatched": self._unmatched(outcome),
-            "by_position": self._as_measured(measured) if outcome != self._reworded(measured, {}) else "",
-            "own_why": bool(self._own_why),
-            "runs": summaries(changes.current.runs) if changes.current.adapted else [],
+            "by_position": self._by_position,
+            "own_why": self._own_why,
+            "explanation": [passage.text for passage in passages],
         }
         markup = card(style, html.escape(self.question), inside)
         show("\n".join(filter(None, [self.question, *lines])), markup, {OUTCOME_KEY: facts})
@@ -104,15 +107,18 @@ class Prediction:
         """Return everything that an outcome can be made of. There is nothing to choose from for a number."""
         return list(self.options)
 
-    def _as_measured(self, outcome: Any) -> str:
-        return str(outcome)
-
     def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
         """Return an outcome in this prediction's words. ``wording`` has the lab's, if a teacher has edited them."""
         return self._label(outcome, self.options, wording.get("options", [])) if self.options else outcome
 
     def _label(self, outcome: Any, labels: Sequence[str], originals: Sequence[str]) -> str:
-        return self._outcomes.get(str(outcome)) or option_for(str(outcome), labels, originals)
+        measured = str(outcome)
+        if measured in self._outcomes:
+            return self._outcomes[measured]
+        label = option_for(measured, labels, originals)
+        if label != measured:
+            self._by_position[measured] = label
+        return label
 
     def _unmatched(self, outcome: Any) -> list[str]:
         """Return the parts of an outcome that no learner could have predicted."""
@@ -275,9 +281,6 @@ class _Grid(Prediction):
 
     def _choices(self) -> list[str]:
         return [*self.rows, *self.columns, *self.states]
-
-    def _as_measured(self, outcome: Any) -> str:
-        return "; ".join(f"{row}, {column}: {state}" for (row, column), state in outcome.items())
 
     def _reworded(self, outcome: Any, wording: Mapping[str, list[str]]) -> Any:
         reworded = {}

@@ -14,7 +14,7 @@ def option_for(outcome: str, options: Sequence[str], originals: Sequence[str]) -
     """Return the teacher's option for an outcome in the lab's words, or the outcome itself if that isn't clear.
 
     Options that the teacher has left alone may move. The others stand for the remaining ``originals``, in the same
-    order, unless their numbers say otherwise. An outcome with new numbers belongs to the original that differs only
+    order, unless their numbers or words say otherwise. An outcome with new numbers belongs to the original that differs only
     in its numbers, as long as the teacher's option has those new numbers.
     """
     replaced = [original for original in originals if original not in options]
@@ -49,13 +49,31 @@ def _look_reordered(pairs: Mapping[str, str]) -> bool:
 
 
 def _fits(original: str, pairs: Mapping[str, str]) -> bool:
-    """Return False if an original's numbers contradict the option in its place, or have moved to another option."""
+    """Return False if the option in an original's place has other numbers, or looks as if it had been moved there."""
     figures = _figures(original)
     if figures and _figures(pairs[original]) != figures:
         for other, option in pairs.items():
             if _figures(option) == figures != _figures(other):
                 return False
+    others = [other for other in pairs if other != original]
+    if any(_word_moved(original, other, pairs) or _word_moved(other, original, pairs) for other in others):
+        return False
     return not _contradict(pairs[original], original)
+
+
+def _word_moved(source: str, target: str, pairs: Mapping[str, str]) -> bool:
+    """Return True if a word that only the original ``source`` has now appears only in the place of ``target``."""
+    for word in _words(source):
+        before = [original for original in pairs if word in _words(original)]
+        after = [original for original, option in pairs.items() if word in _words(option)]
+        if before == [source] and after == [target]:
+            return True
+    return False
+
+
+def _words(text: str) -> list[str]:
+    """Return the words of a text. Shorter ones than these are the same in many languages by chance."""
+    return re.findall(r"[^\W\d]{3,}", text.casefold())
 
 
 def _contradict(first: str, second: str) -> bool:

@@ -130,6 +130,16 @@ def test_the_page_stays_on_a_question_while_its_answers_are_shown_or_it_is_chose
     assert page.asked.text == "Next?"
 
 
+def test_coming_back_from_another_view_leaves_a_closed_vote_that_the_class_has_left(page):
+    send(page, "outcome", "a", "Ada")
+    for action in ("show", "reveal", "progress", "question"):
+        page.act(action)
+    assert page.state()["actions"] == ["hide"]
+    page.tally.add("asked", ASKED | {"who": "a", "question": "Next?"})
+    page.act("question")
+    assert page.asked.text == "Next?"
+
+
 def test_each_learner_has_a_slip_and_the_teachers_code_is_on_none(tmp_path):
     roster = Roster(tmp_path)
     roster.grow(2)

@@ -58,6 +58,7 @@ def test_an_outcome_with_new_numbers_only_matches_an_option_with_those_numbers(r
         ("tasks 3 to 10", ["de la 3 a la 10", "la tarea 5", "ninguna"], ["none", "task 3", "tasks 3 to 10"]),
         ("none", ["de la 3 a la 10", "ninguna", "la tarea 3"], ["task 3", "tasks 3 to 10", "none"]),
         ("Ada 12, Ben none", ["je 6", "Ada 7, Ben 5", "Ada 0, Ben 12", "Ada 12, Ben 0"], LATE),
+        ("durable queue", ["file non durable", "file durable"], ["durable queue", "non-durable queue"]),
     ],
     ids=[
         "reordered and translated",
@@ -67,6 +68,7 @@ def test_an_outcome_with_new_numbers_only_matches_an_option_with_those_numbers(r
         "moved",
         "shuffled",
         "swapped",
+        "rows",
     ],
 )
 def test_an_outcome_stays_unmatched_if_the_evidence_is_against_its_position(outcome, options, ours):

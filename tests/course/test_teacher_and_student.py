@@ -81,6 +81,7 @@ def test_the_check_reports_each_mistake_by_notebook_and_cell(checked):
     assert "some of them" in problems["6"]
     assert "NameError" in problems["7"]
     assert "500}" in problems["10"]
+    assert "“Ada 20, Ben keine” = “Ada 20, Ben none”" in result.stdout
 
 
 def test_an_adapted_lesson_behaves_like_ours(checked, tmp_path):
