@@ -172,10 +172,8 @@ def _dead_links(cells: list[NotebookNode], course: Path) -> Iterator[Entry]:
         for _, target in NOTEBOOK_LINK.findall(cell.source) if cell.cell_type == "markdown" else ():
             if target not in reported and not (course / unquote(target)).exists():
                 reported.add(target)
-                yield (
-                    cell.metadata.number,
-                    (f"This cell has the first link to {target}, which isn't in the course.", ""),
-                )
+                text = f"This cell has the first link to {target}, which isn't in the course."
+                yield cell.metadata.number, (text, "")
 
 
 def _missing_setup(notebook: NotebookNode) -> Iterator[Entry]:

@@ -47,6 +47,7 @@ class CellHooks:
         self._in_hook = False  # True while ``before`` runs other cells
         self._refusal = ""  # why the present cell must not run
         self._postponed = False  # the present cell has to wait for a cell above it
+        self._is_guarded = False  # the present cell reports a changed experiment
         self._history = CellHistory(shell.user_ns)
         self._execution: Execution | None = None  # of the present cell
         self._finder = CellFinder()
@@ -90,7 +91,7 @@ class CellHooks:
             raise refused
         if self._postponed:
             tree.body = []
-        elif (changes.current.changes or changes.current.adapted) and tree.body:
+        elif self._is_guarded and tree.body:
             return changes.guarded(tree)
         return tree
 
@@ -110,6 +111,7 @@ class CellHooks:
         """Forget what concerned the previous cell."""
         self._skipped = False
         self._postponed = False
+        self._is_guarded = False
         self._refusal = ""
         if self._execution is not None:
             self._execution.load.stop()
@@ -160,6 +162,7 @@ class CellHooks:
                 adapted=cell.adapted,
                 wording=cell.wording,
             )
+            self._is_guarded = cell.adapted or bool(changes.current.changes)
 
     def _record(self, lesson: LessonFile, cell: Cell | None, source: str) -> Execution:
         return self._history.start(cell, source, changes.changes_in(lesson, cell, source))

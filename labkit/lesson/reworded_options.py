@@ -14,8 +14,8 @@ def option_for(outcome: str, options: Sequence[str], originals: Sequence[str]) -
     """Return the teacher's option for an outcome in the lab's words, or the outcome itself if that isn't clear.
 
     Options that the teacher has left alone may move. The others stand for the remaining ``originals``, in the same
-    order, unless their numbers or words say otherwise. An outcome with new numbers belongs to the original that differs only
-    in its numbers, as long as the teacher's option has those new numbers.
+    order, unless their numbers or words say otherwise. An outcome with new numbers belongs to the original that
+    differs only in its numbers, as long as the teacher's option has those new numbers.
     """
     replaced = [original for original in originals if original not in options]
     reworded = [option for option in options if option not in originals]

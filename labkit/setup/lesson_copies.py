@@ -111,6 +111,8 @@ class Copies:
             if files := self.programs.reset(lesson):
                 return files
             self._copy_pictures()
+            if current_course():
+                self.programs.refresh()
             for name in self.file_names(lesson):
                 mine = self._mine / name
                 backup = None

@@ -52,7 +52,8 @@ def test_an_update_replaces_only_what_the_learner_has_not_edited(course, mine, c
 
 
 def test_reset_gives_the_courses_version_and_keeps_the_learners(course, mine):
-    Copies(mine=mine).refresh()
+    Copies(mine=mine).reset("01")
+    assert (mine / "course.py").exists()
     edit(mine, "01", who_run=[("(8,", "(99,")])
     edit(course, "01", who_run=[("(8,", "(6,")])
     done = labkit("reset", "01", "--course", str(course), LABKIT_MINE=mine.parent, LABKIT_COURSE=None)

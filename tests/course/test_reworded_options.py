@@ -56,7 +56,7 @@ def test_an_outcome_with_new_numbers_only_matches_an_option_with_those_numbers(r
         ("Ada 1 3 5, Ben 2 4 6", ["beide", "Ada: 1 2 3 4; Ben: 5 6 7 8", "Ada: 1 3 5 7; Ben: 2 4 6 8"], WHO),
         ("none", ["0", "3", "4"], ["8: the rest", "7: not started", "none"]),
         ("tasks 3 to 10", ["de la 3 a la 10", "la tarea 5", "ninguna"], ["none", "task 3", "tasks 3 to 10"]),
-        ("none", ["de la 3 a la 10", "ninguna", "la tarea 3"], ["task 3", "tasks 3 to 10", "none"]),
+        ("everything", ["de la 3 a la 10", "todo", "la 3"], ["task 3", "tasks 3 to 10", "everything"]),
         ("Ada 12, Ben none", ["je 6", "Ada 7, Ben 5", "Ada 0, Ben 12", "Ada 12, Ben 0"], LATE),
         ("durable queue", ["file non durable", "file durable"], ["durable queue", "non-durable queue"]),
     ],

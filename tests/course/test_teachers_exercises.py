@@ -1,5 +1,7 @@
 """Exercises and predictions work as teachers write them."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from labkit import lesson
@@ -56,6 +58,13 @@ def test_the_teachers_explanation_and_option_replace_the_labs(monkeypatch, capsy
     assert "✔" in shown
     assert "Darum." in shown
     assert "eight" not in shown
+
+
+@pytest.mark.parametrize("holds", [True, False])
+def test_the_labs_checks_neither_fail_nor_vouch_for_a_teachers_experiment(holds, monkeypatch, capsys):
+    monkeypatch.setattr(changes, "current", changes.Outcome(adapted=True))
+    lesson.claims(SimpleNamespace(version=(4, 2)), {"all eight tasks were done": holds})
+    assert changes.NO_SUMMARY in capsys.readouterr().out
 
 
 def test_a_translated_table_is_judged_cell_by_cell(monkeypatch, capsys):
