@@ -16,7 +16,6 @@ from pathlib import Path
 from labkit.commands import arguments, start_command
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
-from labkit.setup.lesson_copies import Copies
 from labkit.setup.ports import port_free
 from labkit.setup.progress import say, say_if_possible, waiting
 from labkit.words import some
@@ -115,8 +114,7 @@ def _hold(args: argparse.Namespace) -> int:
     from labkit.classroom.roster import CLASS, TEACHER, Roster
     from labkit.lesson.votes import CHECK
 
-    Copies().programs.files()  # refuses a course that can't be copied
-    start_command.mention_edited_lessons()
+    start_command.inspect_course()
     alone = " ".join(lessons_with_own_broker(waits_for_restarts=args.restarts == "wait"))
     roster = Roster(HOME)
     roster.grow(args.learners)

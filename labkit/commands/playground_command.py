@@ -26,12 +26,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Set up, start the broker and the page, and run until Ctrl-C, SIGTERM or the end of the server."""
     arguments.ensure_environment(args)
-    if current_course():
-        from labkit.compare import load_course
-
-        load_course()  # reports a mistake here, instead of on the page
-        if INSTALLED:  # the page is one of the lab's own notebooks
-            Copies(NOTEBOOKS, MINE).refresh()
+    if INSTALLED and current_course():  # the page is one of the lab's own notebooks
+        Copies(NOTEBOOKS, MINE).refresh()
     return start.serve(args, "Playground", PAGE, page_options(dark=args.dark))
 
 

@@ -55,7 +55,7 @@ def run(args: argparse.Namespace) -> int:
     arguments.ensure_environment(args)
     from labkit import handout
 
-    start_command.mention_edited_lessons()
+    start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
     arguments.create_folder(args.to)
     if args.pdf and system_packages.browser() is None:

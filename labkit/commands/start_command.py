@@ -12,7 +12,7 @@ from pathlib import Path
 from labkit.commands import arguments, presentation
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
-from labkit.setup.course_folder import current_course
+from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
 from labkit.setup.ports import port_free
@@ -74,7 +74,7 @@ def serve(
 
             jupyter_servers.end_orphans()
             if root is None:
-                mention_edited_lessons()
+                inspect_course()
                 Copies().refresh()
             _require_free(args.port)
             say("Starting JupyterLab and RabbitMQ…")
@@ -118,11 +118,14 @@ def serve(
     return 0
 
 
-def mention_edited_lessons() -> None:
-    """Warn if the course in use has been edited since ``labkit course`` last made it the original."""
+def inspect_course() -> None:
+    """Warn if the course in use has edits that ``labkit course`` hasn't seen. Raises UsageError if it can't be used."""
     if course := current_course():
+        from labkit.compare import load_course
         from labkit.course.originals import edited_lessons
 
+        supporting_files(course)
+        load_course()
         if names := edited_lessons(course):
             say(f"The course has unchecked edits in {listed(names)}, so predictions there may not be judged.")
             say(f"  → To fix that, run `python3 -m labkit course {shell_word(str(course))}`.")

@@ -14,6 +14,7 @@ from nbformat import NotebookNode
 
 from labkit.course.originals import ANSWER
 from labkit.course.solutions import solution_checks
+from labkit.exercises.shared.exercise import CORRECT
 from labkit.handout import ExecutedNotebook, plain_text
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import OUTCOME, lesson_in
@@ -68,6 +69,7 @@ def findings_in(trial: ExecutedNotebook, course: Path) -> list[Finding]:
     # A solution is checked under the number of its exercise, whose own error comes first.
     errors = dict(reversed(list(_errors(trial))))
     found = [*errors.items(), *_outcomes(cells), *_dead_links(cells, course), *_missing_setup(trial.notebook)]
+    found += _solved_exercises(cells)
     if not errors:
         found += _unjudged(cells)
     found.sort(key=lambda entry: entry[0])
@@ -120,7 +122,9 @@ def _mismatch(outcome: dict[str, Any]) -> tuple[str, str]:
         return f"{question}The outcome {unmatched} isn't a number.", "Reveal a number, or offer options."
     options = ", ".join(f"“{option}”" for option in outcome["options"])
     entries = ", ".join(f"{text!r}: 'your option'" for text in outcome["unmatched"])
-    advice = f"Correct the options. If one of them means that, say which: predict(…, outcomes={{{entries}}})"
+    advice = (
+        f"Correct the prediction's options, or say which one means that: predict(…, outcomes={{{entries}}})"
+    )
     return f"{question}The lab can't match the outcome {unmatched} to any of these: {options}.", advice
 
 
@@ -164,6 +168,13 @@ def _unjudged(cells: list[NotebookNode]) -> Iterator[Entry]:
                 outcome_cell.metadata.number,
                 (text, f"Keep the workers' names, or replace this call. {advice}"),
             )
+
+
+def _solved_exercises(cells: list[NotebookNode]) -> Iterator[Entry]:
+    for cell in cells:
+        is_solved = any(plain_text(output).startswith(CORRECT) for output in cell.get("outputs", ()))
+        if is_solved and not cell.id.startswith(SOLUTION_ID):
+            yield cell.metadata.number, ("The starter code already passes this exercise's check.", "")
 
 
 def _dead_links(cells: list[NotebookNode], course: Path) -> Iterator[Entry]:

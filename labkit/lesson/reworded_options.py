@@ -22,7 +22,7 @@ def option_for(outcome: str, options: Sequence[str], originals: Sequence[str]) -
     if outcome in options or len(replaced) != len(reworded):
         return outcome
     pairs = dict(zip(replaced, reworded, strict=True))
-    if _look_reordered(pairs):
+    if _look_reordered(pairs) or _look_swapped(pairs):
         return outcome
     if outcome in pairs:
         return pairs[outcome] if _fits(outcome, pairs) else outcome
@@ -46,6 +46,17 @@ def _look_reordered(pairs: Mapping[str, str]) -> bool:
     before = list(map(_figures, pairs))
     after = list(map(_figures, pairs.values()))
     return before != after and sorted(before) == sorted(after)
+
+
+def _look_swapped(pairs: Mapping[str, str]) -> bool:
+    """Return True if two options that differ only in where their numbers stand have each other's layout."""
+    moves = {(_layout(original), _layout(option)) for original, option in pairs.items() if _figures(original)}
+    return any(before != after and (after, before) in moves for before, after in moves)
+
+
+def _layout(text: str) -> tuple[bool, ...]:
+    """Return for each word of a text whether it's a number."""
+    return tuple(word.isdecimal() for word in re.findall(r"[\w'’]+", text))
 
 
 def _fits(original: str, pairs: Mapping[str, str]) -> bool:

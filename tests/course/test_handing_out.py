@@ -12,6 +12,7 @@ from support.terminal import labkit
 
 from labkit.classroom.overview import FILE, write_overview
 from labkit.classroom.own_brokers import lessons_with_own_broker
+from labkit.commands.start_command import inspect_course
 from labkit.course.new_course import create_course, is_unused
 from labkit.errors import UsageError
 from labkit.setup import course_folder
@@ -91,6 +92,16 @@ def test_a_folder_that_is_too_large_is_refused_before_anything_is_copied(course,
 def test_a_course_cannot_be_its_own_copies(course):
     with pytest.raises(UsageError):
         Copies(mine=course)
+
+
+def test_starting_a_course_names_its_unchecked_lessons_and_refuses_a_broken_course_py(course, capsys):
+    (course / "course.py").unlink()
+    edit(course, "02", kill_run=[("equal(10", "equal(12")])
+    inspect_course()
+    assert re.findall(r"(\d\d)_\w+\.ipynb", capsys.readouterr().out) == ["02", "20"]
+    (course / "course.py").write_text("\nimport no_such_module")
+    with pytest.raises(UsageError, match="line 2"):
+        inspect_course()
 
 
 def test_jupyterlab_opens_the_courses_first_lesson(course):

@@ -58,6 +58,7 @@ def test_an_outcome_with_new_numbers_only_matches_an_option_with_those_numbers(r
         ("tasks 3 to 10", ["de la 3 a la 10", "la tarea 5", "ninguna"], ["none", "task 3", "tasks 3 to 10"]),
         ("everything", ["de la 3 a la 10", "todo", "la 3"], ["task 3", "tasks 3 to 10", "everything"]),
         ("Ada 12, Ben none", ["je 6", "Ada 7, Ben 5", "Ada 0, Ben 12", "Ada 12, Ben 0"], LATE),
+        ("Ada 20, Ben none", ["по 10", "Ада 11, Бен 9", "Ада жодного, Бен 20", "Ада 20, Бен жодного"], LATE),
         ("durable queue", ["file non durable", "file durable"], ["durable queue", "non-durable queue"]),
     ],
     ids=[
@@ -68,6 +69,7 @@ def test_an_outcome_with_new_numbers_only_matches_an_option_with_those_numbers(r
         "moved",
         "shuffled",
         "swapped",
+        "mirrored",
         "rows",
     ],
 )

@@ -42,6 +42,7 @@ def checked(broker, tmp_path_factory):
         folder,
         "21",
         predict=[('"some of them"', '"einige"')],
+        exercise=[(": seconds}", ": seconds * 1000}")],
         chart=[("timeline(run)", "timeline(rnu)")],
         checker=[('seconds * 1000}\n"""', 'seconds * 100}\n"""')],
     )
@@ -81,6 +82,7 @@ def test_the_check_reports_each_mistake_by_notebook_and_cell(checked):
     assert "some of them" in problems["6"]
     assert "NameError" in problems["7"]
     assert "500}" in problems["10"]
+    assert result.stdout.count("starter code") == 1
     assert "“Ada 20, Ben keine” = “Ada 20, Ben none”" in result.stdout
 
 

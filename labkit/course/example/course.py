@@ -28,5 +28,6 @@ exam = Scenario(
     description="4 workers share 16 transcripts (2.5 s each), followed by 40 grade emails (0.2 s each).",
     make_tasks=exam_tasks,
     strategies=(Strategy(prefetch=1), ShortestFirst(prefetch=1)),
+    speeds=(1, 1, 1, 1),  # one for each worker
     focus="finish",  # the verdict is about how long each task takes to finish
 )

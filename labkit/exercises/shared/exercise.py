@@ -29,6 +29,7 @@ from labkit.words import brief
 
 Function = Callable[..., object]  # that a learner wrote
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary
+CORRECT = "✔ Correct"
 UNCHANGED = "You haven't changed the starter code yet. Here's what goes wrong with it:"
 
 
@@ -165,7 +166,7 @@ class Exercise:
         if result.mark is Mark.WRONG and is_starter_code(answer):
             result = Graded(Mark.NOT_ATTEMPTED, f"{UNCHANGED}\n{result.message}")
         style, word = {
-            Mark.RIGHT: ("right", "✔ Correct"),
+            Mark.RIGHT: ("right", CORRECT),
             Mark.WRONG: ("wrong", "✘ Not quite"),
             Mark.NOT_ATTEMPTED: ("neutral", "○ Not attempted"),
         }[result.mark]
