@@ -41,9 +41,8 @@ class Prediction:
         self._entries: list[Any] = []  # the widgets for the answer
         self._own_why = ""
         self._outcomes: Mapping[str, str] = {}
-        self._by_position: dict[
-            str, str
-        ] = {}  # the teacher's labels that were matched to the lab's by their order
+        # The teacher's labels that were matched to the lab's by their order
+        self._by_position: dict[str, str] = {}
 
     def reveal(
         self,
