@@ -341,9 +341,10 @@ def test_a_worker_serves_metrics_for_prometheus(queue, send, worker):
         text = requests.get(f"http://127.0.0.1:{port}/metrics", timeout=10).text
         return next(float(line.split()[-1]) for line in text.splitlines() if line.startswith(name))
 
-    with worker("--seconds-per-dot", "0.1", "--metrics-port", port):
+    with worker("--seconds-per-dot", "0.1", "--metrics-port", port) as program:
         send("one.", "two.", '{"task": "unknown"}', f"endless{1000 * '.'}", "next")
         until(lambda: metric("worker_tasks_failed_total") == 1, "the one that fails")
         assert metric("worker_tasks_done_total") == metric('worker_tasks_done_total{queue="') == 2
         assert 0.15 < metric("worker_busy_seconds_total") < 30
         until(lambda: metric("worker_tasks_unacknowledged") == 2, "the endless one, and the next")
+        program.kill()

@@ -165,7 +165,7 @@ def test_acknowledging_before_the_work_loses_the_task_in_a_crash(lab):
     queue = lab.queue("early")
     (worker,) = lab.workers(1, queue, ack_when="before", prefetch=1)
     lab.publish(queue, tasks.equal(3, ENDLESS))
-    wait_until_working(lab, worker)
+    lab.wait(lambda: worker.current and worker.buffered == 1, "the acknowledgement to bring the next task")
     worker.crash()
     run = lab.finish()
     assert (run.counts.lost, run.counts.waiting) == (1, 2)

@@ -82,6 +82,7 @@ def test_all_observers_use_the_same_id_for_a_message_without_one(lab, broker):
         channel.basic_publish("", queue, b"crash " + b"." * 80_000)
     (worker,) = lab.workers(1, queue, names=["Ada"], prefetch=3, reconnect=False)
     lab.wait(lambda: worker.current and lab.ledger.counts().done == 5, "Ada to be in the long task")
+    lab.wait(lambda: lab.management.queue(queue).acknowledged == 5, "RabbitMQ to count her acknowledgements")
     worker.crash()
     with lab.tap() as parameters:
         Program(parameters, queue)

@@ -101,14 +101,14 @@ def test_the_lesson_shows_the_program_that_the_checker_means():
 
 def test_the_given_program_loses_letters_and_emails_by_exactly_the_two_lines(lab):
     """Kill the program while it sends its first letter and its first email, as it is, and with both lines repaired."""
-    assert _left_when_killed(lab, lesson_02.PROGRAM) == (0, 0)
+    assert _left_when_killed(lab, lesson_02.PROGRAM, acknowledges_first=True) == (0, 0)
     lines = lesson_02.PROGRAM.splitlines()
     lines[12] = lines[12].replace(", True", "")
     lines[1], lines[2] = lines[2], lines[1]
     assert _left_when_killed(lab, "\n".join(lines)) == (1, 1)
 
 
-def _left_when_killed(lab, program: str) -> tuple[int, int]:
+def _left_when_killed(lab, program: str, acknowledges_first: bool = False) -> tuple[int, int]:
     """Return how many letters and emails are in their queues after the program was killed while it sent one of each."""
     before = """\
 import os, time, pika
@@ -126,6 +126,8 @@ send_email = send_letter
         lab.publish(queue, tasks.equal(1))
     (worker,) = lab.program([sys.executable, "-c", before + program])
     until(lambda: worker.output.count("sends") == 2, lambda: f"a letter and a email: {worker.output}")
+    if acknowledges_first:
+        until(lambda: lab.management.queue(queues["letters"]).acknowledged, "RabbitMQ to count the ack")
     worker.kill()
     until(lambda: not any(lab.depth(queue)[1] for queue in queues.values()), "RabbitMQ has noticed")
     return lab.depth(queues["letters"])[0], lab.depth(queues["emails"])[0]

@@ -27,10 +27,11 @@ def labkit(*arguments):
 
 
 class Worker:
-    """``labkit worker`` in a thread, one at a time; it crashes at the end of the block, as if it were killed."""
+    """``labkit worker`` in a thread, one at a time. At the end of the block, it stops as it would after Ctrl-C."""
 
     def __init__(self, *arguments):
         self.lines, self._printed, self._ended = [], queue.Queue(), threading.Event()
+        self._killed = False
         args = cli._parse(["worker", *map(str, arguments)])
         args.argv = []
         self._patches = [
@@ -47,8 +48,18 @@ class Worker:
 
     def _wait(self, worker):
         self._ended.wait()
-        worker.crash()
-        worker.join()
+        try:
+            if not self._killed:
+                worker.stop(PATIENCE)
+        finally:
+            if worker.is_alive():
+                worker.crash()
+            worker.join()
+
+    def kill(self):
+        """Crash the worker in the middle of its task. RabbitMQ may then drop its latest acknowledgement."""
+        self._killed = True
+        self._ended.set()
 
     def wait_for(self, pattern, timeout=PATIENCE):
         """Return the match of ``pattern`` in the next line that has it."""
