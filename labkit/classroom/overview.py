@@ -15,7 +15,10 @@ FILE, PLANS = "overview.md", "teaching.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
 # A lesson begins with a bold sentence below its title, and then says "**Time:** about 23 minutes, plus 26 minutes".
 SITUATION = re.compile(r"\A# .+\n+\*\*([^*]*[^*:])\*\*")
-MINUTES = re.compile(r"\*\*[^*\n]+:\*\*[^*\n]*?(\d+) min(?:[^*\n]*?(\d+))?", re.IGNORECASE)
+# How the word for minutes starts in common languages. A number with any other unit could be hours, or a lesson.
+MINUTE_UNITS = "min|мин|хв|λεπτ|perc\\b|dakika|menit|phút|دقيق|دقائق|דקות|मिनट|นาที|分|분"
+DURATION = rf"[^*\n\d]*(\d+(?:[-–.,]\d+)?)\s?(?:{MINUTE_UNITS})"
+MINUTES = re.compile(rf"\*\*[^*\n]+(?:[:：]\*\*|\*\*\s?[:：]){DURATION}(?:{DURATION})?", re.IGNORECASE)
 OTHER_PAGE = re.compile(r"\[([^]]+)\]\((?!#)[^)]*\.md[^)]*\)")
 LESSON_LINK = re.compile(r"\[([^]]+)\]\([^)]*\.ipynb\)")
 HEAD = """# The lessons

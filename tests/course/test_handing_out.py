@@ -156,6 +156,24 @@ def test_the_overview_of_a_class_links_to_every_lesson(course, tmp_path):
     assert {len(re.findall(r"(?<!\\)\|", row)) for row in rows} == {5}
 
 
+@pytest.mark.parametrize(
+    ("line", "minutes"),
+    [
+        ("**Час:** близько 23 хвилин, плюс 26 хвилин", ["23", "26"]),
+        ("**Durée**\N{NO-BREAK SPACE}: 20\N{NO-BREAK SPACE}min", ["20", ""]),
+        ("**时间：**约15分钟", ["15", ""]),
+        ("**Time:** 20–30 minutes, in groups of 4", ["20–30", ""]),
+        ("**Time:** 1 h 30 min", ["", ""]),
+        ("**Prerequisites:** lesson 02", ["", ""]),
+    ],
+)
+def test_the_overview_shows_a_lessons_minutes_and_no_other_number(line, minutes, course, tmp_path):
+    edit(course, "20", title=[("**Time:** about 5 minutes.", line)])
+    write_overview(tmp_path)
+    (row,) = re.findall(r".*/20_messages.*", (tmp_path / FILE).read_text("utf-8"))
+    assert row.split(" | ")[1:3] == minutes
+
+
 def test_in_a_class_each_lesson_that_restarts_the_broker_gets_a_private_one(course):
     assert lessons_with_own_broker() == ["04", "08", "09", "10", "11", "12"]
     shutil.copy(course / "04_durability.ipynb", course / "30_neustart.ipynb")
