@@ -1,6 +1,7 @@
 """A whole class: ``labkit class`` in a terminal, and a learner and the teacher in browsers."""
 
 import base64
+import csv
 import os
 import re
 import socket
@@ -14,12 +15,15 @@ import requests
 from support import anonymous_requests
 from support.browsing import READY, run_all
 from support.command_line import labkit_here
+from support.courses import edit
 from support.servers import free_port
-from support.terminal import Program
+from support.terminal import Program, labkit
 from support.waiting import until
 
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.classroom import join_class, teacher_page
+from labkit.course.new_course import create_course
+from labkit.course.originals import make_original
 from labkit.errors import AccessRefusedError, SetupError
 
 # The port for the network opens only on loopback: tests stay on this machine.
@@ -197,6 +201,54 @@ def test_a_browser_stays_logged_in_when_the_class_begins_again(rabbitmq, tmp_pat
                 assert status.status_code == 200, status.text
                 program.interrupt()
                 assert program.end(120) == 0
+
+
+@pytest.mark.night
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="ipykernel 6 answers a click when the cell has ended")
+def test_a_class_takes_a_teachers_course_with_a_vote_and_the_export(browser, rabbitmq, tmp_path):
+    course = tmp_path / "Kurs für alle"
+    create_course(course)
+    wait_for_the_vote = "import time\nwhile guess.answer is None:\n    time.sleep(0.1)\n"
+    lesson = edit(
+        course,
+        "20",
+        keep="title setup predict experiment outcome checker exercise",
+        experiment=[("with live", f"{wait_for_the_vote}with live")],
+        exercise=[(": seconds}", ": seconds * 1000}")],
+    )
+    make_original(lesson)
+    port = free_port()
+    command = [sys.executable, "-m", "labkit", "class", "--course", course, "--learners", 1, "--port", port]
+
+    def exported_mark():
+        table = tmp_path / "results.csv"
+        export = labkit("class", "--export", str(table), LABKIT_HOME=tmp_path)
+        assert export.returncode == 0, export.stderr
+        (row,) = csv.DictReader(table.read_text("utf-8-sig").splitlines())
+        return row.get("20: Set a TTL")
+
+    with Program(*command, "--allow-root", LABKIT_HOME=tmp_path, LABKIT_BROKER="node") as program:
+        try:
+            codes = dict(program.wait_for(r"^ +(\S+) +([a-z]{8})$", STARTED).groups() for _ in range(2))
+            program.wait_for("All servers are ready", STARTED)
+            school = SimpleNamespace(address=f"http://127.0.0.1:{port}", codes=codes)
+            with (
+                log_in(browser, school, "teacher") as teacher,
+                log_in(browser, school, "learner-01") as learner,
+            ):
+                teacher.get_by_role("button", name="Question").click(timeout=READY)
+                learner.get_by_role("link", name="Messages that expire").click(timeout=READY)
+                learner.get_by_text("| Idle").first.wait_for(timeout=READY)
+                run_all(learner)
+                learner.get_by_label("some of them").check(timeout=READY)
+                teacher.get_by_text("1 of 1 answered").wait_for(timeout=READY)
+                teacher.get_by_role("button", name="Show the answers").click()
+                teacher.get_by_role("button", name="Show what happened").click(timeout=READY)
+                teacher.get_by_text("What happened: some of them").wait_for(timeout=READY)
+                assert until(exported_mark, "the exercise in the export") == "right"
+        finally:
+            program.interrupt()
+            program.end(120)
 
 
 JOINED = """
