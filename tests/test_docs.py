@@ -9,7 +9,7 @@ import pytest
 from labkit.commands import cli
 
 ROOT = Path(__file__).parents[1]
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 CALL = re.compile(r"^(?:\$ )?(?:\w+=\S+ )*(?:(?:py|python[\d.]*) -m )?labkit(?:$| (.*)$)")
@@ -67,7 +67,7 @@ def test_every_command_is_accepted_as_it_is_written(line, capsys):
 def test_readers_who_want_to_install_nothing_are_not_sent_to_build_instructions():
     readme = (ROOT / "README.md").read_text("utf-8")
     (sentence,) = re.findall(r"rather not install anything.*?[)\]]\.", readme, re.DOTALL)
-    assert LINK.findall(sentence) == ["docs/editors.md#codespaces-and-dev-containers"]
+    assert LINK.findall(sentence) == ["docs/setup/editors.md#codespaces-and-dev-containers"]
 
 
 def test_the_guide_does_not_claim_that_conda_forge_lacks_a_version():

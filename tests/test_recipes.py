@@ -59,7 +59,7 @@ PYTHON = {
     f"{name}-{number}": code
     for name in PAGES
     for number, code in enumerate(blocks(name, "python"), 1)
-    if name not in (*PYTHON_RUN_ELSEWHERE, "own-program.md", "own-system.md", "production.md")
+    if name not in (*PYTHON_RUN_ELSEWHERE, "tap.md", "loads.md", "production.md")
 }
 OWN_STRATEGY = block("strategies.md", "class VipLane")
 # The manual's own rows span 97 seconds, which a race would really wait for.
@@ -120,7 +120,7 @@ def test_a_python_example_runs(name, folder):
 
 
 def test_a_program_is_watched_from_a_notebook(folder):
-    opening, ending = blocks("own-program.md", "python")
+    opening, ending = blocks("tap.md", "python")
     names = {}
     # The broker of another test may have the default port.
     exec(opening.replace("5672", str(free_port())), names)
@@ -147,12 +147,12 @@ def test_the_user_that_the_manual_creates_can_watch_a_queue(folder, broker, chan
         pytest.skip("The lab can't run rabbitmqctl for this broker.")
     channel.queue_declare(queue, durable=True)
     try:
-        for line in block("own-system.md", "add_user").splitlines():
+        for line in block("loads.md", "add_user").splitlines():
             # At a terminal, add_user asks for the password.
             broker.ctl(*shlex.split(line)[1:], *(["secret"] if "add_user" in line else []))
         monkeypatch.setenv("LABKIT_MANAGEMENT_URL", broker.management_url.replace("//", "//watcher:secret@"))
         names = {}
-        exec(block("own-system.md", "watch_queue").replace("emails", queue).replace("=60", "=1"), names)
+        exec(block("loads.md", "watch_queue").replace("emails", queue).replace("=60", "=1"), names)
     finally:
         with management.of(broker) as api:
             api.delete("users/watcher")

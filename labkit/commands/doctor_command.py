@@ -128,12 +128,10 @@ def _rabbitmq() -> Iterator[Diagnosis]:
 def _diagnose_version(program: RabbitMQ) -> Diagnosis:
     text = f"{program.version_text} ({program.sbin})"
     if program.version < COUNTS_DEAD_LETTERS:
-        advice = (
-            "Install RabbitMQ 3.10 or later to get the dead-letter counts in lesson 08. See docs/brokers.md."
-        )
+        advice = "Install RabbitMQ 3.10 or later to get the dead-letter counts in lesson 08. See docs/setup/brokers.md."
         return Diagnosis(text, advice)
     if program.version < conda_forge.SERIES and node_version.has_data(arguments.node_directory()):
-        text += "; the node keeps using the version that created its data (docs/brokers.md explains how to switch)"
+        text += "; the node keeps using the version that created its data (docs/setup/brokers.md explains how to switch)"
     return Diagnosis(text)
 
 

@@ -2,7 +2,7 @@
 
 The lesson pages include their outputs, charts for light and dark themes, and playable recordings. The
 Playground page races recordings of every scenario. The site loads nothing from other servers.
-With --course, it contains only that course's lessons and scenarios. To publish it, see docs/website.md.
+With --course, it contains only that course's lessons and scenarios. To publish it, see docs/teaching/website.md.
 """
 
 from __future__ import annotations

@@ -77,7 +77,7 @@ def _find_strategy(module: ModuleType, path: Path, name: str) -> Strategy:
     if not defined:
         raise UsageError(
             f"{path.name} doesn't define a strategy.",
-            do="Define a subclass of labkit.compare.Strategy in the file. See docs/strategies.md for an example.",
+            do="Define a subclass of labkit.compare.Strategy in the file. See docs/comparing/strategies.md for an example.",
         )
     what = (
         f"{path.name} has no strategy named {name!r}." if name else f"{path.name} defines several strategies."

@@ -43,7 +43,7 @@ def read_tasks(path: str | Path) -> list[UserTask]:
     """Return the tasks in a file. Raises UsageError, which names the line, for what cannot be used.
 
     Each line is a message, and so is each element of a JSON list. A JSON object whose keys are all in ``TASK_KEYS``
-    describes a message instead: docs/frameworks.md explains the keys.
+    describes a message instead: docs/own-system/frameworks.md explains the keys.
     """
     name = Path(path).name
     try:

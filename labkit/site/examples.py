@@ -15,7 +15,7 @@ ON_CALL_NOTE = """\
 ```{admonition} This page shows one recorded incident
 Study the queue, the logs and the two programs, and find the bug before you open the solution. To get a random incident
 and test your fix on a real broker, run `python3 -m labkit` in a clone of the repository
-([how to install](../docs/installing.md)) and open `on_call.ipynb`.
+([how to install](../docs/setup/installing.md)) and open `on_call.ipynb`.
 ```"""
 INCIDENT_CODE = """\
 import time

@@ -63,7 +63,7 @@ def _collect_lab(source: Path, repository: str) -> None:
     write_reference(source)
     player = player_html(scenes_of(Run.load(HERE / "home.jsonl")))
     (source / "run.html").write_text(without_player(player), encoding="utf-8")
-    for page in source.glob("docs/*.md"):
+    for page in source.glob("docs/**/*.md"):
         text = page.read_text(encoding="utf-8").replace("(../README.md", "(../index.md")
         link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
         page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")

@@ -49,7 +49,11 @@ def test_every_name_of_a_fault_works_everywhere(name):
 
 
 def test_the_manual_lists_every_fault_with_its_button():
-    manual = (ROOT / "docs" / "strategies.md").read_text(encoding="utf-8").partition("\n## Faults")[2]
+    manual = (
+        (ROOT / "docs" / "comparing" / "strategies.md")
+        .read_text(encoding="utf-8")
+        .partition("\n## Faults")[2]
+    )
     rows = re.findall(r"^\| `(.+?)` \|.*?\| (.+?) \|", manual.partition("\n## ")[0], re.MULTILINE)
     assert rows == [(kind.name, kind.label) for kind in FAULTS.values()]
 

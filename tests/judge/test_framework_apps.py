@@ -23,7 +23,7 @@ from labkit.log import ignoring
 from labkit.trial import TrialQueues
 
 APPS = Path(__file__).parent / "apps"
-MANUAL = Path(__file__).parents[2] / "docs" / "frameworks.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "own-system" / "frameworks.md"
 ENVELOPE = [sys.executable, "envelope.py"]
 
 

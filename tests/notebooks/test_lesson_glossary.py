@@ -21,7 +21,7 @@ def rows():
 
 
 def test_lesson_00_and_the_docs_have_the_same_glossary():
-    assert rows() == ROW.findall((FOLDER.parent / "docs" / "glossary.md").read_text("utf-8"))
+    assert rows() == ROW.findall((FOLDER.parent / "docs" / "learning" / "glossary.md").read_text("utf-8"))
     assert 30 <= len(rows()) <= 40
     assert all((FOLDER / file).name.startswith(number) for _, _, number, file in rows())
 

@@ -73,7 +73,9 @@ def test_the_wheel_has_every_module_the_lessons_and_the_compose_file_and_nothing
     inside = {name for name in zipfile.ZipFile(wheel).namelist() if ".dist-info/" not in name}
     # That file describes the smaller package, which is built from the same folder.
     package = set(tracked("labkit")) - {"labkit/pyproject.toml"}
-    beside = {f"labkit/{name}" for name in tracked("notebooks", "docs/teaching.md", "compose.yaml")}
+    beside = {
+        f"labkit/{name}" for name in tracked("notebooks", "docs/teaching/lesson-plans.md", "compose.yaml")
+    }
     assert "labkit/notebooks/images/path-of-a-message.svg" in beside
     assert inside == package | beside
 
