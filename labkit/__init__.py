@@ -27,8 +27,8 @@ if sys.version_info < (3, 10):  # noqa: UP036
 
 from typing import TYPE_CHECKING
 
+from labkit.base.lazy import lazy_attributes
 from labkit.compat import import_hook
-from labkit.lazy import lazy_attributes
 
 __version__ = "0.6.0"
 __all__ = ["Lab", "Run", "Strategy", "Task"]

@@ -3,7 +3,7 @@
 If the underlying error came from pika, requests or the operating system, it is available as ``__cause__``.
 """
 
-from labkit.typed_commands import as_typed
+from labkit.base.typed_commands import as_typed
 
 __all__ = [
     "AccessRefusedError",

@@ -14,12 +14,13 @@ from support import several_brokers
 from support.needs import BROKER, BROWSER
 from support.parallel import SHARE_BROKER
 
+from labkit.base import run_command
+from labkit.base.progress import say
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import arguments
 from labkit.commands.test_command import selects_tests
 from labkit.errors import LabError, UsageError
-from labkit.setup import provide_rabbitmq, run_command, system_packages
-from labkit.setup.progress import say
+from labkit.setup import provide_rabbitmq, system_packages
 
 ROOT = Path(__file__).resolve().parents[1]
 FINISHED = (0, 1)  # pytest's exit statuses if it ran all tests, with or without failures

@@ -13,7 +13,19 @@ from labkit.lesson.claims import ClaimError
 
 pytestmark = pytest.mark.quick
 
-PARTS = ("clients", "compare", "lab", "ledger", "lesson", "live", "management", "results", "setup", "tap")
+PARTS = (
+    "base",
+    "clients",
+    "compare",
+    "lab",
+    "ledger",
+    "lesson",
+    "live",
+    "management",
+    "results",
+    "setup",
+    "tap",
+)
 COPIES = {
     "pickle": lambda error: pickle.loads(pickle.dumps(error)),
     "copy": copy.copy,

@@ -11,7 +11,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from packaging.requirements import Requirement
 from support.terminal import ROOT
 
-from labkit import notebook
+from labkit.base import notebook
 
 CELERY_WITHOUT_PRIVATE_METHOD = """
 import celery

@@ -40,7 +40,7 @@ COMMANDS_RUN_ELSEWHERE = {
     "judge": "judge/test_framework_apps.py",
     "loads": "watch/test_own_system.py",
     "playground": "playground/test_playground.py",
-    "report": "handout/test_report.py",
+    "report": "lesson/test_report.py",
     "send": "commands/test_terminals.py",
     "site": "site/test_site.py",
     "start": "commands/test_start.py",

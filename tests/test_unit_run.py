@@ -87,7 +87,7 @@ def provided(monkeypatch):
     ("arguments", "programs"),
     [
         (["--unit"], set()),
-        (["tests/test_log.py", "-k", "not broker and not lab"], set()),
+        (["tests/base/test_log.py", "-k", "not broker and not lab"], set()),
         (["tests/clients/test_pending_tasks.py"], {"RabbitMQ"}),
         ([], {"RabbitMQ"}),
         (["--all"], {"RabbitMQ", "browser"}),

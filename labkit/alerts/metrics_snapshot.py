@@ -13,9 +13,9 @@ from dataclasses import dataclass, field, replace
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
 from labkit.alerts.queue_activity import FAMILIES, QUEUE, ActivityTracker, QueueActivity
+from labkit.base.log import ignoring
 from labkit.brokers import Broker, connect
 from labkit.brokers.connection import explain
-from labkit.log import ignoring
 from labkit.management import metrics_of
 from labkit.management.prometheus import GLOBAL
 

@@ -13,9 +13,9 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
-from labkit import checks
 from labkit.alerts.metrics_snapshot import Snapshot
 from labkit.alerts.queue_activity import ACKNOWLEDGED, CHANNEL, QUEUE, REDELIVERED
+from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.management.prometheus import GLOBAL
 

@@ -7,12 +7,12 @@ import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from labkit import checks
 from labkit.alerts.metrics_snapshot import MetricsReader, Snapshot
 from labkit.alerts.rules import RULES, WHOLE_BROKER, Rule
+from labkit.base import checks
+from labkit.base.words import listed
 from labkit.brokers import Broker
 from labkit.errors import LabError, WaitTimeoutError
-from labkit.words import listed
 
 SNAPSHOT_INTERVAL = 0.5  # seconds
 STOP_TIMEOUT = 15.0  # seconds

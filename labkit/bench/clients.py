@@ -8,12 +8,12 @@ import sys
 from functools import partial
 from importlib import metadata
 
+from labkit.base.typed_commands import join_command
 from labkit.bench import consumers
 from labkit.bench.counter import BODY
 from labkit.bench.results import Section, Timing, speed_ratio
 from labkit.errors import LabError
 from labkit.lab import Lab
-from labkit.typed_commands import join_command
 
 CLIENTS = ("pika", "pika.Connection", "kombu", "amqpstorm", "aio-pika", "dramatiq", "celery")
 QUEUE = "bench"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from statistics import median
 
 from labkit import tasks
+from labkit.base.words import plural
 from labkit.bench.results import Measure, Section
 from labkit.compare.strategy import QueueType
 from labkit.errors import NotOurBrokerError
@@ -12,7 +13,6 @@ from labkit.exercises.lesson_09 import rate
 from labkit.lab import Lab
 from labkit.results.failover import Failover
 from labkit.results.run import Run
-from labkit.words import plural
 
 NODES = 3
 QUEUES: dict[str, tuple[QueueType, int]] = {

@@ -14,11 +14,11 @@ from typing import Any
 import numpy as np
 import psutil
 
+from labkit.base.log import ignoring
 from labkit.bench.results import Measure, Section, Timing, speed_ratio
 from labkit.compare import study
 from labkit.compare.studies.design import design_study
 from labkit.lab import Lab
-from labkit.log import ignoring
 
 STRATEGIES = ("random", "round-robin", "two-choices", "shortest-queue", "prefetch")
 UTILIZATIONS = tuple(np.linspace(0.1, 0.9, 9).tolist())

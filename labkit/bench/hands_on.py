@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from statistics import median
 from typing import Any, NamedTuple
 
+from labkit.base.paths import ROOT
 from labkit.bench.browser import chromium, missing_browser
 from labkit.bench.results import Measure, Section
 from labkit.errors import LabError
 from labkit.lab import Lab
-from labkit.setup.paths import ROOT
 
 MAX_DELAY = 0.3  # seconds from a click until it shows in the picture
 CYCLES = 4  # per round, through all the clicks

@@ -16,6 +16,7 @@ import psutil
 from tabulate import tabulate
 
 from labkit import __version__
+from labkit.base.paths import INSTALLED
 from labkit.bench import (
     clients,
     cluster,
@@ -38,7 +39,6 @@ from labkit.bench.results import Section
 from labkit.brokers import Broker
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
-from labkit.setup.paths import INSTALLED
 
 Table = dict[str, dict[str, float]]  # row, column
 ROUNDS = 5

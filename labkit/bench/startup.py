@@ -16,11 +16,11 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
+from labkit.base.log import ignoring
+from labkit.base.paths import INSTALLED, ROOT
 from labkit.bench.costs import alternate
 from labkit.errors import LabError
-from labkit.log import ignoring
 from labkit.setup import bootstrap
-from labkit.setup.paths import INSTALLED, ROOT
 
 READY = "  Management UI"  # the last address that a start prints
 START_TIMEOUT = 900.0  # seconds, with the downloads of a first start

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from statistics import median
 
+from labkit.base.paths import FILES
 from labkit.bench.results import Measure, Section
 from labkit.errors import LabError
 from labkit.judge import Verdict, judge
 from labkit.judge.trials import DEFAULT_TRIALS
 from labkit.lab import Lab
-from labkit.setup.paths import FILES
 
 WORKER = FILES / "notebooks" / "production" / "worker.py"
 MAX_ROUNDS = 3

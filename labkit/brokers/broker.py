@@ -15,10 +15,10 @@ from urllib.parse import unquote, urlsplit
 import pika
 import pika.exceptions
 
+from labkit.base.log import ignoring
 from labkit.brokers import connection, greeting
 from labkit.brokers.certificates import Certificates
 from labkit.errors import BrokerDownError, NotOurBrokerError, UsageError, WaitTimeoutError
-from labkit.log import ignoring
 from labkit.management.prometheus import Raft, raft
 
 #: The default time limit for starting or stopping a broker, in seconds. Starting takes 5 to 8 on two idle cores.

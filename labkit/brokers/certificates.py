@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
-from labkit.setup.paths import write_private
+from labkit.base.paths import write_private
 
 NAMES = ("localhost", "127.0.0.1")
 

@@ -12,15 +12,15 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import FILES, state_directory
+from labkit.base.words import duration
 from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.local_broker import LocalBroker
 from labkit.brokers.ports import CLUSTER, SINGLE_NODE, VARIABLES, ports_at, prefix, unclaimed, variable
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerStartError, EngineError, ImageMissingError, PortTakenError
-from labkit.log import ignoring, logger
 from labkit.setup.docker_cli import ENGINE_TIMEOUT, docker, engine_version, last_line
-from labkit.setup.paths import FILES, state_directory
-from labkit.words import duration
 
 CLUSTER_NAME = "rabbit@rabbitmq-lab"  # the cluster_name of the single node, from the container's host name
 DEFAULT_IMAGE = "rabbitmq:4.3-management"

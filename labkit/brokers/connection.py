@@ -14,11 +14,11 @@ import pika
 import pika.exceptions
 from pika.adapters.utils.connection_workflow import AMQPConnectorException
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
 from labkit.brokers.connection_errors import explain as explain
 from labkit.brokers.greeting import first_bytes as first_bytes
 from labkit.errors import BrokerDownError
-from labkit.log import ignoring
 
 # The lab keeps using it behind ``connect``; learners shall not see the warning in their own cells.
 warnings.filterwarnings("ignore", "BlockingConnection is deprecated", DeprecationWarning, r"labkit\.")

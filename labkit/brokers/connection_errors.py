@@ -12,9 +12,9 @@ import pika
 import pika.exceptions
 
 from labkit import errors
+from labkit.base.ca_file import why_refused
 from labkit.brokers.greeting import first_bytes
 from labkit.errors import BrokerDownError, BrokerError, LabError
-from labkit.setup.ca_file import why_refused
 
 HTTP_REQUEST = b"HEAD / HTTP/1.0\r\n\r\n"
 LOGIN_REFUSED = "ACCESS_REFUSED - Login was refused"

@@ -10,7 +10,7 @@ import time
 import uuid
 from collections.abc import Iterator
 
-from labkit import checks
+from labkit.base import checks
 from labkit.brokers.broker import Broker, endpoint
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.connection import closing, connect

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.brokers.broker import Broker, ProgressCallback
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import secret_requested
@@ -17,7 +18,6 @@ from labkit.errors import (
     ImageMissingError,
     UsageError,
 )
-from labkit.log import ignoring
 
 #: The kinds of broker, which are also the valid values of ``LABKIT_BROKER``.
 KINDS = ("node", "compose", "remote")

@@ -14,8 +14,8 @@ import sys
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.brokers.node_config import HASH_EXCHANGE_PLUGIN, PLUGINS
-from labkit.log import ignoring
 from labkit.setup.ascii_path import plain_path
 from labkit.setup.find_programs import RabbitMQ
 

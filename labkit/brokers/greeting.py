@@ -11,7 +11,7 @@ import pika.exceptions
 import pika.frame
 import pika.spec
 
-from labkit.log import logger
+from labkit.base.log import logger
 
 AMQP_HEADER = b"AMQP\x00\x00\x09\x01"
 GREETING_TIMEOUT = 3.0  # seconds for a server's answer

@@ -9,8 +9,8 @@ import os
 import secrets
 from pathlib import Path
 
+from labkit.base.paths import write_private
 from labkit.errors import UsageError
-from labkit.setup.paths import write_private
 
 USER, USUAL_PASSWORD = "guest", "guest"
 VALUES = {"": None, "1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}

@@ -8,13 +8,13 @@ from abc import abstractmethod
 from collections.abc import Collection, Mapping, Sequence
 from urllib.parse import quote
 
+from labkit.base.ca_file import trusting
+from labkit.base.ports import LOOPBACK
+from labkit.base.words import duration, listed
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback
 from labkit.brokers.ports import VARIABLES, choose_ports, prefix, requested_ports, require_free
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerStartError, PortTakenError
-from labkit.setup.ca_file import trusting
-from labkit.setup.ports import LOOPBACK
-from labkit.words import duration, listed
 
 START_ATTEMPTS = 5  # several labs that start at the same moment can choose the same ports
 PORTS_SKIPPED = 10  # at most, before the next attempt: the other labs look for free ports, too

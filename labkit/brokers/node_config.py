@@ -11,14 +11,14 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path, PurePath
 
+from labkit.base.log import ignoring
+from labkit.base.ports import LOOPBACK
 from labkit.brokers.certificates import Certificates
 from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.ports import SINGLE_NODE, prefix
 from labkit.brokers.ports import free_port as free_port
-from labkit.log import ignoring
 from labkit.setup.ascii_path import plain_path
 from labkit.setup.find_programs import RabbitMQ
-from labkit.setup.ports import LOOPBACK
 
 DISK_FREE_LIMIT = 50_000_000  # bytes; with less than this free RabbitMQ blocks every publisher
 

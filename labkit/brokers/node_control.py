@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from labkit.base import processes
 from labkit.brokers import node_config
 from labkit.brokers.ports import prefix
 from labkit.errors import BrokerError
-from labkit.setup import processes
 from labkit.setup.ascii_path import plain_path
 from labkit.setup.find_programs import RabbitMQ
 

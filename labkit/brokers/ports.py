@@ -13,8 +13,8 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
 
+from labkit.base.ports import port_free, wanted_port
 from labkit.errors import PortTakenError
-from labkit.setup.ports import port_free, wanted_port
 
 SINGLE_NODE = "lab"  # the name of a node that is not part of a cluster
 CLUSTER = ("a", "b", "c")  # the names of a cluster's nodes

@@ -14,6 +14,10 @@ from pathlib import Path
 
 import psutil
 
+from labkit.base import processes
+from labkit.base.log import ignoring
+from labkit.base.paths import state_directory
+from labkit.base.ports import port_free
 from labkit.brokers import first_boot, node_config
 from labkit.brokers.broker import START_TIMEOUT, ProgressCallback
 from labkit.brokers.certificates import Certificates
@@ -24,12 +28,9 @@ from labkit.brokers.ports import CLUSTER as CLUSTER
 from labkit.brokers.ports import FIRST_PORTS, SINGLE_NODE, ports_at, prefix
 from labkit.brokers.state_file import StateFile
 from labkit.errors import BrokerError, UsageError
-from labkit.log import ignoring
-from labkit.setup import node_version, processes
+from labkit.setup import node_version
 from labkit.setup.ascii_path import plain_path, remove_link
 from labkit.setup.find_programs import RabbitMQ, find_rabbitmq
-from labkit.setup.paths import state_directory
-from labkit.setup.ports import port_free
 
 PORTS_RELEASED = 5.0  # seconds until the ports of an ended process are free again
 EPMD_TIMEOUT = 5.0  # seconds until epmd has opened its port, and until it, or a leftover node, has ended

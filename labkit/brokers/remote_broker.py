@@ -8,12 +8,12 @@ import re
 from dataclasses import replace
 from urllib.parse import SplitResult, quote, unquote, urlsplit, urlunsplit
 
+from labkit.base.ca_file import authority, trusting
+from labkit.base.log import ignoring
 from labkit.brokers.broker import START_TIMEOUT, Address, Broker, ProgressCallback, endpoint
 from labkit.errors import BrokerDownError, LabError, ManagementError, UsageError
-from labkit.log import ignoring
 from labkit.management import Management
 from labkit.management.api_client import NotFoundError
-from labkit.setup.ca_file import authority, trusting
 
 AMQP_PORTS, MANAGEMENT_PORT, PROMETHEUS_PORT = (5672, 5671), 15672, 15692
 LOCATE_TIMEOUT = 2.0  # seconds for an answer of each possible management address

@@ -11,10 +11,10 @@ from typing import Any
 
 import filelock
 
+from labkit.base.log import logger
+from labkit.base.paths import not_writable
+from labkit.base.shared_files import read_shared, replace_file
 from labkit.errors import WaitTimeoutError
-from labkit.log import logger
-from labkit.setup.paths import not_writable
-from labkit.setup.shared_files import read_shared, replace_file
 
 
 class StateFile:

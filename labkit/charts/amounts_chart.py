@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from statistics import median
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import listed
 from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import BLUE, GREEN, INK, ORANGE, PAPER, PURPLE, SKY
-from labkit.words import listed
 
 ROW_HEIGHT = 0.62  # inches
 EQUAL_FACTOR = 1.05  # within it two amounts are called the same

@@ -7,13 +7,13 @@ from typing import Any
 
 from matplotlib.ticker import MaxNLocator
 
+from labkit.base.words import plural
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
 from labkit.charts.colours import ALARM, BLUE, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, ORANGE, PAPER, VERMILLION
 from labkit.charts.text_metrics import width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.charts.trouble_text import disconnects, trouble
-from labkit.words import plural
 
 READY = Style("ready", BLUE)
 UNACKED = Style("unacknowledged", ORANGE, "//")

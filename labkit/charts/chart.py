@@ -23,7 +23,7 @@ from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 from PIL import Image
 
-from labkit import checks
+from labkit.base import checks
 from labkit.charts.colours import CHALK, FAINT, GREY, INK, PALE, PAPER, SHADE, darkened
 from labkit.charts.text_metrics import FONT, LARGE, NORMAL, SMALL, fit, names_in, without_glyph_warnings
 

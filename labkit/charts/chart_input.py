@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Protocol, TypeAlias
 
+from labkit.base.words import called
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.loads import Loads
 from labkit.results.run import Run
 from labkit.results.run_history import RunHistory, history_of
-from labkit.words import called
 
 
 class HasLedger(Protocol):

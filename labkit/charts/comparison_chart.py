@@ -8,7 +8,8 @@ from typing import Any, TypeAlias
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import duration, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.colours import ALARM, FAINT, GREY, INK, PAPER
 from labkit.charts.comparison_columns import (
@@ -37,7 +38,6 @@ from labkit.results.circumstances import fault_sentences
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import quoted
 from labkit.results.strategy_result import TIMING_ERROR, Result
-from labkit.words import duration, plural
 
 IdealTimes: TypeAlias = float | Sequence[float | None] | Mapping[str, float]
 

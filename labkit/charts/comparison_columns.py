@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
+from labkit.base.words import natural
 from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
 from labkit.charts.colours import (
@@ -34,7 +35,6 @@ from labkit.results.measures import (
 )
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
-from labkit.words import natural
 
 MEDIAN = Style("median", BLUE)
 P95 = Style("95th percentile", LIGHT_BLUE, edge=BLUE)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeAlias
 
+from labkit.base.words import plural
 from labkit.charts.chart import Chart, empty_chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, value_range
 from labkit.charts.text_metrics import fit, names_in, shorten, width_of
@@ -14,7 +15,6 @@ from labkit.faults import JOIN
 from labkit.results.circumstances import about_text
 from labkit.results.comparison import Comparison, Result
 from labkit.results.phrases import one_line
-from labkit.words import plural
 
 COMPACT_SIZE = (8.75, 3.125)  # inches: 840 by 300 CSS pixels
 FROM_WORKERS = "the workers' own records"

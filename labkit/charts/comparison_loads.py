@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
 
+from labkit.base.words import duration, listed, plural
 from labkit.charts import loads_findings, loads_peaks, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, value_range, with_names
@@ -33,7 +34,6 @@ from labkit.loads.curve import Curve
 from labkit.loads.series import LoadSeries
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import one_line, quoted
-from labkit.words import duration, listed, plural
 
 HELD = Style("unacknowledged", ORANGE, edge=OCHRE)
 QUEUED = Style("ready (own scale)", READY.colour, edge=READY.edge)

@@ -9,6 +9,7 @@ import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.lines import Line2D
 
+from labkit.base.words import some
 from labkit.charts import timeline_text
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
@@ -37,7 +38,6 @@ from labkit.results.focus import class_name, class_of, key_of
 from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import one_line
 from labkit.results.run_history import RunHistory, history_of
-from labkit.words import some
 
 IN_ORDER = Style("in order", BLUE)
 OVERTAKEN = Style("finished out of order", VERMILLION)

@@ -10,6 +10,7 @@ import numpy as np
 from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
 
+from labkit.base.words import listed
 from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel
 from labkit.charts.colours import BLUE, GREEN, INK, OCHRE, PALE, PAPER, PURPLE, SKY, VERMILLION
 from labkit.charts.text_metrics import FONT, SMALL, fit, names_in, width_of
@@ -17,7 +18,6 @@ from labkit.results.curves import tables, text
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
 from labkit.results.phrases import one_line, quoted
-from labkit.words import listed
 
 COLOURS = (BLUE, VERMILLION, GREEN, PURPLE, OCHRE, SKY)  # dark enough for text
 DASHES = ("-", "--", "-.", ":")  # tell lines apart in print, and where they coincide

@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 from matplotlib.ticker import MaxNLocator
 
-from labkit import checks
 from labkit.alerts import Detection
+from labkit.base import checks
+from labkit.base.words import duration
 from labkit.charts.chart import Chart, Style
 from labkit.charts.colours import FAINT, ORANGE, SHADE, VERMILLION
-from labkit.words import duration
 
 NOT_VISIBLE = Style("not yet visible in the metrics", SHADE, "\\\\")
 VISIBLE = Style("visible, alert pending", ORANGE, "//")

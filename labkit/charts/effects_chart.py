@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import listed, plural
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import BLUE, ORANGE, VERMILLION, ink_on
 from labkit.charts.text_metrics import width_of
-from labkit.words import listed, plural
 
 ONCE = Style("once", BLUE)
 REPEATED = Style("more than once", ORANGE, "//")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+from labkit.base.words import duration, listed, plural
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style
 from labkit.charts.colours import BLUE, GREEN, GREY, ORANGE, PURPLE, SKY, ink_on
 from labkit.charts.text_metrics import width_of
@@ -11,7 +12,6 @@ from labkit.ledger import Counts, Kind
 from labkit.results.failover import Failover, LeaderTerm
 from labkit.results.phrases import factor_text
 from labkit.results.run import Run
-from labkit.words import duration, listed, plural
 
 INTERVAL = 0.1  # seconds that a bar counts
 NODE_COLOURS = (BLUE, ORANGE, SKY, PURPLE)

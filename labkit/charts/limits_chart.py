@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style
 from labkit.charts.colours import BLUE, VERMILLION
-from labkit.words import listed, plural
 
 COUNTED = Style("a delivery that counts toward the limit", BLUE)
 NOT_COUNTED = Style("redelivered forever", VERMILLION, "//")

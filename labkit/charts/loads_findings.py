@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import called, listed, plural
 from labkit.charts import loads_peaks
 from labkit.charts.chart_input import ChartInput, run_names
 from labkit.charts.loads_text import incomplete_counters, interruption, is_unknown
@@ -12,7 +13,6 @@ from labkit.ledger.notices import NoticeKind
 from labkit.loads import patterns, total
 from labkit.loads.curve import Curve, Peak
 from labkit.loads.series import LoadSeries
-from labkit.words import called, listed, plural
 
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second

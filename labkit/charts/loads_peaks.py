@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import listed, plural
 from labkit.loads.curve import Curve, Peak, highest
-from labkit.words import listed, plural
 
 NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
 

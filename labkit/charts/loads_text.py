@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from labkit.base.words import called, listed, plural, some
 from labkit.charts.chart_input import ChartInput, value_range
 from labkit.loads import Load, Reconciliation, total
-from labkit.words import called, listed, plural, some
 
 MOST_NAMED = 4  # workers that a sentence names one by one
 MAX_IN_TITLE = 3  # workers that a title names one by one

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
+from labkit.base.words import duration, plural, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Panel, Style
 from labkit.charts.colours import BLUE, GREY, INK, ORANGE, SKY, VERMILLION
 from labkit.charts.strategy_plan_chart import PlannedStrategies, strategy_plan
-from labkit.words import duration, plural, prefetch_limit
 
 WEEK = 7 * 24  # hours
 LINE_COLOURS = (BLUE, ORANGE, SKY, VERMILLION)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, Protocol, runtime_checkable
 
+from labkit.base.words import plural
 from labkit.charts.chart import Chart
 from labkit.charts.comparison_chart import describe_columns, draw_columns
 from labkit.charts.comparison_columns import (
@@ -18,7 +19,6 @@ from labkit.charts.comparison_columns import (
 )
 from labkit.charts.comparison_frame import FROM_MODEL, framed
 from labkit.results.comparison import Comparison
-from labkit.words import plural
 
 
 @runtime_checkable

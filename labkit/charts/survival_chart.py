@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style, empty_chart
 from labkit.charts.colours import ALARM, GREEN, PALE, STONE, VERMILLION
 from labkit.charts.text_metrics import width_of
 from labkit.errors import UsageError
 from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
-from labkit.words import listed, plural
 
 KEPT = Style("kept", GREEN)
 LOST = Style("lost", VERMILLION, "//")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.base.words import duration, listed, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Style
 from labkit.charts.colours import BLUE, INK, ORANGE
 from labkit.charts.time_scale import TimeScale
@@ -9,7 +10,6 @@ from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.results.measures import SWEEP_TIME, THROUGHPUT
 from labkit.results.verdict import Standing
-from labkit.words import duration, listed, prefetch_limit
 
 LONG_TASKS = Style("long tasks", BLUE)
 TINY_TASKS = Style("tiny tasks", ORANGE, "//")

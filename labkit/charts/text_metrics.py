@@ -11,8 +11,8 @@ from functools import lru_cache
 from matplotlib.font_manager import FontProperties
 from matplotlib.textpath import TextToPath
 
+from labkit.base.words import cut
 from labkit.loads.common_prefix import common_prefix
-from labkit.words import cut
 
 SMALL, NORMAL, LARGE = 14, 15, 20  # points: numbers and names, the sentence, the title
 FONT = ["DejaVu Sans"]  # comes with matplotlib, so that a chart is the same everywhere

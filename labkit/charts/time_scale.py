@@ -8,9 +8,9 @@ from typing import NamedTuple
 from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
+from labkit.base.words import MAX_SECONDS_SHOWN
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED_NOTE, speed_up_note
-from labkit.words import MAX_SECONDS_SHOWN
 
 MAX_TICKS = 7
 MINUTE = 60  # seconds

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from matplotlib.lines import Line2D
 
+from labkit.base.words import duration
 from labkit.charts import timeline_text
 from labkit.charts.chart import NAME_WIDTH, PAD, WIDTH, Chart, Style, empty_chart
 from labkit.charts.chart_input import Runs, chart_inputs, run_names, with_names
@@ -24,7 +25,6 @@ from labkit.results.measures import TOTAL_TIME
 from labkit.results.pace import difference_in_work, has_programs
 from labkit.results.run_history import RunHistory
 from labkit.results.task_popups import task_popups
-from labkit.words import duration
 
 ALL_ROWS = 6.4  # inches that all rows may take together
 LEAST_SCALE = 0.19  # of a row's height

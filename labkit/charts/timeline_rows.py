@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from matplotlib.collections import LineCollection
 
+from labkit.base.words import listed, plural
 from labkit.charts.chart import BROKER_DOWN, Panel, Style
 from labkit.charts.colours import ALARM, GREY, PALE, PAPER, ink_on
 from labkit.charts.text_metrics import width_of
@@ -22,7 +23,6 @@ from labkit.ledger import Span
 from labkit.results.intervention_text import by_the_lab
 from labkit.results.run_history import BlindSpot, RunHistory
 from labkit.results.task_popups import Spot
-from labkit.words import listed, plural
 
 # In inches, if there is room:
 ROW, LANE, MARGIN = 0.62, 0.3, 0.075

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from labkit.base.words import called, listed, natural, plural, some
 from labkit.charts.chart_input import value_range
 from labkit.charts.trouble_text import crash_word, early_ack_note, pause_word, period, trouble
 from labkit.ledger import Kind, Outcome
@@ -15,7 +16,6 @@ from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run import warning
 from labkit.results.run_history import RunHistory
-from labkit.words import called, listed, natural, plural, some
 
 MOST_NAMED = 4  # workers, or events, that a sentence names one by one
 MOST_TASKS = 12  # task numbers in a sentence

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labkit.base.words import called, some
 from labkit.ledger import Kind
 from labkit.results.intervention_text import by_the_lab, lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.run_history import RunHistory
-from labkit.words import called, some
 
 MOST_NAMED = 6  # events in a sentence
 

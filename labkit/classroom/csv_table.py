@@ -9,8 +9,8 @@ import shutil
 import tempfile
 from pathlib import Path
 
+from labkit.base.shared_files import replace_file
 from labkit.errors import UsageError
-from labkit.setup.shared_files import replace_file
 
 DELIMITERS = ",;\t"  # Excel uses a semicolon in countries with a decimal comma
 # Excel's plain "CSV" is in the system's code page. This error handler carries such bytes through unchanged.

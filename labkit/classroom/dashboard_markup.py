@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from html import escape
 
+from labkit.base.words import plural
 from labkit.classroom.vote_count import Poll, Tally, has_state
-from labkit.words import plural
 
 MAX_BARS = 8  # for typed answers; the rest are only counted
 MAX_EXERCISES = 8  # rows that fit on a projector; the export has all of them

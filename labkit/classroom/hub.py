@@ -25,6 +25,10 @@ import psutil
 import urllib3
 from filelock import FileLock, Timeout
 
+from labkit.base import processes
+from labkit.base.ca_file import authority
+from labkit.base.log import SWITCH, ignoring
+from labkit.base.ports import LOOPBACK, port_free
 from labkit.brokers import Broker
 from labkit.brokers.ports import free_port
 from labkit.brokers.private_broker import PrivateBroker
@@ -32,11 +36,7 @@ from labkit.classroom.roster import CLASS, Member, Roster
 from labkit.classroom.tls_proxy import TlsProxy
 from labkit.errors import SetupError
 from labkit.lesson import votes
-from labkit.log import SWITCH, ignoring
-from labkit.setup import processes
-from labkit.setup.ca_file import authority
 from labkit.setup.course_folder import COURSE_VARIABLE
-from labkit.setup.ports import LOOPBACK, port_free
 
 SETTINGS = "LABKIT_CLASS"  # an environment variable: what hub_config.py has to know, as JSON
 # fast_jupyter saves two seconds for each of thirty servers.

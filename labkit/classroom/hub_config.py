@@ -19,13 +19,13 @@ from jupyterhub.spawner import SimpleLocalProcessSpawner
 from tornado.web import HTTPError
 
 from labkit import brokers
+from labkit.base.ports import LOOPBACK
 from labkit.classroom import overview, teacher_page
 from labkit.classroom.hub import END_TIMEOUT, PYTHON, SERVER_TIMEOUT, SETTINGS, environment
 from labkit.classroom.join_class import CODE, PATH
 from labkit.classroom.roster import TEACHER, Roster
 from labkit.setup import jupyter_settings
 from labkit.setup.lesson_copies import Copies, copies_folder
-from labkit.setup.ports import LOOPBACK
 
 LOGIN_FORM = """
 <form action="{{authenticator_login_url}}" method="post" style="max-width:20em; margin:10vh auto; font-size:1.6em">

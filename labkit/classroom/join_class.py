@@ -11,12 +11,12 @@ from urllib.parse import quote, urlsplit
 
 import urllib3
 
+from labkit.base.ca_file import trusting
+from labkit.base.paths import write_private
 from labkit.classroom.roster import CLASS
 from labkit.errors import AccessRefusedError, BrokerError, SetupError, UsageError
 from labkit.lesson import votes
-from labkit.setup.ca_file import trusting
 from labkit.setup.find_programs import find_rabbitmq
-from labkit.setup.paths import write_private
 
 PATH, CODE = "/hub/join", "X-Class-Code"  # the page of the hub that answers, and the header with the code
 ANSWER_TIMEOUT = 10.0  # seconds

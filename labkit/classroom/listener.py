@@ -12,11 +12,11 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
 
+from labkit.base.log import logger
 from labkit.brokers.connection import connect
 from labkit.errors import LabError
 from labkit.lesson.outbox import REPLY_TO
 from labkit.lesson.votes import CHECK, EXCHANGE
-from labkit.log import logger
 
 RECONNECT_DELAY = 2.0  # seconds
 POLL_INTERVAL = 0.2  # seconds between two checks whether the listener has been closed

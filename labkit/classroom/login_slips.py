@@ -5,8 +5,8 @@ from __future__ import annotations
 from html import escape
 from pathlib import Path
 
+from labkit.base.paths import write_private
 from labkit.classroom.roster import TEACHER, Roster
-from labkit.setup.paths import write_private
 
 FILE = "login-slips.html"
 PAGE = """<!doctype html>

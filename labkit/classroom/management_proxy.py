@@ -23,7 +23,7 @@ from jupyter_server.serverapp import ServerApp
 from tornado import web
 from tornado.httpclient import AsyncHTTPClient, HTTPError, HTTPRequest, HTTPResponse
 
-from labkit.setup.ca_file import authority
+from labkit.base.ca_file import authority
 from labkit.setup.jupyter_settings import FORWARDED
 
 PATH = "labkit/management/"  # followed by host and port of the broker's own page

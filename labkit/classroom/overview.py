@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
+from labkit.base.paths import FILES
 from labkit.setup.course_folder import current_course, lesson_folder, notebooks_in, read_notebook, source_of
 from labkit.setup.lesson_copies import copies_folder
-from labkit.setup.paths import FILES
 
 FILE, PLANS = "overview.md", "teaching.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)

@@ -8,12 +8,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from labkit.base.paths import write_private
+from labkit.base.words import csv_text, natural, plain
 from labkit.classroom.csv_table import LEFT_ALONE, CsvTable
 from labkit.classroom.roster import Member, Roster
 from labkit.classroom.vote_count import clean_text
 from labkit.errors import UsageError
-from labkit.setup.paths import write_private
-from labkit.words import csv_text, natural, plain
 
 SOLVED = "right"
 UNSOLVED = ("", "wrong", "not attempted")  # the only cells that a later export overwrites

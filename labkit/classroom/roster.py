@@ -10,9 +10,9 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
+from labkit.base.paths import write_private
 from labkit.brokers import Broker
 from labkit.brokers.broker import endpoint
-from labkit.setup.paths import write_private
 
 CLASS = "class"  # the virtual host of the votes
 TEACHER = "teacher"

@@ -15,10 +15,10 @@ from urllib.parse import urlsplit
 
 import psutil
 
+from labkit.base.ca_file import authority
+from labkit.base.log import ignoring
 from labkit.brokers.certificates import NAMES, Certificates
 from labkit.errors import PortTakenError, SetupError
-from labkit.log import ignoring
-from labkit.setup.ca_file import authority
 
 ALL_INTERFACES = "0.0.0.0"
 USUAL_PORTS = {"http": 80, "https": 443, "amqp": 5672, "amqps": 5671}

@@ -6,7 +6,7 @@ connection.
 
 from typing import TYPE_CHECKING
 
-from labkit.lazy import lazy_attributes
+from labkit.base.lazy import lazy_attributes
 
 __all__ = [
     "Listener",

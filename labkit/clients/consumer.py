@@ -9,7 +9,7 @@ import pika
 from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
-from labkit import checks
+from labkit.base import checks
 from labkit.clients.intake import Poller, Subscriber, consumer_tags
 from labkit.clients.messages import fingerprint_of, id_of
 from labkit.clients.reconnecting_client import ReconnectingClient

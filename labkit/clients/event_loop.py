@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 import pika
 from pika.adapters.select_connection import IOLoop
 
+from labkit.base.log import logger
 from labkit.clients.ticks import short_ticks
-from labkit.log import logger
 
 LOOP_RESOLUTION = 0.001  # seconds; poll and epoll round their timeouts up to a whole millisecond
 

@@ -13,7 +13,7 @@ from typing import Any
 from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
-from labkit import checks
+from labkit.base import checks
 from labkit.clients.worker_settings import ConsumerSettings
 
 OnMessage = Callable[[Channel, Any, BasicProperties, bytes], None]

@@ -9,9 +9,9 @@ from zlib import crc32
 
 from pika.spec import BasicProperties
 
+from labkit.base.words import as_text as text
 from labkit.ledger.task_identity import CHECKSUM_SIZE
 from labkit.tasks.handlers import job_id
-from labkit.words import as_text as text
 
 # Headers that count deliveries or attempts, or have an error.
 COUNTERS = ("x-delivery-count", "x-acquired-count", "x-attempt", "x-attempts", "x-error")

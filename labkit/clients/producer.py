@@ -11,7 +11,8 @@ import pika
 from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief, plural
 from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL, ReconnectingClient
 from labkit.errors import (
     AccessRefusedError,
@@ -26,7 +27,6 @@ from labkit.errors import (
 from labkit.ledger import Kind, Ledger
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY, checked_group, checked_priority
-from labkit.words import brief, plural
 
 PUBLISHED, CONFIRMED = int(Kind.PUBLISHED), int(Kind.CONFIRMED)  # an Enum's attributes are slow
 MAX_UNCONFIRMED = 65_535  # messages that may wait for their confirms

@@ -16,10 +16,10 @@ from pika.adapters.utils.connection_workflow import AMQPConnectorException
 from pika.channel import Channel
 from pika.exceptions import AMQPError
 
+from labkit.base.log import ignoring, logger
 from labkit.brokers.connection import check_parameters, every_node, explain, quiet_pika
 from labkit.clients.event_loop import EventLoop, LoopConnection
 from labkit.errors import LabError, WaitTimeoutError
-from labkit.log import ignoring, logger
 
 MIN_RECONNECT_DELAY, MAX_RECONNECT_DELAY = 0.2, 2.0  # seconds between attempts, which double
 SEND_POLL_INTERVAL = 0.001  # seconds between two checks that everything was sent

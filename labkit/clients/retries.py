@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from pika.spec import BasicProperties
 
-from labkit import checks
+from labkit.base import checks
 from labkit.clients.republisher import Step
 from labkit.errors import TaskError, UsageError
 from labkit.ledger import Kind

@@ -13,7 +13,8 @@ from pika.channel import Channel
 from pika.exceptions import ChannelClosedByBroker
 from pika.spec import BasicProperties
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import as_text
 from labkit.clients.consumer import Arrival, ConsumingClient, SubscriptionCancelledError
 from labkit.clients.event_loop import PausableTimer
 from labkit.clients.messages import ReceivedMessage, death_history
@@ -26,7 +27,6 @@ from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
 from labkit.tasks import TEXT, Task
 from labkit.tasks.handlers import HANDLERS, parse, perform
-from labkit.words import as_text
 
 COUNT_DOTS = HANDLERS["dots"]  # it computes nothing
 # Plain numbers for what is recorded of every task: an Enum's attributes are slow.

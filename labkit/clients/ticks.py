@@ -7,7 +7,7 @@ import ctypes
 import sys
 from collections.abc import Iterator
 
-from labkit.log import logger
+from labkit.base.log import logger
 
 TICK = 1  # milliseconds, the shortest that Windows offers
 

@@ -9,7 +9,8 @@ from typing import Any
 
 import pika
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.waiting import becomes_true
 from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL
 from labkit.clients.retries import Retries
 from labkit.clients.task_runner import TaskRunner
@@ -19,7 +20,6 @@ from labkit.errors import LabError
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.tasks.handlers import HANDLERS, Handler
-from labkit.waiting import becomes_true
 
 HANDLER_GRACE = 0.04  # seconds that a crash waits for a running handler
 LAST_ACKS_TIMEOUT = 1.0  # seconds in which a crashing worker's acknowledgements have to be sent

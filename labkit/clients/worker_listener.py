@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.tasks import Task

@@ -14,7 +14,7 @@ from dataclasses import Field, dataclass, field, fields
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
 

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from labkit.base.log import ignoring
+from labkit.base.paths import state_directory, state_path
+from labkit.base.progress import say, say_if_possible, waiting
+from labkit.base.words import listed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOldError, UsageError
-from labkit.log import ignoring
 from labkit.setup import bootstrap, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers
-from labkit.setup.paths import state_directory, state_path
-from labkit.setup.progress import say, say_if_possible, waiting
-from labkit.words import listed
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker

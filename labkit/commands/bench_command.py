@@ -9,10 +9,10 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
 
 ROUNDS = 5
 

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import LabError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker, Status

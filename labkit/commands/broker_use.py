@@ -13,10 +13,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labkit.log import ignoring
-from labkit.setup import processes
-from labkit.setup.paths import state_directory
-from labkit.setup.progress import say_if_possible
+from labkit.base import processes
+from labkit.base.log import ignoring
+from labkit.base.paths import state_directory
+from labkit.base.progress import say_if_possible
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker

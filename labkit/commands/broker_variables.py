@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from labkit.base.ca_file import for_any_client
+from labkit.base.log import ignoring
+from labkit.base.paths import require_trusted_owner, state_directory, state_path
+from labkit.base.typed_commands import as_typed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, LabError
-from labkit.log import ignoring
-from labkit.setup.ca_file import for_any_client
-from labkit.setup.paths import require_trusted_owner, state_directory, state_path
-from labkit.typed_commands import as_typed
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker

@@ -13,12 +13,12 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from labkit.base.ports import port_free
+from labkit.base.progress import say, say_if_possible, waiting
+from labkit.base.words import some
 from labkit.commands import arguments, start_command
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
-from labkit.setup.ports import port_free
-from labkit.setup.progress import say, say_if_possible, waiting
-from labkit.words import some
 
 HOME = bootstrap.STATE / "class"
 FIRST_PORT = 8000

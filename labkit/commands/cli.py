@@ -15,15 +15,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from labkit import __version__
+from labkit.base.log import ignoring
+from labkit.base.paths import INSTALLED
+from labkit.base.streams import prepare_output
+from labkit.base.typed_commands import as_typed
+from labkit.base.words import plain
 from labkit.commands import help_text
 from labkit.commands.invalid_arguments import InvalidArgumentsError
 from labkit.errors import LabError, SetupError
-from labkit.log import ignoring
 from labkit.setup import course_folder
-from labkit.setup.paths import INSTALLED
-from labkit.setup.streams import prepare_output
-from labkit.typed_commands import as_typed
-from labkit.words import plain
 
 COMMANDS = {
     "start": "set up the lab and open the first lesson in JupyterLab (the default command)",

@@ -31,6 +31,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.progress import say, waiting
 from labkit.commands import arguments, compare_study, long_comparison
 from labkit.commands.compare_output import (
     print_catalog,
@@ -45,7 +46,6 @@ from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.commands.reading_options import add_reading, add_speeds
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say, waiting
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan

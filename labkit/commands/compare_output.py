@@ -10,8 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labkit.setup.progress import say
-from labkit.words import listed, plural
+from labkit.base.progress import say
+from labkit.base.words import listed, plural
 
 if TYPE_CHECKING:
     from labkit.compare import Comparison, ComparisonPlan

@@ -8,11 +8,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.log import ignoring
+from labkit.base.words import called, listed
 from labkit.commands.compare_output import say_wrapped
 from labkit.commands.reading_options import parse_speeds, read_workload
 from labkit.errors import UsageError
-from labkit.log import ignoring
-from labkit.words import called, listed
 
 if TYPE_CHECKING:
     from labkit.compare import Strategy

@@ -9,13 +9,13 @@ import sys
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.progress import say, waiting
+from labkit.base.streams import ask
 from labkit.commands import arguments
 from labkit.commands.compare_output import print_saved, say_wrapped
 from labkit.commands.compare_settings import has_file
 from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.errors import UsageError
-from labkit.setup.progress import say, waiting
-from labkit.setup.streams import ask
 
 if TYPE_CHECKING:
     from labkit.compare import Study

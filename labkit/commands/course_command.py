@@ -1,7 +1,8 @@
 """Create or check a course: a folder of notebooks that you adapt and hand out.
 
 This makes your version of each lesson the original, so that only your students' edits count as changes. It then runs
-the lessons, and reports what a student would trip over. Your cells and outputs are never changed. See docs/teaching/courses.md.
+the lessons, and reports what a student would trip over. Your cells and outputs are never changed.
+See docs/teaching/courses.md.
 """
 
 from __future__ import annotations
@@ -13,15 +14,15 @@ from pathlib import Path
 from urllib.parse import quote
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
+from labkit.base.paths import state_directory
+from labkit.base.progress import say
+from labkit.base.typed_commands import shell_word
+from labkit.base.words import plural
 from labkit.commands import arguments, start_command
 from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.errors import LabError
 from labkit.setup import course_folder
 from labkit.setup.lesson_copies import Copies
-from labkit.setup.paths import state_directory
-from labkit.setup.progress import say
-from labkit.typed_commands import shell_word
-from labkit.words import plural
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -116,7 +117,7 @@ def _check(args: argparse.Namespace, failures: dict[str, LabError]) -> int:
 def _run_lessons(paths: list[Path], *, yes: bool) -> int:
     """Run these notebooks on temporary brokers, print the findings, and return how many are problems."""
     from labkit.course.review import findings_in, write_trial
-    from labkit.handout import run_notebooks
+    from labkit.lesson.handout import run_notebooks
 
     problems = 0
     with (

@@ -11,16 +11,16 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from labkit import __version__
+from labkit.base.log import logger
+from labkit.base.paths import INSTALLED
+from labkit.base.ports import port_free, wanted_port
+from labkit.base.progress import say
+from labkit.base.words import plural
 from labkit.commands import arguments
 from labkit.errors import EngineError, LabError
-from labkit.log import logger
 from labkit.setup import bootstrap, conda_forge, docker_cli, node_version
 from labkit.setup.find_programs import COUNTS_DEAD_LETTERS, RabbitMQ, find_rabbitmq
 from labkit.setup.jupyter_settings import FIRST_PORT
-from labkit.setup.paths import INSTALLED
-from labkit.setup.ports import port_free, wanted_port
-from labkit.setup.progress import say
-from labkit.words import plural
 
 KERNEL_ATTEMPTS = 3  # another program may take one of its ports between the choice and the start
 CLUSTER_NEEDS = 1_500_000_000  # bytes of memory for three nodes, with a reserve
@@ -131,7 +131,9 @@ def _diagnose_version(program: RabbitMQ) -> Diagnosis:
         advice = "Install RabbitMQ 3.10 or later to get the dead-letter counts in lesson 08. See docs/setup/brokers.md."
         return Diagnosis(text, advice)
     if program.version < conda_forge.SERIES and node_version.has_data(arguments.node_directory()):
-        text += "; the node keeps using the version that created its data (docs/setup/brokers.md explains how to switch)"
+        text += (
+            "; the node keeps using the version that created its data (to switch, see docs/setup/brokers.md)"
+        )
     return Diagnosis(text)
 
 

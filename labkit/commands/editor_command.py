@@ -8,9 +8,9 @@ from __future__ import annotations
 import argparse
 import sys
 
+from labkit.base.progress import say, waiting
 from labkit.commands import arguments
 from labkit.setup import bootstrap, lesson_copies
-from labkit.setup.progress import say, waiting
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

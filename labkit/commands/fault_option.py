@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
+from labkit.base.words import brief, listed
 from labkit.compare.faults import Fault
 from labkit.errors import UsageError
 from labkit.faults import FAULTS, find_fault
-from labkit.words import brief, listed
 
 NO_FAULTS = "none"
 TIME = re.compile(r"(?P<number>\d+(?:[.,]\d*)?|\.\d+)\s*(?P<unit>ms|s)?")

@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
-from labkit.typed_commands import lab_command
+from labkit.base.typed_commands import lab_command
 
 # At the start of a usage line, or of an indented example in a description.
 _PROGRAM_NAME = re.compile(r"^( *)labkit\b", re.MULTILINE)

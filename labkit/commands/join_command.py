@@ -10,11 +10,11 @@ import os
 import re
 import sys
 
+from labkit.base.progress import say
+from labkit.base.streams import ask
 from labkit.commands import start_command as start
 from labkit.errors import SetupError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
-from labkit.setup.streams import ask
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -13,10 +13,10 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import LabError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
 
 if TYPE_CHECKING:
     from labkit.judge import Judgement

@@ -19,12 +19,13 @@ from typing import Any
 
 import psutil
 
+from labkit.base import processes
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import state_directory
+from labkit.base.progress import say
 from labkit.errors import SetupError
-from labkit.log import ignoring, logger
-from labkit.setup import bootstrap, jupyter_settings, lesson_copies, processes
+from labkit.setup import bootstrap, jupyter_settings, lesson_copies
 from labkit.setup.jupyter_settings import FIRST_PAGE, FIRST_PORT
-from labkit.setup.paths import state_directory
-from labkit.setup.progress import say
 
 HOME = bootstrap.STATE / "jupyter"
 RUNTIME = HOME / "runtime"

@@ -9,13 +9,13 @@ from pathlib import Path
 import nbformat
 from nbformat import NotebookNode
 
+from labkit.base.paths import state_directory
+from labkit.base.progress import say
+from labkit.base.words import plural
 from labkit.commands import arguments
 from labkit.commands.temporary_brokers import temporary_brokers
-from labkit.handout import run_notebooks
+from labkit.lesson.handout import run_notebooks
 from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS
-from labkit.setup.paths import state_directory
-from labkit.setup.progress import say
-from labkit.words import plural
 
 RESTARTS_BROKER = "04"
 BROKERS = 3  # the lessons mostly wait, so this suits two cores as well

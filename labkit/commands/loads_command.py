@@ -9,11 +9,11 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from labkit.base.progress import say_if_possible
 from labkit.commands import arguments
 from labkit.commands.interrupts import deferred_interrupts
 from labkit.commands.invalid_arguments import blaming_arguments
 from labkit.setup import bootstrap
-from labkit.setup.progress import say_if_possible
 
 if TYPE_CHECKING:
     from labkit.watch.sampler import QueueSampler
@@ -88,9 +88,9 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _save(sampler: QueueSampler, folder: Path, *, is_quiet: bool) -> None:
+    from labkit.base.words import listed
     from labkit.watch import report_files
     from labkit.watch.sample_file import SAMPLE_FILE
-    from labkit.words import listed
 
     paths = [*(report_files.save(sampler, folder) if sampler.samples else ()), folder / SAMPLE_FILE]
     arguments.remember_files(paths)

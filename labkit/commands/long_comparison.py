@@ -7,12 +7,12 @@ import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from labkit.base.progress import say
+from labkit.base.streams import ask
+from labkit.base.typed_commands import join_command
+from labkit.base.words import listed
 from labkit.commands.reading_options import READING_OPTIONS
 from labkit.errors import UsageError
-from labkit.setup.progress import say
-from labkit.setup.streams import ask
-from labkit.typed_commands import join_command
-from labkit.words import listed
 
 if TYPE_CHECKING:
     from labkit.compare import ComparisonPlan

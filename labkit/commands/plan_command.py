@@ -24,6 +24,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.words import listed
 from labkit.commands import arguments
 from labkit.commands.compare_output import print_saved, say_wrapped, wrapped
 from labkit.commands.reading_options import (
@@ -35,7 +36,6 @@ from labkit.commands.reading_options import (
 )
 from labkit.errors import LabError, UsageError
 from labkit.setup import bootstrap
-from labkit.words import listed
 
 if TYPE_CHECKING:
     from labkit.compare import Strategy

@@ -5,12 +5,12 @@ from __future__ import annotations
 import argparse
 import shutil
 
+from labkit.base.paths import COPIES, INSTALLED
 from labkit.commands import arguments
 from labkit.commands import start_command as start
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import NOTEBOOKS, current_course
 from labkit.setup.lesson_copies import MINE, Copies
-from labkit.setup.paths import COPIES, INSTALLED
 
 # Voila, an extension of JupyterLab's server, shows what a notebook shows, and not its code.
 PAGE = f"voila/render/{COPIES if INSTALLED else 'notebooks'}/playground.ipynb"

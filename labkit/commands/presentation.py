@@ -36,7 +36,7 @@ def options(page: str = "") -> list[str]:
 
     The notes start with the lesson on JupyterLab's first ``page``, and wrap around to the earlier lessons.
     """
-    from labkit.handout import speaker_notes
+    from labkit.lesson.handout import speaker_notes
 
     for plugin, settings in PLUGIN_SETTINGS.items():
         path = HOME / SETTINGS / f"{plugin}.jupyterlab-settings"

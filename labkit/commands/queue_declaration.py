@@ -6,11 +6,11 @@ from pika.adapters.blocking_connection import BlockingConnection
 from pika.exceptions import ChannelClosedByBroker
 
 from labkit import management
+from labkit.base.log import ignoring
+from labkit.base.progress import say
 from labkit.brokers import Broker
 from labkit.errors import LabError
-from labkit.log import ignoring
 from labkit.management.api_objects import Queue
-from labkit.setup.progress import say
 
 DEFAULT_TYPE = "quorum"  # what RabbitMQ's tutorial two declares
 LOOK_UP_TIMEOUT = 2.0  # seconds for an answer of the management API

@@ -15,16 +15,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
+from labkit.base import run_command
+from labkit.base.progress import say
+from labkit.base.words import plural
 from labkit.commands import arguments, start_command
 from labkit.errors import SetupError, UsageError
-from labkit.setup import run_command, system_packages
+from labkit.setup import system_packages
 from labkit.setup.course_folder import NOTEBOOKS, lesson_folder
 from labkit.setup.lesson_copies import Copies, copies_folder
-from labkit.setup.progress import say
-from labkit.words import plural
 
 if TYPE_CHECKING:
-    from labkit.handout import ExecutedNotebook
+    from labkit.lesson.handout import ExecutedNotebook
 
 SECONDS_EACH = 45  # that a lesson takes on two cores
 
@@ -53,7 +54,7 @@ def run(args: argparse.Namespace) -> int:
     """Write the pages. Return 0 if every lesson ran to its end without a failure, else 1."""
     paths = [path for lesson in args.lessons or ["all"] for path in _files(lesson)]
     arguments.ensure_environment(args)
-    from labkit import handout
+    from labkit.lesson import handout
 
     start_command.inspect_course()
     args.to = args.to or copies_folder() / "report"
@@ -83,7 +84,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _saved(path: Path) -> ExecutedNotebook | None:
     """Return the notebook if it's a copy with outputs. Raises UsageError for a file that is no notebook."""
-    from labkit import handout
+    from labkit.lesson import handout
 
     try:
         return None if path.parent == lesson_folder() else handout.saved_notebook(path)

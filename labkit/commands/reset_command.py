@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import argparse
 
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.setup.lesson_copies import Copies
-from labkit.setup.progress import say
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

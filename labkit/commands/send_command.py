@@ -6,10 +6,10 @@ import argparse
 import json
 from uuid import uuid4
 
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

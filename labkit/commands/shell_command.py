@@ -14,10 +14,10 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+from labkit.base.progress import say
 from labkit.commands import arguments, broker_variables
 from labkit.errors import LabError
 from labkit.setup import bootstrap, lesson_copies
-from labkit.setup.progress import say
 
 STARTUP = bootstrap.STATE / "shell"  # the files that shells read when they start, instead of the user's own
 

@@ -16,15 +16,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
+from labkit.base.paths import INSTALLED
+from labkit.base.progress import say
+from labkit.base.words import plural
 from labkit.commands import arguments
 from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.errors import LabError, SetupError, UsageError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, lesson_folder
 from labkit.setup.lesson_copies import Copies
-from labkit.setup.paths import INSTALLED
-from labkit.setup.progress import say
-from labkit.words import plural
 
 MEASURES = "12_"  # the lesson that compares threads with processes, and needs all cores for that
 SECONDS_EACH = 45  # that a lesson takes
@@ -200,7 +200,7 @@ def _run_lessons(paths: Sequence[Path], homes: Sequence[Path | None]) -> list[Pa
     """Run the lessons, keep them with their outputs, and return those that failed."""
     import nbformat
 
-    from labkit.handout import run_notebooks
+    from labkit.lesson.handout import run_notebooks
 
     failed = []
     for lesson in run_notebooks(paths, homes):

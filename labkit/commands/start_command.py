@@ -9,16 +9,16 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
+from labkit.base.ports import port_free
+from labkit.base.progress import say, say_if_possible, waiting
+from labkit.base.typed_commands import shell_word
+from labkit.base.words import listed
 from labkit.commands import arguments, presentation
 from labkit.errors import PortTakenError, SetupError
 from labkit.setup import bootstrap
 from labkit.setup.course_folder import current_course, supporting_files
 from labkit.setup.jupyter_settings import FIRST_PORT, lesson_page
 from labkit.setup.lesson_copies import Copies
-from labkit.setup.ports import port_free
-from labkit.setup.progress import say, say_if_possible, waiting
-from labkit.typed_commands import shell_word
-from labkit.words import listed
 
 # Only the playground needs Voila's server extension, which takes a fifth of the server's start.
 WITHOUT_VOILA = "--ServerApp.jpserver_extensions=voila.server_extension=False"

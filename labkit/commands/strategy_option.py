@@ -8,11 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 
+from labkit.base.log import ignoring
+from labkit.base.words import some
 from labkit.compare import Strategy
 from labkit.compare.course_file import file_error, is_strategy_class, run_file, strategies_in
 from labkit.errors import UsageError
-from labkit.log import ignoring
-from labkit.words import some
 
 FROM_FILE = re.compile(r"(?P<path>.+?\.py)(?::(?P<name>[^,]*))?(?:,(?P<settings>.*))?", re.DOTALL)
 
@@ -77,7 +77,7 @@ def _find_strategy(module: ModuleType, path: Path, name: str) -> Strategy:
     if not defined:
         raise UsageError(
             f"{path.name} doesn't define a strategy.",
-            do="Define a subclass of labkit.compare.Strategy in the file. See docs/comparing/strategies.md for an example.",
+            do="Define a subclass of labkit.compare.Strategy in the file, as in docs/comparing/strategies.md.",
         )
     what = (
         f"{path.name} has no strategy named {name!r}." if name else f"{path.name} defines several strategies."

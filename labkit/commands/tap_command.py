@@ -32,14 +32,14 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import state_directory
+from labkit.base.progress import say, say_if_possible
+from labkit.base.streams import input_lines
 from labkit.commands import arguments
 from labkit.commands.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
-from labkit.log import ignoring, logger
 from labkit.setup import bootstrap
-from labkit.setup.paths import state_directory
-from labkit.setup.progress import say, say_if_possible
-from labkit.setup.streams import input_lines
 
 if TYPE_CHECKING:
     import pika
@@ -169,9 +169,9 @@ def _run_typed_commands(tap: Tap, lines: queue.SimpleQueue[str], table: TapTable
 
 def strike(tap: Tap, line: str) -> str:
     """Strike the fault in a line such as "delay 0.1 worker.py", and return what it struck; UsageError for others."""
+    from labkit.base.words import plural
     from labkit.faults import find_fault
     from labkit.tap.fault_steps import FAULTS
-    from labkit.words import plural
 
     fault, *words = line.split()
     if (kind := find_fault(fault)) is not None:
@@ -214,8 +214,8 @@ def _checked_path(save: Path | None) -> Path:
 
 def _save(ledger: Ledger, broker: Broker, path: Path, left_out: Mapping[str, str]) -> int:
     """Save the run, then draw its chart; return the exit status, which is 1 if the record is incomplete."""
+    from labkit.base.words import some
     from labkit.results.run import Run, warning
-    from labkit.words import some
 
     if ledger.gaps and not len(ledger):
         say_if_possible(f" [!] No run was saved. {warning(ledger.counts())}")

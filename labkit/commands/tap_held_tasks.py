@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from labkit.base.words import duration, plural
 from labkit.tap import TappedConnection
-from labkit.words import duration, plural
 
 LONG_HOLD = 3.0  # seconds without an acknowledgement that are worth mentioning
 REMINDER_FACTOR = 10  # a log mentions the same worker again when the time has grown this much

@@ -8,13 +8,13 @@ import textwrap
 from collections import Counter
 from dataclasses import replace
 
+from labkit.base.progress import CLEAR, LINE_END, UP, say
+from labkit.base.words import called, listed, plain, plural
 from labkit.commands.tap_held_tasks import HINT, HeldReminders, delayed_sentence, held_sentence
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.worker_record import done_or_acknowledged
-from labkit.setup.progress import CLEAR, LINE_END, UP, say
 from labkit.tap import Tap, TappedConnection
 from labkit.tap.heartbeats import MISSED_HEARTBEATS
-from labkit.words import called, listed, plain, plural
 
 HEADS = ["Connection", "Queues", "Prefetch", "Published", "Held", "Acked", "Redelivered"]
 ALIGN = [str.ljust, str.ljust, *[str.rjust] * 5]

@@ -11,11 +11,11 @@ import time
 from dataclasses import Field
 from typing import TYPE_CHECKING, Any
 
+from labkit.base.progress import say
 from labkit.clients.worker_settings import option_name, options
 from labkit.commands import arguments
 from labkit.errors import UsageError
 from labkit.setup import bootstrap
-from labkit.setup.progress import say
 
 if TYPE_CHECKING:
     from labkit.clients.worker import Worker
@@ -72,7 +72,7 @@ def run(args: argparse.Namespace) -> int:
     bootstrap.ensure_environment(args.argv)
     from pika.exceptions import AMQPError
 
-    from labkit import checks
+    from labkit.base import checks
     from labkit.brokers import connect
     from labkit.brokers.connection import explain
     from labkit.clients.worker import Worker

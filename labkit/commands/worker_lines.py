@@ -7,12 +7,12 @@ import os
 import sys
 import time
 
+from labkit.base.progress import say
 from labkit.brokers import Broker
 from labkit.clients.worker_listener import Listener
 from labkit.commands import queue_declaration
 from labkit.errors import LabError
 from labkit.management.api_objects import Queue
-from labkit.setup.progress import say
 from labkit.tasks import Task
 
 MAX_LENGTH = 200  # characters of a message or a result that are printed

@@ -13,6 +13,7 @@ across seeds and across the values of one setting.
 from typing import TYPE_CHECKING
 
 import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scenarios need)
+from labkit.base.lazy import lazy_attributes
 from labkit.compare.compare import compare
 from labkit.compare.course_file import load_course
 from labkit.compare.faults import Fault
@@ -24,7 +25,6 @@ from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.simulation import simulate
 from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
-from labkit.lazy import lazy_attributes
 from labkit.results.comparison import Comparison, Result
 
 if TYPE_CHECKING:

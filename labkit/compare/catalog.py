@@ -10,7 +10,8 @@ from math import floor
 from random import Random
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural, some
 from labkit.clients.worker_settings import setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Layout, queue_per_worker
@@ -19,7 +20,6 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
-from labkit.words import plural, some
 
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 OWN_QUEUE = 'f"tasks.{worker_number}"'

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.fault_clock import check_broker_fault
 from labkit.compare.faults import Fault
 from labkit.compare.labs import HasLanes, HasWorkers

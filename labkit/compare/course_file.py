@@ -11,7 +11,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.planning import plan_comparison
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.strategy import STRATEGIES, Strategy

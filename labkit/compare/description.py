@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import duration, plural
 from labkit.tasks import Task
-from labkit.words import duration, plural
 
 
 def describe(

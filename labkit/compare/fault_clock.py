@@ -6,13 +6,13 @@ import threading
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import logger
 from labkit.compare.fault_targets import FaultInjector, FaultTarget, Outcome
 from labkit.compare.faults import Fault
 from labkit.compare.labs import HasLanes
 from labkit.errors import LabError, NotOurBrokerError, UsageError
 from labkit.faults import FaultKind, fault_named
-from labkit.log import logger
 
 START_POLL_INTERVAL = 0.002  # seconds
 

@@ -6,14 +6,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import listed, some
 from labkit.errors import UsageError
 from labkit.faults import FAULTS, FaultKind, fault_named, find_fault
 from labkit.faults import JOIN as JOIN
 from labkit.ledger import Kind
 from labkit.results.fault_records import SAME_MOMENT
 from labkit.results.run import Run
-from labkit.words import listed, some
 
 MAX_AFTER = 3600.0  # seconds
 DROP_ACK = "swallow_ack"

@@ -9,7 +9,8 @@ from itertools import chain
 from random import Random
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief, some
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.layout import (
     MAX_QUEUE_NAME,
@@ -24,7 +25,6 @@ from labkit.compare.strategy import Strategy
 from labkit.errors import LabError, UsageError
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
-from labkit.words import brief, some
 
 
 def checked_layout(

@@ -8,6 +8,7 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Any
 
+from labkit.base.machine_load import LoadWatch
 from labkit.clients.producer import Route
 from labkit.compare import timers
 from labkit.compare.faults import Fault
@@ -17,7 +18,6 @@ from labkit.compare.load_routing import LoadRouter
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool
 from labkit.ledger import Ledger
-from labkit.machine_load import LoadWatch
 from labkit.results.phrases import quoted
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result

@@ -7,6 +7,7 @@ import time
 from collections.abc import Mapping
 from contextlib import closing
 
+from labkit.base.log import ignoring
 from labkit.clients.producer import Route
 from labkit.compare.feasibility import checked_chooser
 from labkit.compare.layout import ROUTING_SEED
@@ -14,7 +15,6 @@ from labkit.compare.planning import Entry
 from labkit.errors import LabError
 from labkit.ledger import Ledger, Outcome
 from labkit.loads.common_prefix import common_prefix
-from labkit.log import ignoring
 from labkit.management import Management
 from labkit.tasks import Task
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.strategy import Strategy
 from labkit.results.run import Run
 from labkit.results.strategy_result import Result, with_ideal

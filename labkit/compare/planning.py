@@ -7,8 +7,10 @@ from collections.abc import Collection, Iterable, Mapping, Sequence, Sized
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from labkit import checks
 from labkit import tasks as workloads
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.words import duration, plural, some
 from labkit.compare import task_attributes, timers
 from labkit.compare.description import describe
 from labkit.compare.faults import JOIN, Fault, checked_schedule
@@ -21,11 +23,9 @@ from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.turns import reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
-from labkit.log import ignoring
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw
-from labkit.words import duration, plural, some
 
 if TYPE_CHECKING:
     from labkit.results.simulated import Replayed

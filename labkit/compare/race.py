@@ -8,6 +8,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from labkit.base.progress import waiting
 from labkit.compare.fault_clock import FaultClock, nothing_running
 from labkit.compare.labs import HasLanes
 from labkit.compare.lane import Lane
@@ -15,7 +16,6 @@ from labkit.compare.planning import ComparisonPlan
 from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import CancelledError
 from labkit.results.strategy_result import Result
-from labkit.setup.progress import waiting
 
 POLL_INTERVAL = 0.05  # seconds
 STOPPED = "This comparison was stopped before it finished."

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from labkit.base.words import duration, plural
 from labkit.compare.layout import MAX_SIMULATED_QUEUES
 from labkit.compare.model import refusals
 from labkit.compare.planning import TOO_LONG_FROM, ComparisonPlan, Entry, plan_comparison
@@ -15,7 +16,6 @@ from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.simulated import SimulatedWorkload
-from labkit.words import duration, plural
 
 if TYPE_CHECKING:
     from labkit.tasks.reading.recorded import RecordedWorkload

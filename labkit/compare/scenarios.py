@@ -12,7 +12,8 @@ from dataclasses import dataclass, replace
 from random import Random
 from typing import Literal, get_args
 
-from labkit import checks, tasks
+from labkit import tasks
+from labkit.base import checks
 from labkit.compare.faults import JOIN, Fault
 from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.task_attributes import LONG, SHORT, URGENT

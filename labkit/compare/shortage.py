@@ -6,8 +6,8 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from labkit.base.words import duration, plural
 from labkit.compare.layout import Layout
-from labkit.words import duration, plural
 
 if TYPE_CHECKING:
     from labkit.results.simulated import SimulatedWorkload

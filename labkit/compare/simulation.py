@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.faults import Fault
 from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.scenarios import Focus, Scenario

@@ -9,13 +9,13 @@ from dataclasses import Field, asdict, dataclass, fields, replace
 from random import Random
 from typing import Any, ClassVar, Literal, get_args
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural, prefetch_limit
 from labkit.clients.worker_settings import TeamSettings, boolean, setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout, queue_per_worker
 from labkit.errors import UsageError
 from labkit.tasks import Task
-from labkit.words import plural, prefetch_limit
 
 QueueType = Literal["classic", "quorum"]
 #: The queue types that a strategy can use.

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from decimal import ROUND_DOWN, Context
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import duration
 from labkit.compare.layout import BrokerFeatures, Layout, queue_type_of
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
-from labkit.words import duration
 
 CONSUMER_TIMEOUT = "x-consumer-timeout"
 DEFAULT_CONSUMER_TIMEOUT = 1800.0  # seconds

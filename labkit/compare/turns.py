@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from itertools import chain
 from statistics import fmean
 
+from labkit.base.words import duration
 from labkit.tasks import Task
-from labkit.words import duration
 
 COMPUTING_KINDS = ("sum", "multiply")  # all other tasks spend their time asleep
 MIN_TASK_SECONDS = 0.015  # on average; with less, handling the message is a noticeable part of a task

@@ -6,6 +6,7 @@ import copy
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal
 
+from labkit.base.words import split_words
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
 from labkit.compare.fault_targets import PROCESS_ACTIONS
@@ -14,7 +15,6 @@ from labkit.compare.planning import ComparisonPlan
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
 from labkit.results.run import Run
-from labkit.words import split_words
 
 WorkerKind = Literal["threads", "processes", "command"]
 WORKER_KINDS = {"threads": "threads", "processes": "processes", "command": "your own command"}

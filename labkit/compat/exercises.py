@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from labkit.base.notebook import show
 from labkit.exercises.shared.exercise import Graded, Mark
 from labkit.lesson import card, html_lines
-from labkit.notebook import show
 
 
 class Replaced:

@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any
 
 from labkit import tasks
+from labkit.base.waiting import becomes_true
 from labkit.errors import ProgramError
 from labkit.exercises.shared.supervisor import END_TIMEOUT
 from labkit.lab import Lab
 from labkit.programs.program import Program
 from labkit.tasks import Task
-from labkit.waiting import becomes_true
 
 mails = [tasks.job("mail", {"to": f"{number}@x.org"}, cost=2, job_id=str(number)) for number in range(1, 9)]
 

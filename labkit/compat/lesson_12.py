@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from labkit.base.words import plural
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import SETTLING_TIME, Trial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
-from labkit.words import plural
 
 _MESSAGES = 30
 _BATCH = 10

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import labkit.compat.comparison  # it extends the same module
+from labkit.base.log import ignoring
 from labkit.compare.faults import Fault
 from labkit.compare.lane import Lane
 from labkit.compare.layout import DEFAULT_QUEUE
@@ -14,7 +15,6 @@ from labkit.compare.worker_pool import WorkerPool
 from labkit.compat.aliases import adds_to, replaces
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
-from labkit.log import ignoring
 
 
 @adds_to(Lane)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 
-from labkit import checks
+from labkit.base import checks
 from labkit.tasks import Task
 from labkit.tasks.schedule import Schedule as Times
 from labkit.tasks.schedule import jain as jain

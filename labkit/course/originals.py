@@ -18,12 +18,12 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+from labkit.base.shared_files import replace_file
 from labkit.errors import UsageError
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile, lesson_in
 from labkit.lesson.program_file import digest
 from labkit.setup.course_folder import KEEPS, NOTEBOOKS, notebook_text, notebooks_in, read_notebook
-from labkit.setup.shared_files import replace_file
 
 # A call of the lab's code that has fixed text or checks about one experiment.
 ANSWER = re.compile(r"\banswers_\w+\.(?:reveal_\w+|check_\w+|ask_ui_question)\b")

@@ -12,15 +12,15 @@ from urllib.parse import unquote
 import nbformat
 from nbformat import NotebookNode
 
+from labkit.base.words import listed
 from labkit.course.originals import ANSWER
 from labkit.course.solutions import solution_checks
 from labkit.exercises.shared.exercise import CORRECT
-from labkit.handout import ExecutedNotebook, plain_text
 from labkit.lesson.cell_names import names_in
+from labkit.lesson.handout import ExecutedNotebook, plain_text
 from labkit.lesson.lesson_file import OUTCOME, lesson_in
 from labkit.lesson.predictions import ASKED, OUTCOME_KEY
 from labkit.setup.course_folder import notebook_text, read_notebook
-from labkit.words import listed
 
 MAY_FAIL = "raises-exception"  # nbclient's tag for a cell whose error doesn't end the run
 NOTEBOOK_LINK = re.compile(r"\[([^][\n]+)\]\(([^):#\n]+\.ipynb)(?:#[^)\n]*)?\)")

@@ -6,12 +6,12 @@ import ast
 from pathlib import Path
 from typing import Any
 
-from labkit.checks import error_text
+from labkit.base.checks import error_text
+from labkit.base.log import ignoring
 from labkit.errors import UsageError
 from labkit.exercises import Exercise, Mark
 from labkit.exercises.lesson_08.incidents import Incident
 from labkit.lesson.cell_names import names_in
-from labkit.log import ignoring
 
 
 def solution_checks(source: str) -> list[str]:

@@ -10,7 +10,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.machine_load import TOO_BUSY, LoadWatch
+from labkit.base.notebook import show
+from labkit.base.words import duration, listed, plural
 from labkit.errors import ProgramError, WaitTimeoutError
 from labkit.exercises.shared.exercise import Exercise, Graded, NotAttempted, TooBusy, Wrong, expect
 from labkit.exercises.shared.outages import watching_for_outage
@@ -18,10 +21,7 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import card
 from labkit.lesson.management_page import page
-from labkit.machine_load import TOO_BUSY, LoadWatch
-from labkit.notebook import show
 from labkit.programs.program import Program
-from labkit.words import duration, listed, plural
 
 FOLDER = Path("on_call")  # with the programs, beside the notebook
 BUG_TIMEOUT = 60.0  # seconds until the effect of the bug must show

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from labkit.base.words import duration, plural
 from labkit.judge.batches import judge_batches_by_count, judge_batches_by_timer
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TriedTask
@@ -15,7 +16,6 @@ from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC
 from labkit.judge.verdicts import TrialResult, Verdict, failed, not_shown, passed
 from labkit.judge.worker_activity import works_after_acknowledging
-from labkit.words import duration, plural
 
 SHORT, LONG = 0.5, 1.0  # seconds that the first tasks take
 VISIBLE_SHARE = 0.4  # of the additional time of longer tasks that must show after the acknowledgements

@@ -24,7 +24,7 @@ from typing import Any
 from labkit.judge import frameworks
 from labkit.judge.tapped_program import TappedProgram
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
+from labkit.tap.trial import WireLog
 
 ANY_LIBRARY = "AMQP"
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from labkit.base.words import duration, plural
 from labkit.judge.blocked_connections import BlockedConnections
 from labkit.judge.task_log import REQUEUED, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import TrialRunner
 from labkit.judge.unfinished import why_unfinished
 from labkit.judge.verdicts import TrialResult, Verdict, left_out, not_shown, passed, warning
-from labkit.words import duration, plural
 
 NOTHING_PUBLISHED = (
     "An alarm only blocks connections that publish, and the worker published nothing during the alarm"

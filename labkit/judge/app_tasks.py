@@ -13,6 +13,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from labkit.base.waiting import becomes_true
+from labkit.base.words import called, listed
 from labkit.errors import UsageError
 from labkit.judge.framework_command import with_plan
 from labkit.judge.program_arguments import WorkerCommand
@@ -24,8 +26,6 @@ from labkit.judge.trial_queue import TrialQueue
 from labkit.judge.user_tasks import NUMBER, SECONDS, UserTask
 from labkit.judge.worker_side.labkit_hooks.judge_link import FAIL_KEY, SECONDS_KEY
 from labkit.tap import amqp_events
-from labkit.waiting import becomes_true
-from labkit.words import called, listed
 
 START_TIMEOUT = 60.0  # seconds until the worker must have loaded the app
 TASK_TIMEOUT = 30.0  # seconds that the task may take by itself

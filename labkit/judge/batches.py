@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 
+from labkit.base.words import duration
 from labkit.judge.sample_tasks import FILLER_SECONDS, Batch
 from labkit.judge.task_log import WHOLE_WORK, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.judge.verdicts import TrialResult, failed, not_shown, warning
-from labkit.words import duration
 
 MAX_BATCH = 200  # tasks
 SAME_MOMENT = 0.05  # seconds between acknowledgements that belong to one batch

@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
+from labkit.base.words import plural
 from labkit.judge.process_activity import ProcessWatch
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
@@ -17,7 +18,6 @@ from labkit.judge.trial_runner import AWAY_TIMEOUT, STUCK_AFTER, NothingTriedErr
 from labkit.judge.unfinished import AUTOMATIC, expect_done, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
 from labkit.judge.working_process import ChildProcesses, Suspect
-from labkit.words import plural
 
 FIRST_SECONDS, GOOD_SECONDS = 0.5, 0.2  # that the good tasks take
 DEADLY_SECONDS, CHILD_SECONDS = 3.0, 2.0  # of the bad task; finding a child process takes as long as the task

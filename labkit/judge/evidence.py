@@ -5,8 +5,8 @@ from __future__ import annotations
 import statistics
 from collections.abc import Sequence
 
+from labkit.base.words import plural
 from labkit.judge.task_log import REQUEUED, WHOLE_WORK, TaskDelivery, TriedTask
-from labkit.words import plural
 
 MEASURABLE = 0.3  # seconds that a task must take at least to say that its acknowledgement came too early
 

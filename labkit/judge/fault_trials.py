@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from labkit.base.words import duration
 from labkit.judge.evidence import possible_duplicates
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import REQUEUED
@@ -11,7 +12,6 @@ from labkit.judge.trial_runner import AWAY_TIMEOUT, NotConsumingError, NothingTr
 from labkit.judge.unfinished import expect_done, expect_held_task, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
 from labkit.tap import amqp_events
-from labkit.words import duration
 
 TASK_SECONDS = 0.6  # of a task during which a fault happens
 SHUTDOWN_SECONDS = 2.5  # of a task: RabbitMQ takes a while until it closes its connections

@@ -9,9 +9,9 @@ from typing import Any
 
 import pika
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
+from labkit.tap.trial import WireLog
 
 CELERY = "celery"
 DRAMATIQ = "dramatiq"

@@ -10,10 +10,10 @@ import math
 import time
 from dataclasses import replace
 
+from labkit.base.words import duration
 from labkit.judge.task_log import REQUEUED, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
-from labkit.words import duration
 
 LIMIT_VARIABLE = "TASK_TIME_LIMIT"
 SHORT_LIMIT = 3  # seconds, offered in that variable

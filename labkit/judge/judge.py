@@ -9,7 +9,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from labkit import brokers, checks
+from labkit import brokers
+from labkit.base import checks
+from labkit.base.notebook import in_notebook
+from labkit.base.progress import say, waiting
 from labkit.brokers import Broker
 from labkit.judge.framework_command import framework_of, worker_command
 from labkit.judge.judgement import Finding, Judgement
@@ -20,8 +23,6 @@ from labkit.judge.trial_runner import NotConsumingError, TrialRunner
 from labkit.judge.trial_schedule import finding, run_trials
 from labkit.judge.trials import DEFAULT_TRIALS, TRIALS, is_allowed
 from labkit.judge.verdicts import not_shown
-from labkit.notebook import in_notebook
-from labkit.setup.progress import say, waiting
 
 ARGUMENTS = "{name} {queue}"  # a program's arguments by default
 

@@ -8,8 +8,8 @@ from dataclasses import asdict, dataclass
 from typing import Any
 from xml.etree import ElementTree
 
+from labkit.base.words import listed, plain, plural
 from labkit.judge.verdicts import Verdict
-from labkit.words import listed, plain, plural
 
 _COLORS = dict.fromkeys(Verdict, "#8A8A8A") | {
     Verdict.PASSED: "#009E73",

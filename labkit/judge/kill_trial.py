@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.base.words import duration
 from labkit.judge.evidence import sentence_on_duplicates
 from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS, expect_done_after_fault
 from labkit.judge.tapped_program import TappedProgram
@@ -16,7 +17,6 @@ from labkit.judge.unfinished import (
 )
 from labkit.judge.verdicts import TrialResult, failed, not_shown, passed, warning
 from labkit.judge.working_process import ChildProcesses, Suspect
-from labkit.words import duration
 
 CHILD_KILLED = "When only the child process running a task was killed"
 NOT_IDENTIFIED = (

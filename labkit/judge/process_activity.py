@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 import psutil
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 
 SAMPLE_INTERVAL = 0.05  # seconds
 

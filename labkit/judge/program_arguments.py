@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from labkit.base.log import ignoring
+from labkit.base.words import split_words
 from labkit.errors import UsageError
-from labkit.log import ignoring
 from labkit.programs import program_lookup
 from labkit.tap.names import name_of_command
-from labkit.words import split_words
 
 INTERPRETERS = {
     ".js": "node", ".mjs": "node", ".cjs": "node", ".rb": "ruby", ".php": "php", ".java": "java", ".jar": "java -jar",

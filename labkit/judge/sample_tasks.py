@@ -9,10 +9,10 @@ from typing import Literal
 
 import pika
 
+from labkit.base.words import as_text as text
+from labkit.base.words import called, plain
 from labkit.judge.failing_work.sitecustomize import IMPOSSIBLE_OPERATION
 from labkit.tasks import JSON, TEXT, fresh_id
-from labkit.words import as_text as text
-from labkit.words import called, plain
 
 PERSISTENT: Literal[2] = 2  # delivery mode
 SHORTEST, LONGEST = 0.2, 1.0  # seconds of the judge's own tasks, unless a trial needs a long one

@@ -6,6 +6,8 @@ import time
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from labkit.base.waiting import becomes_true
+from labkit.base.words import listed
 from labkit.errors import UsageError
 from labkit.judge.frameworks import is_helper_queue
 from labkit.judge.program_arguments import WorkerCommand
@@ -17,8 +19,6 @@ from labkit.judge.trial_queue import TrialQueue
 from labkit.judge.trial_runner import NotConsumingError, TrialRunner
 from labkit.judge.user_tasks import HANGS, MAX_AT_A_TIME, NUMBER, SECONDS, UserTask
 from labkit.tap import amqp_events
-from labkit.waiting import becomes_true
-from labkit.words import listed
 
 SENDER_TIMEOUT = 60.0  # seconds until the sender must have published a message
 QUIET_TIME = 2.0  # seconds after which a sender that has published something and keeps running is done

@@ -6,13 +6,13 @@ import sys
 import time
 from dataclasses import replace
 
+from labkit.base.words import duration
 from labkit.judge.fault_trials import FAULT_TIMEOUT, TASK_SECONDS
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import expect_done, expect_held_task, rejected_good_task
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
-from labkit.words import duration
 
 SIGTERM_TIMEOUT = 10.0  # seconds in which a program must exit after SIGTERM, on top of the time for its task
 LONG_SECONDS = 15.0  # longer than the 10 s after which many libraries stop waiting for a task

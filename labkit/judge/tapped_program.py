@@ -8,6 +8,7 @@ from collections.abc import Mapping
 
 import pika
 
+from labkit.base.words import called, plain
 from labkit.judge.frameworks import is_helper_queue
 from labkit.judge.program_arguments import WorkerCommand
 from labkit.judge.task_log import TaskLog
@@ -15,8 +16,7 @@ from labkit.management.api_objects import Queue
 from labkit.programs import program_environment
 from labkit.programs.program import Program
 from labkit.tap import amqp_events
-from labkit.trial import WireLog, start_tap
-from labkit.words import called, plain
+from labkit.tap.trial import WireLog, start_tap
 
 # Variables of the environment that have the queue's name.
 QUEUE_VARIABLES = ("QUEUE", "QUEUE_NAME", "AMQP_QUEUE", "RABBITMQ_QUEUE")

@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
 from labkit.judge.recorded_message import MARKERS
 from labkit.judge.user_tasks import SECONDS
 

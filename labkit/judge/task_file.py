@@ -12,13 +12,13 @@ from typing import Any
 
 import pika
 
-from labkit.checks import is_number
+from labkit.base.checks import is_number
+from labkit.base.log import ignoring
+from labkit.base.words import brief
 from labkit.errors import UsageError
 from labkit.judge.sample_tasks import PERSISTENT
 from labkit.judge.user_tasks import UserTask
-from labkit.log import ignoring
 from labkit.tasks import JSON
-from labkit.words import brief
 
 TASK_KEYS = {
     "body",

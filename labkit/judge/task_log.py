@@ -11,7 +11,7 @@ from typing import Any
 from labkit.judge.frameworks import calls_another_task, is_retry_queue, retry_destination
 from labkit.judge.sample_tasks import SampleTask
 from labkit.tap import amqp_events
-from labkit.trial.wire_log import Listener, WireLog
+from labkit.tap.trial.wire_log import Listener, WireLog
 
 REQUEUED = "requeued"  # an answer by RabbitMQ itself: the channel or the connection of the delivery is gone
 WHOLE_WORK = 0.8  # share of a task's time: a program that ends or answers sooner has not done all of the work

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural
 from labkit.errors import UsageError
 from labkit.judge import app_tasks
 from labkit.judge.framework_command import HOOKED
@@ -17,7 +18,6 @@ from labkit.judge.task_call import TaskCall
 from labkit.judge.task_file import read_tasks, write_tasks
 from labkit.judge.trial_queue import KnownQueue, TrialQueue
 from labkit.judge.user_tasks import UserTask, UserTasks
-from labkit.words import plural
 
 # The option that each of these only works with.
 NEEDS = {

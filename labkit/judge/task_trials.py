@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
+from labkit.base.words import plural
 from labkit.judge.trial_runner import RETURN_TIMEOUT, STUCK_AFTER, TrialRunner
 from labkit.judge.unfinished import AUTOMATIC, expect_done, expect_held_task, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed
-from labkit.words import plural
 
 QUICK_SECONDS = 0.1  # a task that is answered sooner shows nothing
 WORK_SHARE = 0.5  # of the time that the first task took: a program that answers sooner has not worked

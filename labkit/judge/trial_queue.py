@@ -10,15 +10,15 @@ from typing import Any
 from pika.exceptions import AMQPError, ChannelClosedByBroker, UnroutableError
 
 from labkit import management
+from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.judge.sample_tasks import SampleTask
 from labkit.judge.user_tasks import UserTask
 from labkit.lab import virtual_host
-from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
+from labkit.tap.trial import TrialQueues
 from labkit.tasks import fresh_id
-from labkit.trial import TrialQueues
 
 VHOST_TIMEOUT, VHOST_INTERVAL = 300.0, 0.5  # seconds until one must be free, and between two attempts
 VHOST_PREFIX = "judge-"

@@ -10,6 +10,8 @@ from typing import Any
 
 from pika.exceptions import AMQPError
 
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
 from labkit.errors import CancelledError, LabError
 from labkit.judge.advice import advice
 from labkit.judge.frameworks import is_helper_queue
@@ -18,9 +20,7 @@ from labkit.judge.sample_tasks import FILLER_SECONDS, SampleTask, TaskSource
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TaskDelivery, TaskLog, TriedTask
 from labkit.judge.trial_queue import TrialQueue
-from labkit.log import ignoring
 from labkit.management.api_objects import Queue
-from labkit.waiting import becomes_true
 
 START_TIMEOUT = 30.0  # seconds until a program must consume
 STUCK_AFTER = 15.0  # seconds without progress after which a program will not do its tasks any more

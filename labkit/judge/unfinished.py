@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import plural
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import TaskDelivery, TriedTask
 from labkit.judge.trial_runner import TrialRunner
 from labkit.judge.verdicts import TrialResult, failed, not_shown, warning
 from labkit.tap import amqp_events
 from labkit.tap.proxied_connection import UNKNOWN_TAG
-from labkit.words import plural
 
 AUTOMATIC = (
     "The worker uses automatic acknowledgement, so RabbitMQ deletes each task as soon as it is delivered"

@@ -15,11 +15,11 @@ from dataclasses import dataclass, replace
 
 import psutil
 
+from labkit.base.log import ignoring
 from labkit.judge.process_activity import Activity, ProcessWatch, descendants
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
-from labkit.log import ignoring
 
 TASK_SECONDS = 1.0
 MAX_SECONDS = 10.0

@@ -1,6 +1,6 @@
 """Set up an experiment on a real broker, run it, and clean up afterward."""
 
-from labkit import notebook
+from labkit.base import notebook
 from labkit.clients.connection_classes import advice_for_error
 from labkit.lab.lab import Lab
 from labkit.lab.lab_tap import LabTap

@@ -10,7 +10,8 @@ from typing import Any
 import pika
 from pika.exceptions import AMQPError
 
-from labkit import brokers, checks
+from labkit import brokers
+from labkit.base import checks
 from labkit.brokers.connection import connect
 from labkit.errors import BrokerError, PortTakenError
 from labkit.lab.lab_session import LabSession

@@ -7,7 +7,11 @@ import time
 from datetime import datetime, timezone
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.progress import waiting
+from labkit.base.waiting import POLL_INTERVAL
+from labkit.base.words import plural
 from labkit.compare.faults import faults_that_hit
 from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
@@ -15,12 +19,8 @@ from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.lab.stalls import Stall, describe_holders, describe_loop
 from labkit.loads import Loads
-from labkit.log import ignoring
 from labkit.programs.suspicions import show_warning
 from labkit.results.run import Run
-from labkit.setup.progress import waiting
-from labkit.waiting import POLL_INTERVAL
-from labkit.words import plural
 
 IDLE_TIME = 0.5  # seconds without any change after which nothing more will happen
 # Seconds without a finished task, on top of the time that a task is meant to take

@@ -16,6 +16,8 @@ from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
 from labkit import brokers
+from labkit.base.log import ignoring
+from labkit.base.words import listed
 from labkit.brokers.broker import Broker
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import short_ack_timeout
@@ -23,10 +25,8 @@ from labkit.errors import EngineError, LabError, WaitTimeoutError
 from labkit.lab import stale_resources
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
-from labkit.log import ignoring
 from labkit.setup.docker_cli import docker
 from labkit.tap import Tap
-from labkit.words import listed
 
 DELIVERY_LIMIT = 1  # the queue's x-delivery-limit
 MAX_DELIVERIES = 4  # a message that is delivered this often counts as redelivered forever

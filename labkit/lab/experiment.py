@@ -11,7 +11,10 @@ from typing import Any
 
 import pika
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.waiting import POLL_INTERVAL
+from labkit.base.words import plural
 from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.consumer import queue_names
 from labkit.clients.producer import Producer
@@ -26,14 +29,11 @@ from labkit.lab.missing_tasks import MissingTasks
 from labkit.lab.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
-from labkit.log import ignoring
 from labkit.management.api_objects import POLLED_QUEUE
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
 from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
-from labkit.waiting import POLL_INTERVAL
-from labkit.words import plural
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from labkit.base.log import logger
+from labkit.base.waiting import becomes_true
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
-from labkit.log import logger
-from labkit.waiting import becomes_true
 
 REQUEUE_TIMEOUT = 5.0  # seconds for the broker to requeue the messages of channels that have just closed
 

@@ -12,7 +12,7 @@ from functools import partial
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.spec import Basic
 
-from labkit import checks
+from labkit.base import checks
 from labkit.clients.consumer import queue_names
 from labkit.errors import UsageError
 from labkit.lab.lab_session import LabSession

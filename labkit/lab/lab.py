@@ -21,7 +21,10 @@ from typing import Any
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
 
-from labkit import brokers, checks
+from labkit import brokers
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.progress import say, waiting
 from labkit.clients.producer import Producer, Route
 from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
@@ -42,13 +45,11 @@ from labkit.lab.restoring import restore_at_exit, start_found_nodes
 from labkit.lab.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
-from labkit.log import ignoring
 from labkit.management.api_objects import Queue
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.run import Run
-from labkit.setup.progress import say, waiting
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler
 

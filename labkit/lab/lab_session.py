@@ -13,7 +13,10 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
 
-from labkit import brokers, checks, management
+from labkit import brokers, management
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.waiting import wait_until
 from labkit.brokers.connection import connect, cut, explain
 from labkit.errors import (
     AccessRefusedError,
@@ -28,8 +31,6 @@ from labkit.errors import (
 )
 from labkit.lab import virtual_host
 from labkit.ledger.task_identity import MessageIds
-from labkit.log import ignoring
-from labkit.waiting import wait_until
 
 DELETE_TIMEOUT = 15.0  # seconds that a queue without a leader has for electing one
 DELETE_RETRY_INTERVAL = 0.3  # seconds between two attempts to delete a queue
@@ -151,7 +152,7 @@ class LabSession:
         advice: Callable[[], str] = str,
         on_wait: Callable[[], object] = lambda: None,
     ) -> None:
-        """Wait as ``labkit.waiting.wait_until`` does; CancelledError once another thread has called ``cancel``.
+        """Wait as ``labkit.base.waiting.wait_until`` does; CancelledError once another thread has called ``cancel``.
 
         ``on_wait`` is called whenever the condition doesn't hold, and can end the wait by raising an error.
         """

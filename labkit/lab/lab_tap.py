@@ -9,12 +9,12 @@ from typing import Any
 
 import pika
 
+from labkit.base.log import logger
 from labkit.brokers import Broker
 from labkit.brokers.node_config import free_port
 from labkit.errors import PortTakenError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Ledger
-from labkit.log import logger
 from labkit.management.topology import Topology
 from labkit.programs.program import Program
 from labkit.tap import Tap, TapParameters, TappedConnection

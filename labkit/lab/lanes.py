@@ -10,11 +10,11 @@ from typing import Any, Generic, Protocol, TypeVar
 
 import pika
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
 from labkit.errors import BrokerError, ManagementError, UsageError
 from labkit.lab.lab_session import LabSession, close_quietly
 from labkit.ledger import Ledger
-from labkit.log import ignoring
 from labkit.management.api_objects import Channel
 from labkit.management.shared_listing import SharedListing
 

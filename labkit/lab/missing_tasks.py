@@ -11,6 +11,8 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 
+from labkit.base.log import ignoring, logger
+from labkit.base.waiting import becomes_true
 from labkit.clients.messages import id_of
 from labkit.clients.worker import Worker
 from labkit.errors import BrokerError, ManagementError, QueueMissingError
@@ -19,10 +21,8 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.fate import Clues, fate_of, never_existed
 from labkit.ledger.task_identity import is_generated
-from labkit.log import ignoring, logger
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.topology import Topology
-from labkit.waiting import becomes_true
 
 METRICS_POLL_INTERVAL = 0.2  # seconds between two requests for what unobserved consumers do
 METRICS_TIMEOUT = 15.0  # seconds for the broker to count what they did; a quorum queue counts every 5 s

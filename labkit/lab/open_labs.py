@@ -14,9 +14,9 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, TypeVar
 
-from labkit import notebook
+from labkit.base import notebook
+from labkit.base.log import ignoring
 from labkit.errors import BrokenProgramError, LabError
-from labkit.log import ignoring
 
 F = TypeVar("F", bound=Callable[..., Any])
 Tap = Any  # a ``LabTap``: that module's lab is built on this one

@@ -6,9 +6,9 @@ import atexit
 from collections.abc import Callable
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.brokers import Broker
 from labkit.errors import LabError
-from labkit.log import ignoring
 
 _found_up: dict[tuple[str, Path | None], tuple[str, ...]] = {}  # the nodes that were up, by cluster
 

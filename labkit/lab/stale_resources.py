@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psutil
 
-from labkit.setup.processes import start_time
+from labkit.base.processes import start_time
 
 HASH_LENGTH = 4  # hex digits
 

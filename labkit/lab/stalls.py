@@ -8,12 +8,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+from labkit.base.words import duration, plural
 from labkit.clients.worker import Worker
 from labkit.ledger import Kind, Ledger, Outcome, WorkerRecord
 from labkit.programs.probe.sitecustomize import current_frames
 from labkit.programs.program_launcher import Programs
 from labkit.programs.tracebacks import LIBRARIES
-from labkit.words import duration, plural
 
 MAX_NAMED = 4  # workers
 LOOP_REQUEUES = 3  # of one task

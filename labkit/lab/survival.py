@@ -24,6 +24,8 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
 
+from labkit.base.log import ignoring, logger
+from labkit.base.waiting import becomes_true
 from labkit.clients.producer import Producer
 from labkit.errors import (
     BrokerError,
@@ -34,9 +36,7 @@ from labkit.errors import (
 )
 from labkit.lab.lab import Lab
 from labkit.ledger import Ledger
-from labkit.log import ignoring, logger
 from labkit.results.survival_result import OUTCOMES, Cell, SurvivalMatrix, SurvivalResult
-from labkit.waiting import becomes_true
 
 __all__ = [
     "MESSAGES",

@@ -9,11 +9,11 @@ from urllib.parse import quote
 import filelock
 
 from labkit import brokers, management
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import state_directory
 from labkit.errors import AccessRefusedError, ManagementError, UsageError
 from labkit.lab.stale_resources import may_be_alive, owner
-from labkit.log import ignoring, logger
 from labkit.management import Management
-from labkit.setup.paths import state_directory
 
 OWNED = "of the lab in process "  # in the description, before what identifies the process
 API_TIMEOUT = 60.0  # seconds: deleting a quorum queue whose log was lost in a crash takes five

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural
 from labkit.errors import UsageError
-from labkit.words import plural
 
 
 def roles(

@@ -13,7 +13,8 @@ from dataclasses import replace
 from itertools import islice
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural
 from labkit.ledger import early_acks, worker_record
 from labkit.ledger.connections import (
     CLOSED_BY_BROKER,
@@ -34,7 +35,6 @@ from labkit.ledger.task_identity import MessageIds, is_generated
 from labkit.ledger.task_states import TaskStates
 from labkit.ledger.worker_record import Delivery, WorkerRecord
 from labkit.tasks import Task
-from labkit.words import plural
 
 _OUTCOMES = list(Outcome)
 _COUNTS_FIELDS = [outcome.counts_field for outcome in Outcome]

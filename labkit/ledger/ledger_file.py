@@ -11,7 +11,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, TextIO, TypeVar
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.shared_files import replace_file
 from labkit.errors import SavedRunError
 from labkit.ledger.events import Kind
 from labkit.ledger.evidence import MOST_PARALLEL
@@ -20,7 +21,6 @@ from labkit.ledger.ledger import Ledger
 from labkit.ledger.notices import Notice, NoticeKind
 from labkit.ledger.queue_depths import QueueDepths
 from labkit.ledger.routing import QueueSettings, Routing, Subscription
-from labkit.setup.shared_files import replace_file
 from labkit.tasks import Task
 from labkit.tasks.task import MAX_PRIORITY
 

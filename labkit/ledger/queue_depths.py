@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from labkit.words import plural
+from labkit.base.words import plural
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from labkit.notebook import heard_at_once, in_notebook, show_widget
+from labkit.base.notebook import heard_at_once, in_notebook, show_widget
 
 _STYLE = (
     "<style>.labkit-choice {width:auto !important; margin:.2em 0 .2em 1em}"

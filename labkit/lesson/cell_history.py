@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 
+from labkit.base.machine_load import LoadWatch
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile
-from labkit.machine_load import LoadWatch
 
 
 @dataclass(eq=False)

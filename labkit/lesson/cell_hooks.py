@@ -14,6 +14,8 @@ import re
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import ignoring
+from labkit.base.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
 from labkit.compare.course_file import load_course
 from labkit.errors import LabError
 from labkit.lab import open_labs
@@ -26,8 +28,6 @@ from labkit.lesson.kept_programs import keep, mention_edits, provide
 from labkit.lesson.lesson_file import SET_UP, Cell, LessonFile, find_lesson
 from labkit.lesson.notebook_paths import VS_CODE_VARIABLE
 from labkit.live.display import show_players
-from labkit.log import ignoring
-from labkit.notebook import STOPPED, in_notebook, interrupted, show, take_interventions
 from labkit.setup.course_folder import KEEPS
 
 CLOSES = "lab.close()"

@@ -5,11 +5,11 @@ from __future__ import annotations
 import html
 from collections.abc import Sequence
 
+from labkit.base.notebook import show
+from labkit.base.words import listed
 from labkit.lesson.cards import Passage, bullets, card, paragraph
-from labkit.notebook import show
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
-from labkit.words import listed
 
 TITLE = "What happened in your experiment"
 

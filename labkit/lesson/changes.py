@@ -12,12 +12,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from labkit.base.log import ignoring, logger
+from labkit.base.machine_load import LoadWatch
 from labkit.lesson.cards import paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.lesson_file import Cell, LessonFile
 from labkit.lesson.program_file import digest
-from labkit.log import ignoring, logger
-from labkit.machine_load import LoadWatch
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 

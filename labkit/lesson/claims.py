@@ -7,14 +7,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.base.machine_load import TOO_BUSY, was_busy
+from labkit.base.notebook import in_notebook
+from labkit.base.words import brief, listed, plural
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
 from labkit.lesson.cards import Passage, bullets, folded, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
-from labkit.machine_load import TOO_BUSY, was_busy
-from labkit.notebook import in_notebook
-from labkit.words import brief, listed, plural
 
 TRIED = ("3.10", "3.13", "4.2", "4.3")  # versions of RabbitMQ on which all lessons were run
 AS_DESCRIBED = "Your results match what this section describes."

@@ -9,10 +9,10 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import logger
 from labkit.errors import UsageError
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.notebook_paths import likely_notebooks, named_notebook
-from labkit.log import logger
 from labkit.setup.course_folder import KEEPS, notebooks_in, read_notebook, source_of
 
 SET_UP = re.compile(r"^lab = Lab\(", re.MULTILINE)

@@ -10,13 +10,13 @@ from typing import Any
 from urllib.parse import quote, urlsplit
 
 from labkit import brokers, management
+from labkit.base.log import ignoring
+from labkit.base.notebook import in_notebook
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
 from labkit.lesson.asking import ask, saved_answer
 from labkit.lesson.cards import card, html_lines
-from labkit.log import ignoring
-from labkit.notebook import in_notebook
 from labkit.setup.jupyter_settings import FORWARDED
 
 _PAGES = {  # by name: what its tab says, and its path

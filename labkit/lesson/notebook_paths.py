@@ -10,9 +10,9 @@ from typing import Any
 
 import psutil
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
+from labkit.base.paths import COPIES, work_folder
 from labkit.setup.course_folder import lesson_folder, notebooks_in
-from labkit.setup.paths import COPIES, work_folder
 
 VS_CODE_VARIABLE = "__vsc_ipynb_file__"
 MAX_ANCESTORS = 3  # on Windows, launchers stand between a kernel and the program that started it

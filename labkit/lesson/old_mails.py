@@ -12,10 +12,10 @@ from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import AMQPError
 
 from labkit import brokers
+from labkit.base.log import ignoring
+from labkit.base.words import plural
 from labkit.errors import LabError
 from labkit.lesson import votes
-from labkit.log import ignoring
-from labkit.words import plural
 
 # The queues and message bodies of the programs that learners keep. Copies of earlier lessons say "mail".
 QUEUES = ("tasks", "emails", "mails")

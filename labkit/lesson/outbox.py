@@ -25,10 +25,10 @@ import pika
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker
 
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import backup_path, state_directory, write_private
 from labkit.brokers.connection import connect
 from labkit.errors import SetupError
-from labkit.log import ignoring, logger
-from labkit.setup.paths import backup_path, state_directory, write_private
 
 EXCHANGE = "votes"
 CHECK = "check"  # the routing key of exercise results

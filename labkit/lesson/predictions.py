@@ -7,7 +7,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.notebook import show
 from labkit.errors import UsageError
 from labkit.lesson import changes, votes
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons
@@ -15,7 +16,6 @@ from labkit.lesson.cards import Passage, card, folded, html_lines, paragraph
 from labkit.lesson.changed_card import explanations, show_changed
 from labkit.lesson.prediction_note import PredictionNote
 from labkit.lesson.reworded_options import option_for
-from labkit.notebook import show
 
 ASKED = "Predict: "
 # The key in an output's metadata that tells `labkit course` whether an outcome is one of the options.

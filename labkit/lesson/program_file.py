@@ -7,7 +7,7 @@ import itertools
 from dataclasses import dataclass
 from pathlib import Path
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 
 # Both folders are next to the programs, so that every kernel finds them, even after a restart.
 ORIGINS = ".kept"

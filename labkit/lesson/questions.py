@@ -7,10 +7,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.base.notebook import in_notebook
 from labkit.errors import UsageError
 from labkit.lesson.asking import as_html, as_text, ask, radio_buttons, saved_answer
 from labkit.lesson.cards import card, folded, html_lines
-from labkit.notebook import in_notebook
 
 _answers: dict[str, str] = {}  # by question: a cell that is run again shows what was chosen last
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from labkit.base.words import called, duration, listed, plural, some
 from labkit.ledger import Kind
 from labkit.ledger import task_states as states
 from labkit.live.run_state import RunState
@@ -12,7 +13,6 @@ from labkit.live.task_locations import TaskLocations
 from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import capitalized
 from labkit.results.tally import REJECTED, RETRYING, Ending
-from labkit.words import called, duration, listed, plural, some
 
 MAX_NAMED = 4  # workers or tasks in a sentence
 # Places other than the queue, the workers and "done"

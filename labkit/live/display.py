@@ -14,6 +14,10 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from labkit.base.log import ignoring
+from labkit.base.notebook import heard_at_once, in_notebook, show
+from labkit.base.streams import enable_escape_sequences
+from labkit.base.words import plain
 from labkit.ledger import Ledger
 from labkit.live import front_end
 from labkit.live.film import Film, SceneStore
@@ -23,10 +27,6 @@ from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
 from labkit.live.scene_text import still
-from labkit.log import ignoring
-from labkit.notebook import heard_at_once, in_notebook, show
-from labkit.setup.streams import enable_escape_sequences
-from labkit.words import plain
 
 VIEW = "application/vnd.jupyter.widget-view+json"  # the MIME type of a widget
 # If this environment variable is set, each run of a timeline chart gets a player.

@@ -6,6 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from labkit.base.words import natural, plural, prefetch_limit
 from labkit.ledger import Outcome
 from labkit.ledger import task_states as states
 from labkit.ledger.recent_ledger import RecentLedger
@@ -15,7 +16,6 @@ from labkit.live.histories import history
 from labkit.live.picture import BINS, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import Bin, Scene, Token, WorkerRow
-from labkit.words import natural, plural, prefetch_limit
 
 # The latest tasks that each worker shows, in a tray of two rows or of one. More would lose their labels.
 LARGE_TRAY = 8

@@ -6,15 +6,15 @@ import re
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.notebook import note_intervention
+from labkit.base.words import natural
 from labkit.compare import Race
 from labkit.compare.fault_clock import FaultClock, nothing_running
 from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget
 from labkit.errors import LabError
 from labkit.faults import FAULTS, JOIN, FaultKind, fault_named
 from labkit.lab import Lab
-from labkit.notebook import note_intervention
-from labkit.words import natural
 
 LESSON = re.compile(r"(\d\d)[a-z]?")  # the name of a lesson's lab: "03", "03b"
 FIRST_LESSON_WITH_KILL = 2

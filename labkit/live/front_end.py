@@ -6,8 +6,8 @@ import functools
 import re
 from pathlib import Path
 
+from labkit.base import package_files
 from labkit.results import task_history
-from labkit.setup import package_files
 
 FOLDER = Path(__file__).with_name("front")
 IMPORT = re.compile(r'^import \{[^}]*\} from "\./([\w.]+)";\n', re.MULTILINE)

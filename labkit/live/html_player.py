@@ -10,7 +10,7 @@ import secrets
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import SetupError
 from labkit.live import front_end
 from labkit.live.film import Film, SceneStore, ticks

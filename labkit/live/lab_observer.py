@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 import threading
 
+from labkit.base.log import ignoring
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
 from labkit.live.observations import QueueSettings, Report, observations_of
-from labkit.log import ignoring
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Sequence
 
+from labkit.base.words import duration, plural
 from labkit.ledger import WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live.consumer_labels import prefetch_by_queue, priority_label
@@ -18,7 +19,6 @@ from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load
 from labkit.results.run import Run
 from labkit.results.tally import REJECTED, RETRYING, tally_of
-from labkit.words import duration, plural
 
 MAX_LANE_WORKERS = 16
 MAX_STRIPES = 240  # in a strip; a longer line of tasks is sampled

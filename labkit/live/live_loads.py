@@ -11,12 +11,12 @@ import time
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import natural, plural
 from labkit.live import front_end
 from labkit.loads import Loads
 from labkit.loads.curve import MIN_GAP, Curve
 from labkit.loads.series import LoadSeries
-from labkit.words import natural, plural
 
 WINDOW = 30.0  # seconds
 MAX_WORKER_LANES = 8

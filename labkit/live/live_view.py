@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare import Race
 from labkit.errors import UsageError
 from labkit.lab import Lab

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import Any
 
+from labkit.base.words import listed, prefetch_limit
 from labkit.ledger import Delivery, Kind, WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.ledger.lab_actions import Action
@@ -20,7 +21,6 @@ from labkit.live.worker_log import WorkerLog
 from labkit.loads import Load, Sample
 from labkit.results.facts import RunFacts
 from labkit.results.tally import REJECTED, RETRYING
-from labkit.words import listed, prefetch_limit
 
 MAX_WORKERS = 64  # in the picture; the others are only counted
 MAX_ROWS = 8  # with more workers, only the tasks in progress are drawn

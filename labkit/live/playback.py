@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, overload
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.notebook import show
 from labkit.errors import UsageError
 from labkit.live import display
 from labkit.live.film import Film
@@ -18,7 +19,6 @@ from labkit.live.played_run import PlayedRun
 from labkit.live.race_film import Runs, recorded_race
 from labkit.live.scene import Scene
 from labkit.live.scene_text import scene_text
-from labkit.notebook import show
 from labkit.results.comparison import Result
 from labkit.results.run import Run
 

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
+from labkit.base.words import brief
 from labkit.errors import UsageError
 from labkit.live.dispatch import Workload
 from labkit.live.film import LEAD_IN, LINGER, ticks
@@ -19,7 +20,6 @@ from labkit.live.played_run import PlayedRun
 from labkit.live.scene import Scene
 from labkit.results.comparison import Result
 from labkit.results.run import Run
-from labkit.words import brief
 
 MAX_LANE_SCENES = 300  # a longer run gets fewer scenes per second
 MIN_LANE_SCENES = 20

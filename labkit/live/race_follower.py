@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from labkit.base.log import logger
 from labkit.compare import Lane, Race, RaceObserver
 from labkit.ledger import Ledger
 from labkit.live.dispatch import Dispatch, Workload, has_single_active_consumer, short_name
@@ -17,7 +18,6 @@ from labkit.live.lane_picture import LanePicture
 from labkit.live.race_film import LaneFilm, finished_race, lane_film, last_lane, race_scene
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
-from labkit.log import logger
 from labkit.results.run import Run
 
 MAX_INTERVAL = 0.5  # seconds between two scenes during a run: without new ones the browser stops the clock

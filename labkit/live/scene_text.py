@@ -6,9 +6,9 @@ import html
 import textwrap
 from collections.abc import Sequence
 
+from labkit.base.words import called, plural
 from labkit.live.scene import Pool, Scene, Token, WorkerRow
 from labkit.results.phrases import speed_up_note
-from labkit.words import called, plural
 
 WIDTH = 80  # characters
 MAX_LABELS = 8  # in a list of tasks

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
+from labkit.base.words import listed, plural
 from labkit.ledger import Ledger
 from labkit.loads.load import COUNTED, Load, total
-from labkit.words import listed, plural
 
 MOST_DIFFERENCES = 3  # that the sentence names
 _NOUNS = {

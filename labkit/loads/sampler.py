@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
+from labkit.base.log import ignoring, logger
+from labkit.base.words import natural
 from labkit.errors import (
     AccessRefusedError,
     BrokerError,
@@ -28,11 +30,9 @@ from labkit.loads.common_prefix import common_prefix
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
 from labkit.loads.loads import Depth, Loads, Sample
 from labkit.loads.reconcile import certain_deliveries, expected_loads
-from labkit.log import ignoring, logger
 from labkit.management import Management
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.prometheus import Raft
-from labkit.words import natural
 
 SAMPLE_INTERVAL = 0.5  # seconds
 SETTLE_INTERVAL = 0.1  # seconds between samples while the final counts settle

@@ -9,9 +9,9 @@ from typing import Any
 import requests
 from urllib3.exceptions import NameResolutionError, NewConnectionError, ReadTimeoutError
 
+from labkit.base.ca_file import why_refused
 from labkit.errors import AccessRefusedError, ManagementError
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient, Traffic
-from labkit.setup.ca_file import why_refused
 
 
 class NotFoundError(Exception):

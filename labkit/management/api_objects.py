@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from labkit.words import as_text
+from labkit.base.words import as_text
 
 FRESH_AGE = 1.6  # seconds: the age of the statistics with the lab's own configuration
 DEFAULT_AGE = 6.5  # seconds: with RabbitMQ's defaults, which collect every 5 s

@@ -14,8 +14,8 @@ from requests.adapters import HTTPAdapter
 from requests.auth import AuthBase, HTTPBasicAuth
 from urllib3.util import Retry
 
-from labkit.log import ignoring, logger
-from labkit.setup.ca_file import authority
+from labkit.base.ca_file import authority
+from labkit.base.log import ignoring, logger
 
 PUBLIC_AUTHORITIES = requests.utils.DEFAULT_CA_BUNDLE_PATH  # a file that comes with requests
 ANSWER_TIMEOUT = 5.0  # seconds

@@ -12,8 +12,8 @@ from dataclasses import replace
 from typing import Any, Protocol
 from urllib.parse import quote
 
+from labkit.base.log import ignoring
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
-from labkit.log import ignoring
 from labkit.management.api_client import ApiClient, NotFoundError
 from labkit.management.api_objects import (
     Alarm,

@@ -19,8 +19,8 @@ import requests
 from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
+from labkit.base.log import ignoring
 from labkit.errors import ManagementError
-from labkit.log import ignoring
 from labkit.management.http_client import ANSWER_TIMEOUT, FAILOVER_TIMEOUT, HttpClient
 
 GLOBAL = "rabbitmq_global_messages_"  # counters that outlive connections and queues

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from labkit.base.log import ignoring
 from labkit.errors import BrokerError, ManagementError
-from labkit.log import ignoring
 from labkit.management import management
 from labkit.management.api_objects import Binding, Exchange, Queue
 from labkit.management.management import HasManagement, Management

@@ -8,6 +8,7 @@ from typing import Any
 
 from pika.channel import Channel
 
+from labkit.base.words import plural
 from labkit.clients.worker import Worker
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
@@ -15,7 +16,6 @@ from labkit.ledger.lab_actions import Action
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
 from labkit.results.run import outcome_text
 from labkit.tasks import Task
-from labkit.words import plural
 
 DEAD_LETTER_QUEUE = f"{QUEUE}.failed"
 WORKLOAD = emails([8, 5, 8, 8, 8, 8])

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.words import plural, prefetch_limit
 from labkit.ledger import Delivery
 from labkit.panels.hands_on_setup import Setup
 from labkit.panels.queue_audit import Survivors
-from labkit.words import plural, prefetch_limit
 
 CONNECTING = "Connecting to RabbitMQ…"
 INVITATION = "Publish a task, and watch where it goes."

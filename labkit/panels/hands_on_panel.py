@@ -17,6 +17,8 @@ import anywidget
 import ipywidgets
 import traitlets
 
+from labkit.base.log import logger
+from labkit.base.notebook import heard_at_once
 from labkit.brokers import Broker
 from labkit.ledger.recent_ledger import RecentLedger
 from labkit.live import front_end
@@ -29,8 +31,6 @@ from labkit.live.race_follower import MAX_INTERVAL
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
 from labkit.loads import Loads
-from labkit.log import logger
-from labkit.notebook import heard_at_once
 from labkit.panels import hands_on_controls as controls
 from labkit.panels import hands_on_news as news
 from labkit.panels.hands_on_setup import LONG, QUEUE, SECONDS_PER_DOT, SWITCHES, Edition, switch_value

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from labkit import charts
+from labkit.base.log import logger
 from labkit.lesson.cards import with_code
-from labkit.log import logger
 from labkit.panels.experiment import Experiment, Measurement, Values
 from labkit.results.run import Run
 

@@ -10,9 +10,9 @@ from typing import Any
 
 import ipywidgets
 
+from labkit.base.notebook import heard_at_once
 from labkit.lab import Lab
 from labkit.live import display
-from labkit.notebook import heard_at_once
 from labkit.panels import markup
 from labkit.panels.experiment import Experiment, Measurement, Setting, Values
 from labkit.panels.runner import Runner

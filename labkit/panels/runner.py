@@ -10,10 +10,10 @@ import threading
 from collections.abc import Callable
 from contextlib import nullcontext
 
+from labkit.base.log import logger
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.live import Watch, display
-from labkit.log import logger
 from labkit.panels.experiment import Experiment, Measurement, Values
 
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
-from labkit import notebook
+from labkit.base import notebook
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.ledger import Ledger

@@ -14,6 +14,7 @@ from typing import Any
 from pika.adapters.blocking_connection import BlockingChannel
 from pika.spec import BasicProperties
 
+from labkit.base.log import ignoring, logger
 from labkit.brokers import Broker
 from labkit.errors import BrokerDownError, BrokerError, FeatureRefusedError, LabError, UsageError
 from labkit.lab import Lab, open_labs
@@ -21,7 +22,6 @@ from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.recent_ledger import RecentLedger
 from labkit.live.live_loads import WINDOW
 from labkit.loads import LoadSampler
-from labkit.log import ignoring, logger
 from labkit.panels import hands_on_news as news
 from labkit.panels.crew import Crew
 from labkit.panels.hands_on_setup import BATCHES, LONG, MAX_UNFINISHED, QUEUE, SECONDS_PER_DOT, Edition, Setup

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
+from labkit.base.words import duration, listed, plural, some
 from labkit.compare.catalog import ReservedWorkers
 from labkit.compare.layout import Layout
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
@@ -19,7 +20,6 @@ from labkit.results.focus import class_groups, key_groups
 from labkit.results.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95, Measure, task_measure
 from labkit.results.phrases import capitalized
 from labkit.tasks.reading.reading_error import Interface
-from labkit.words import duration, listed, plural, some
 
 MAX_MEASURED_DRAWBACKS = 2
 MANY_QUEUES = 10

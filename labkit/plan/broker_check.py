@@ -10,7 +10,8 @@ from typing import Any, Protocol, overload
 
 import numpy as np
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import duration, plural
 from labkit.compare.labs import HasLanes, HasWorkers
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.topology import Topology
@@ -23,7 +24,6 @@ from labkit.plan.strategy_plan import StrategyPlan
 from labkit.plan.worker_counts import up_to
 from labkit.results.run import Run
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
-from labkit.words import duration, plural
 
 MIN_TASK_TIME = 0.02  # seconds of a sped-up task; for shorter ones the broker's own time matters
 SHORTER_SHARE = 0.05  # of the tasks that may be shorter than that

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import overload
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.scenarios import Focus
 from labkit.errors import UsageError

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from labkit.base.words import duration, listed, plural, prefetch_limit
 from labkit.compare.model.refusals import MAX_WORKERS
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.plan.worker_counts import SAFE_TO_HOLD
 from labkit.results.phrases import SIMULATED
-from labkit.words import duration, listed, plural, prefetch_limit
 
 if TYPE_CHECKING:
     from labkit.plan.worker_counts import Setting, TriedSettings

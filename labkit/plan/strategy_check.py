@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from random import Random
 from typing import Literal, NamedTuple
 
+from labkit.base.words import duration, listed, plural
 from labkit.compare.compare import compare
 from labkit.compare.labs import HasLanes
 from labkit.compare.layout import BrokerFeatures
@@ -23,7 +24,6 @@ from labkit.results.phrases import factor_text, one_line, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.table_text import html_table, text_table
 from labkit.tasks import MAX_COST
-from labkit.words import duration, listed, plural
 
 Outcome = Literal["agrees", "disagrees", "inconclusive"]
 

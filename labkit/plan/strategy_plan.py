@@ -8,7 +8,9 @@ from functools import cached_property
 from pathlib import Path
 from statistics import fmean
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.progress import Wait, waiting
+from labkit.base.words import plural
 from labkit.compare import STRATEGIES, task_attributes
 from labkit.compare.model import refusals
 from labkit.compare.model.replay import simulated_result
@@ -25,10 +27,8 @@ from labkit.plan.worker_counts import MAX_STAND_INS
 from labkit.results.comparison import Comparison
 from labkit.results.phrases import SIMULATED, capitalized, one_line, quoted
 from labkit.results.simulated import SimulatedWorkload
-from labkit.setup.progress import Wait, waiting
 from labkit.tasks.reading.reading_error import Interface
 from labkit.tasks.reading.recorded import RecordedWorkload
-from labkit.words import plural
 
 Strategies = Strategy | str | Iterable[Strategy | str]
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from labkit.base.words import called, csv_text, duration
 from labkit.plan.advice import team_text
 from labkit.plan.findings import Findings
 from labkit.plan.report import share
@@ -19,7 +20,6 @@ from labkit.results.phrases import one_line
 from labkit.results.table_text import html_table, text_table
 from labkit.results.task_measures import Waits
 from labkit.tasks import Task
-from labkit.words import called, csv_text, duration
 
 Row = dict[str, Any]
 Paragraphs = Sequence[tuple[str, str]]  # each with its heading

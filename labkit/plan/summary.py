@@ -5,6 +5,7 @@ from __future__ import annotations
 import textwrap
 from collections.abc import Sequence
 
+from labkit.base.words import duration
 from labkit.plan import advice, report
 from labkit.plan.findings import Findings
 from labkit.plan.recommendation import GROUP_FOCUSES, ranked
@@ -13,7 +14,6 @@ from labkit.plan.strategy_tables import NAME_WIDTH, fewest_text
 from labkit.plan.worker_counts import TriedSettings
 from labkit.results.phrases import capitalized, one_line
 from labkit.results.table_text import text_table
-from labkit.words import duration
 
 MIN_ROWS = 3  # that a table keeps, however many warnings there are
 HEADING_WIDTH = 12  # characters

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from labkit.base.words import duration
 from labkit.errors import UsageError
 from labkit.tasks.reading.recorded import Seconds
-from labkit.words import duration
 
 UNITS = {"": 1.0, "ms": 0.001, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0}  # seconds
 

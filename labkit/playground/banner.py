@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from labkit.base.words import listed, plural
 from labkit.compare import SCENARIOS, Comparison, ComparisonPlan
 from labkit.playground.form import Form
 from labkit.playground.playground import STOPPED, Playground
@@ -11,7 +12,6 @@ from labkit.playground.settings import Settings
 from labkit.playground.workload import Workload
 from labkit.results import verdict_text
 from labkit.results.circumstances import about_text
-from labkit.words import listed, plural
 
 OWN_QUESTION = "Which strategy handles this workload best?"
 

@@ -7,8 +7,8 @@ import re
 from typing import NamedTuple
 
 from labkit import charts
+from labkit.base.log import logger
 from labkit.compare import Comparison
-from labkit.log import logger
 
 MEDIA_TYPES = {"png": "image/png", "svg": "image/svg+xml"}
 MAX_FILE_STEM = 80  # characters

@@ -8,6 +8,8 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from labkit import charts
+from labkit.base.log import ignoring, logger
+from labkit.base.words import duration
 from labkit.brokers import Broker
 from labkit.compare import Study
 from labkit.compare.studies import running, study
@@ -15,7 +17,6 @@ from labkit.compare.studies.design import Design, design_study
 from labkit.compare.studies.varied import GENERAL, variable_settings
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab
-from labkit.log import ignoring, logger
 from labkit.playground.banner import Banner
 from labkit.playground.chart_gallery import MEDIA_TYPES, Download, Drawing
 from labkit.playground.form import Form
@@ -24,7 +25,6 @@ from labkit.playground.settings import Settings
 from labkit.results.curves import tables
 from labkit.tasks import WORKLOADS
 from labkit.tasks.patterns import Pattern
-from labkit.words import duration
 
 QUESTION = "When does each strategy win, and is the difference luck?"
 INVITATION = "Choose a setting to vary, and press Draw. Everything else comes from the other tabs."

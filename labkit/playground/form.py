@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import ignoring, logger
+from labkit.base.words import listed
 from labkit.compare import SCENARIOS, ComparisonPlan, Strategy
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.faults import JOIN, WORKER_FAULTS
-from labkit.log import ignoring, logger
 from labkit.playground.limits import MAX_WORKERS
 from labkit.playground.model_offer import ModelOffer, offer_for
 from labkit.playground.picks import Picks
@@ -21,7 +22,6 @@ from labkit.playground.workload import COSTS, FILE, SPEED_UP, keep_upload
 from labkit.results.phrases import quoted
 from labkit.tasks import WORKLOADS
 from labkit.tasks.workloads import is_duration_option, option_value
-from labkit.words import listed
 
 OWN_WORKLOAD = "own"  # in the list of scenarios
 EXAMPLE_COSTS = "2s, 200ms, 200ms, 2s, 16x200ms"

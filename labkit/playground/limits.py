@@ -6,6 +6,7 @@ import math
 
 import numpy as np
 
+from labkit.base.words import duration, listed
 from labkit.compare import ComparisonPlan
 from labkit.compare.planning import MIN_SPED_UP
 from labkit.compare.rough_plan import RoughPlan
@@ -13,7 +14,6 @@ from labkit.errors import UsageError
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, Workload
 from labkit.tasks import WORKLOADS
 from labkit.tasks.workloads import SECONDS
-from labkit.words import duration, listed
 
 MAX_WORKERS = 64
 MAX_RUN_SECONDS = 600.0  # estimated, for one strategy

@@ -8,6 +8,7 @@ from typing import Any
 
 import jinja2
 
+from labkit.base.words import duration
 from labkit.compare import SCENARIOS
 from labkit.compare.scenarios import RESERVED_NAMES
 from labkit.compare.worker_pool import WORKER_KINDS
@@ -15,7 +16,6 @@ from labkit.playground import fault_menu, workload
 from labkit.playground.banner import verdict_details
 from labkit.playground.form import MAX_FAULTS, OWN_WORKLOAD
 from labkit.tasks.poisson_arrivals import DURATIONS
-from labkit.words import duration
 
 FOLDER = Path(__file__).with_name("front")
 HANDS_ON = "hands-on"

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
+from labkit.base.words import plural
 from labkit.compare import ComparisonPlan
 from labkit.compare.layout import MAX_QUEUES
 from labkit.compare.rough_plan import RoughPlan
 from labkit.errors import UsageError
 from labkit.playground.limits import TooLargeError
 from labkit.playground.settings import Settings
-from labkit.words import plural
 
 PRESS_SIMULATE = "Press Simulate to work out the results with a model of RabbitMQ instead."
 

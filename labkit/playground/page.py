@@ -11,10 +11,10 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from labkit import live
+from labkit.base.log import ignoring, logger
+from labkit.base.notebook import show_widget
 from labkit.compare import Comparison, Strategy
 from labkit.errors import LabError, UsageError
-from labkit.log import ignoring, logger
-from labkit.notebook import show_widget
 from labkit.panels.hands_on_panel import HandsOnPanel
 from labkit.panels.hands_on_setup import EVERYTHING
 from labkit.playground import banner, fault_menu, markup

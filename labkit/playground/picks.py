@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import Field, dataclass, field, fields, replace
 from typing import Any, NamedTuple
 
-from labkit import checks
+from labkit.base import checks
 from labkit.clients.worker_settings import yes_or_no
 from labkit.compare import STRATEGIES, Strategy
 from labkit.compare.course_file import BUILT_IN_STRATEGIES

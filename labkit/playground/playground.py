@@ -10,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import logger
+from labkit.base.words import natural, plural
 from labkit.brokers import Broker
 from labkit.compare import Comparison, Race, RaceObserver, Strategy
 from labkit.compare.layout import BrokerFeatures
@@ -18,13 +20,11 @@ from labkit.errors import CancelledError, LabError, UsageError
 from labkit.faults import JOIN
 from labkit.lab import Lab
 from labkit.live import Playback, Watch
-from labkit.log import logger
 from labkit.playground import saved_comparison
 from labkit.playground.saved_comparison import SavedComparison
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.session import Session
 from labkit.playground.settings import Settings
-from labkit.words import natural, plural
 
 WAIT_INTERVAL = 0.05  # seconds
 END_TIMEOUT = 120.0  # seconds; the broker may have to restart first

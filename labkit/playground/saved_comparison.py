@@ -7,14 +7,14 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from labkit.base import paths
+from labkit.base.log import ignoring
 from labkit.compare import Comparison, Result, Strategy, measure, save
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
-from labkit.log import ignoring
 from labkit.playground.scheduled_fault import ScheduledFault
 from labkit.playground.settings import Settings
 from labkit.results.run import Run
-from labkit.setup import paths
 
 SETTINGS_FILE = "settings.json"
 

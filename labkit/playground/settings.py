@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.catalog import RoundRobin
 from labkit.compare.faults import never_ends

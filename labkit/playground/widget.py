@@ -10,10 +10,10 @@ import anywidget
 import ipywidgets
 import traitlets
 
-from labkit.notebook import heard_at_once
+from labkit.base import package_files
+from labkit.base.notebook import heard_at_once
 from labkit.playground.chart_gallery import Download
 from labkit.playground.markup import FOLDER
-from labkit.setup import package_files
 
 Message = Mapping[str, Any]
 

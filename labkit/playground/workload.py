@@ -9,11 +9,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from labkit import checks, tasks
+from labkit import tasks
+from labkit.base import checks
+from labkit.base.paths import state_directory
 from labkit.compare import SCENARIOS, Scenario
 from labkit.compare.pika_lines import literal
 from labkit.errors import UsageError
-from labkit.setup.paths import state_directory
 from labkit.tasks import WORKLOADS, Task
 from labkit.tasks.typed_costs import SECONDS_PER_DOT
 from labkit.tasks.typed_durations import has_durations

@@ -15,8 +15,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from labkit.base.log import ignoring
 from labkit.clients.connection_classes import blocking_advice
-from labkit.log import ignoring
 from labkit.programs.callback_code import ANSWERS, CallbackCode
 from labkit.programs.probe import sitecustomize
 from labkit.programs.probe_reports import ProbeReports, Report

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 
 Report = Mapping[str, Any]
 

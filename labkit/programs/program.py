@@ -11,13 +11,12 @@ from collections.abc import Callable, Mapping, Sequence
 
 import psutil
 
-from labkit import checks
+from labkit.base import checks, processes
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true, wait_until
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
-from labkit.log import ignoring
 from labkit.programs import program_guard, program_lookup
 from labkit.programs.output_reader import OutputReader
-from labkit.setup import processes
-from labkit.waiting import becomes_true, wait_until
 
 SIGNAL_TIMEOUT = 10.0  # seconds until SIGKILL, SIGSTOP or SIGCONT must have taken effect
 # Seconds for the last lines after the end; a daemon that the program left may hold the pipe open

@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 import pika
 
-from labkit.setup.ca_file import authority, trusting
+from labkit.base.ca_file import authority, trusting
 
 # The environment variables in which programs look for the broker: those of RabbitMQ's and CloudAMQP's examples, of
 # Bunny, and of Celery, which prefers its own to its configuration.

@@ -13,7 +13,11 @@ from urllib.parse import quote
 
 import pika
 
-from labkit import checks
+from labkit.base import checks, paths
+from labkit.base.ca_file import for_any_client
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
+from labkit.base.words import plural
 from labkit.clients.worker import Worker
 from labkit.clients.worker_settings import option_words
 from labkit.errors import (
@@ -27,7 +31,6 @@ from labkit.errors import (
 from labkit.ledger import Ledger
 from labkit.ledger.notices import NoticeKind
 from labkit.ledger.task_identity import is_generated
-from labkit.log import ignoring
 from labkit.programs import program_environment, program_lookup
 from labkit.programs.diagnosis import diagnose_output, failed_to_connect
 from labkit.programs.program import Program
@@ -37,13 +40,10 @@ from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learner
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.programs.suspicions import Suspicions
-from labkit.setup import bootstrap, paths
-from labkit.setup.ca_file import for_any_client
+from labkit.setup import bootstrap
 from labkit.tap import TapParameters, TcpProxy
 from labkit.tap.names import PROGRAM_AT_ONCE, PROGRAM_NAME
 from labkit.tap.traffic_recorder import MOST_KEPT
-from labkit.waiting import becomes_true
-from labkit.words import plural
 
 MAX_PROGRAMS = 50  # at a time: each is a process, and has another one that guards it
 CONSUMERS_TIMEOUT = 30.0  # seconds until the broker must show their consumers

@@ -8,9 +8,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
 from labkit.errors import UsageError
-from labkit.log import ignoring
 
 WINDOWS = sys.platform == "win32"
 WINDOWS_EXTENSIONS = (".com", ".exe", ".bat", ".cmd")  # what Windows can start without a shell

@@ -9,11 +9,11 @@ import time
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from pathlib import Path
 
+from labkit.base.log import ignoring
 from labkit.clients.connection_classes import blocking_advice
 from labkit.errors import BrokenProgramError, LabError
 from labkit.ledger import Ledger
 from labkit.ledger.notices import NoticeKind
-from labkit.log import ignoring
 from labkit.programs.awaited_lines import AwaitedLine
 from labkit.programs.diagnosis import Diagnosis, ProbedScript
 from labkit.programs.program import Program

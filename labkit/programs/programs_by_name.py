@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from labkit.base.words import some
 from labkit.clients.worker import Worker
 from labkit.errors import UsageError
 from labkit.programs.program import Program
-from labkit.words import some
 
 
 class UnknownNameError(UsageError, KeyError):

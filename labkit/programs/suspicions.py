@@ -6,7 +6,7 @@ import html
 import time
 from collections.abc import Hashable
 
-from labkit import notebook
+from labkit.base import notebook
 from labkit.programs.diagnosis import Diagnosis
 
 # Seconds between two checks that count. During a longer stall, the threads that collect evidence didn't run either.

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from labkit.lazy import lazy_attributes
+from labkit.base.lazy import lazy_attributes
 
 __all__ = ["Comparison", "Result", "Row", "Run", "Verdict", "Waits"]
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Literal
 
+from labkit.base.words import duration, plural, some
 from labkit.ledger.evidence import Evidence
 from labkit.results.chance import is_random, may_be_chance
 from labkit.results.doubts import faults_with_victims
@@ -15,7 +16,6 @@ from labkit.results.phrases import capitalized, factor_text, quoted, time_range
 from labkit.results.run import warning
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
-from labkit.words import duration, plural, some
 
 # Who reads a verdict: a user of the command line or Python, a user of the playground, or someone who can't change it
 Audience = Literal["programmer", "playground", "reader"]

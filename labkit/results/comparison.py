@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
+from labkit.base.words import csv_text, plural
 from labkit.results import comparison_table, verdict_text
 from labkit.results.circumstances import about_text
 from labkit.results.phrases import one_line
@@ -17,7 +18,6 @@ from labkit.results.run import Run
 from labkit.results.strategy_result import Result as Result
 from labkit.results.table_text import html_table, text_table
 from labkit.results.verdict import Verdict
-from labkit.words import csv_text, plural
 
 WIDTH = 80  # characters of a table in a terminal; further strategies get another table below it
 NAME_WIDTH = 13  # characters of a strategy's name in a line; four strategies then fit a terminal

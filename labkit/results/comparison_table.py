@@ -8,6 +8,7 @@ from itertools import product
 from statistics import median
 from typing import NamedTuple
 
+from labkit.base.words import duration, natural
 from labkit.results.focus import Group, class_name, class_of, fullest, key_of
 from labkit.results.measures import (
     BURST_TIME,
@@ -20,7 +21,6 @@ from labkit.results.phrases import time_range
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import grouped
 from labkit.results.verdict import Verdict
-from labkit.words import duration, natural
 
 MISSING = "–"
 MAX_CLASS_ROWS = 4  # with more classes, the table contrasts one class with all others

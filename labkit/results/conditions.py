@@ -7,9 +7,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeGuard
 
+from labkit.base.words import natural
 from labkit.ledger.evidence import MOST_PARALLEL
 from labkit.results.phrases import one_line
-from labkit.words import natural
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ from itertools import accumulate
 from math import inf
 from typing import Any, TypeVar, cast
 
+from labkit.base.words import duration
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind, Ledger, Span
 from labkit.ledger.connections import LIFECYCLE, ConnectionTimes, connection_times
@@ -23,7 +24,6 @@ from labkit.results.overhead import COMPLETED, Plan, without_overhead
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
-from labkit.words import duration
 
 Fact = TypeVar("Fact")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 
+from labkit.base.words import plural, some
 from labkit.ledger import Kind, Outcome
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import capitalized, one_line, quoted, worker_names
 from labkit.results.strategy_result import Result
 from labkit.results.worker_activity import MAJORITY
-from labkit.words import plural, some
 
 MAX_EXPLAINED = 2  # strategies whose missing tasks are explained
 # Queue arguments that make RabbitMQ drop messages, and what they do

@@ -6,12 +6,12 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from labkit.base.words import called
 from labkit.faults import JOIN, find_fault
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.connections import LIFECYCLE, connection_times
 from labkit.results.conditions import as_list, is_number
 from labkit.results.phrases import one_line
-from labkit.words import called
 
 OUTAGE = "outage"  # the broker went down, in whatever way
 DISCONNECTION = "disconnection"  # all workers lost their connections, and the lab didn't cause it

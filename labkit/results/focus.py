@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from operator import attrgetter
 from statistics import fmean
 
+from labkit.base.words import called
 from labkit.results.facts import RunFacts
 from labkit.results.fault_records import DISCONNECTION, OUTAGE
 from labkit.results.phrases import one_line
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import Waits, grouped
 from labkit.tasks import Task
-from labkit.words import called
 
 FLOOD_SHARE = 0.5  # of all tasks or of all work: the busiest customers flood the queue if they have more
 FLOOD_FACTOR = 2  # times as much as each other customer has, on average

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from labkit.base.words import called, listed
 from labkit.ledger.interventions import Intervention
 from labkit.ledger.lab_actions import Action
-from labkit.words import called, listed
 
 MAX_NAMED = 3
 

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from statistics import median
 from typing import Literal
 
+from labkit.base.words import duration, plural
 from labkit.results.focus import Group
 from labkit.results.strategy_result import Result
 from labkit.results.task_measures import TaskTimes
-from labkit.words import duration, plural
 
 NOISE_SECONDS = 0.05
 TOTAL_TIME_NOISE = 0.05  # share of the shorter time

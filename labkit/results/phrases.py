@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labkit.words import called, duration, plain, some
+from labkit.base.words import called, duration, plain, some
 
 MAX_NAME_LENGTH = 60  # characters of a name in a sentence
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from labkit.base.words import duration, plain, plural
 from labkit.errors import SavedRunError
 from labkit.ledger import Ledger, ledger_file
 from labkit.ledger.events import Counts, Outcome
@@ -17,7 +18,6 @@ from labkit.results.explanation.sentences import explain
 from labkit.results.explanation.text import Explanation
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED
-from labkit.words import duration, plain, plural
 
 MAX_PROBLEMS_SHOWN = 3
 _OUTCOME_TEXTS = {Outcome.HANDED_OVER: "handed over (outcome unknown)", Outcome.UNKNOWN: "unaccounted for"}

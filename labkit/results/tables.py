@@ -6,6 +6,7 @@ import html
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from labkit.base.words import plural, some
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Kind, Ledger, Outcome
 from labkit.ledger.evidence import Evidence
@@ -14,7 +15,6 @@ from labkit.results.facts import RunFacts
 from labkit.results.run import Run, other_outcomes, warning
 from labkit.results.table_text import html_table
 from labkit.results.task_history import Entry, TaskHistory, task_history
-from labkit.words import plural, some
 
 __all__ = ["Cell", "DeliveryTable", "Entry", "TaskHistory", "task_history", "who_had_what"]
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Container, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from labkit.base.words import duration, listed
 from labkit.errors import UsageError
 from labkit.ledger import Delivery, Event, Kind, Ledger, Outcome, TaskStates, WorkerRecord
 from labkit.ledger.events import NO_SUCH_QUEUE
@@ -14,7 +15,6 @@ from labkit.ledger.task_states import DISCONNECTS, IN_FLIGHT, WAITING
 from labkit.results.intervention_text import lab_does
 from labkit.results.run import Run, outcome_text
 from labkit.results.table_text import html_table
-from labkit.words import duration, listed
 
 _EVENT_TEXT = {
     Kind.PUBLISHED: "published",

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from itertools import accumulate
 from statistics import fmean, median
 
+from labkit.base.words import called, plural, some
 from labkit.results import routing_causes
 from labkit.results import worker_activity as activity
 from labkit.results.facts import RunFacts
@@ -20,7 +21,6 @@ from labkit.results.strategy_result import Result
 from labkit.results.task_measures import TaskTimes
 from labkit.results.worker_activity import MAJORITY, TaskWait
 from labkit.tasks import Task
-from labkit.words import called, plural, some
 
 MIN_IDLE_SHARE = 0.1  # of the total time; workers with less idle time are as good as fully used
 # The tasks that stand for an average, as shares of the time that tasks lost

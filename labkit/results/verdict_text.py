@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from itertools import product
 
+from labkit.base.words import listed, plural
 from labkit.results import circumstances, failure_causes, timing_causes
 from labkit.results.chance import clear_lead, is_random, may_be_chance
 from labkit.results.circumstances import Audience, names
@@ -16,7 +17,6 @@ from labkit.results.measures import DUPLICATES, TOTAL_TIME, Count, Measure, grou
 from labkit.results.phrases import SIMULATED, capitalized, quoted
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import TradeOff, Verdict
-from labkit.words import listed, plural
 
 MAX_IN_HEADLINE = 2  # strategies that are named in one clause
 LARGE_GAP = 1.25  # the ratio between two times from which a title mentions them along with duplicates

@@ -23,12 +23,13 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
+from labkit.base import file_lock, run_command
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import INSTALLED, ROOT, backup_path, require_trusted_owner, state_path
+from labkit.base.progress import say as say
+from labkit.base.typed_commands import join_command
 from labkit.errors import SetupError
-from labkit.log import ignoring, logger
-from labkit.setup import file_lock, python_packages, run_command, venv_files
-from labkit.setup.paths import INSTALLED, ROOT, backup_path, require_trusted_owner, state_path
-from labkit.setup.progress import say as say
-from labkit.typed_commands import join_command
+from labkit.setup import python_packages, venv_files
 
 STATE = state_path()
 VENV = ROOT / ".venv"

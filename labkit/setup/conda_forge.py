@@ -10,11 +10,12 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from labkit.base import file_lock
+from labkit.base.paths import ROOT, require_trusted_owner, state_directory
+from labkit.base.run_command import run
 from labkit.errors import SetupError
-from labkit.setup import bootstrap, file_lock, python_packages
+from labkit.setup import bootstrap, python_packages
 from labkit.setup.downloads import downloaded
-from labkit.setup.paths import ROOT, require_trusted_owner, state_directory
-from labkit.setup.run_command import run
 
 REQUIREMENTS = "labkit/setup/requirements.txt"
 SERIES = (4, 2)  # the series that new nodes get; the lessons and tests were run on its conda-forge build

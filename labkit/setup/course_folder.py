@@ -12,9 +12,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from labkit.base.log import ignoring
+from labkit.base.paths import COPIES, FILES
 from labkit.errors import UsageError
-from labkit.log import ignoring
-from labkit.setup.paths import COPIES, FILES
 
 NOTEBOOKS = FILES / "notebooks"
 CORE_LESSONS = ("00", "01", "02", "03", "04", "05")

@@ -16,11 +16,11 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
+from labkit.base.log import ignoring
+from labkit.base.paths import require_trusted_owner, state_directory
+from labkit.base.run_command import ENGLISH, run
 from labkit.errors import SetupError
-from labkit.log import ignoring
 from labkit.setup.downloads import downloaded
-from labkit.setup.paths import require_trusted_owner, state_directory
-from labkit.setup.run_command import ENGLISH, run
 
 PROGRAMS = ("apt-get", "apt-cache", "dpkg", "xargs")
 LONGEST_DOWNLOAD = 3600  # seconds

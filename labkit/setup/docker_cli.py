@@ -7,8 +7,8 @@ import shutil
 import subprocess
 import tempfile
 
+from labkit.base.log import ignoring
 from labkit.errors import EngineError
-from labkit.log import ignoring
 
 ENGINE_TIMEOUT = 15.0  # seconds for an answer of the engine
 NOT_RUNNING = (

@@ -8,8 +8,8 @@ import stat
 from collections.abc import Iterator
 from pathlib import Path
 
+from labkit.base.paths import belongs_to_another_user, state_path, usual_state_path
 from labkit.setup.ascii_path import plain_path
-from labkit.setup.paths import belongs_to_another_user, state_path, usual_state_path
 
 # RabbitMQ's start script doesn't quote its own path.
 SCRIPT_CHARACTERS = re.compile(r"[\w./:@+~,=-]*", re.ASCII)

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 
 # Where Homebrew and the official packages put Erlang. A desktop's PATH may lack these.
 PLACES = ("/usr/local/bin", "/opt/homebrew/bin", "/home/linuxbrew/.linuxbrew/bin", "/usr/bin")

@@ -13,8 +13,12 @@ import shutil
 from collections.abc import Iterator
 from pathlib import Path
 
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import COPIES, backup_path, work_folder
+from labkit.base.progress import say
+from labkit.base.shared_files import replace_file
+from labkit.base.words import listed
 from labkit.errors import SetupError, UsageError
-from labkit.log import ignoring, logger
 from labkit.setup.course_folder import NOTEBOOKS as NOTEBOOKS
 from labkit.setup.course_folder import (
     current_course,
@@ -23,11 +27,7 @@ from labkit.setup.course_folder import (
     notebooks_in,
     read_notebook,
 )
-from labkit.setup.paths import COPIES, backup_path, work_folder
 from labkit.setup.program_copies import ProgramCopies, reset_command
-from labkit.setup.progress import say
-from labkit.setup.shared_files import replace_file
-from labkit.words import listed
 
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
 ORIGINALS = ".originals"

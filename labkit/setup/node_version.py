@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
 
 Version = tuple[int, ...]
 RECORD = "db/rabbitmq-version"  # beside the data, so that both are moved or deleted together

@@ -8,11 +8,11 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from labkit.base.paths import backup_path
+from labkit.base.progress import say
+from labkit.base.shared_files import replace_file
+from labkit.base.typed_commands import shell_word
 from labkit.setup.course_folder import current_course, supporting_files
-from labkit.setup.paths import backup_path
-from labkit.setup.progress import say
-from labkit.setup.shared_files import replace_file
-from labkit.typed_commands import shell_word
 
 PRODUCTION = "production"  # the folder's name, and what `labkit reset` calls it
 

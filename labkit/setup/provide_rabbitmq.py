@@ -10,12 +10,12 @@ import shutil
 import sys
 from pathlib import Path
 
+from labkit.base.log import logger
+from labkit.base.progress import say
 from labkit.errors import BrokerError, BrokerNotInstalledError, BrokerTooOldError, SetupError
-from labkit.log import logger
 from labkit.setup import conda_forge, debian, node_version, system_packages
 from labkit.setup.find_programs import DOWNLOAD_PAGE, RabbitMQ, find_rabbitmq, required_series
 from labkit.setup.node_version import Version, as_text
-from labkit.setup.progress import say
 
 # Set for the rest of a command and its child processes, so that they don't wait for conda-forge a second time.
 CONDA_FORGE_FAILED = "LABKIT_CONDA_FORGE_FAILED"

@@ -16,11 +16,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from labkit.base.log import ignoring, logger
+from labkit.base.paths import INSTALLED, ROOT, belongs_to_another_user, require_trusted_owner, state_path
+from labkit.base.run_command import run
 from labkit.errors import SetupError
-from labkit.log import ignoring, logger
 from labkit.setup import debian
-from labkit.setup.paths import INSTALLED, ROOT, belongs_to_another_user, require_trusted_owner, state_path
-from labkit.setup.run_command import run
 
 UV = (state_path().absolute() if INSTALLED else ROOT / ".labkit") / "uv"
 UV_PROGRAM = UV / "bin" / ("uv.exe" if os.name == "nt" else "uv")

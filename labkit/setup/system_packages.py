@@ -14,9 +14,9 @@ import sys
 import threading
 from collections.abc import Sequence
 
+from labkit.base.run_command import run
 from labkit.errors import LabError, SetupError
 from labkit.setup.debian import describe_step
-from labkit.setup.run_command import run
 
 MANAGERS = {  # the command with which each package manager installs without questions
     # It waits while another program installs packages, as fresh machines often do by themselves.

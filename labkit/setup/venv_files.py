@@ -6,8 +6,8 @@ import json
 import os
 from pathlib import Path
 
-from labkit.log import ignoring
-from labkit.setup.shared_files import replace_file
+from labkit.base.log import ignoring
+from labkit.base.shared_files import replace_file
 
 HOOK_SOURCE = Path(__file__).with_name("venv_hook.py")
 HOOK_MODULE = "_labkit_venv_hook"

@@ -15,10 +15,10 @@ from collections.abc import Collection, Iterator
 from nbformat import NotebookNode
 from nbformat.v4 import new_markdown_cell
 
-from labkit.handout import for_readers, plain_text, with_working_links
-from labkit.handout.executed_notebook import checks_in
+from labkit.base.log import ignoring
+from labkit.lesson.handout import for_readers, plain_text, with_working_links
+from labkit.lesson.handout.executed_notebook import checks_in
 from labkit.live.display import VIEW
-from labkit.log import ignoring
 from labkit.site.build_machine import remove_build_machine
 from labkit.site.notebook_only import cells_for_web
 from labkit.site.pictures import PICTURE, without_player

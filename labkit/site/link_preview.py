@@ -15,7 +15,7 @@ from typing import Any
 from docutils import nodes  # type: ignore[import-untyped]
 from sphinx.application import Sphinx
 
-from labkit.setup.paths import ROOT
+from labkit.base.paths import ROOT
 
 PICTURE_SOURCE = ROOT / "docs" / "images" / "hands-on.png"  # an installed package lacks it
 PICTURE = "_static/preview.png"

@@ -11,7 +11,7 @@ import sys
 
 from sphinx.pycode import ModuleAnalyzer
 
-from labkit.setup.paths import ROOT
+from labkit.base.paths import ROOT
 
 # The start of a row in the table of docs/reference/api.md, which is the only list of the public modules.
 MODULE_LINK = re.compile(r"^\| \[`(?P<module>labkit[\w.]*)`\]\([^)]+\)", re.MULTILINE)

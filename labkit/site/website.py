@@ -12,10 +12,10 @@ from nbformat.v4 import new_markdown_cell
 from sphinx.application import Sphinx
 from sphinx.util.docutils import docutils_namespace
 
+from labkit.base.paths import ROOT
 from labkit.live.html_player import player_html, scenes_of
 from labkit.results.run import Run
 from labkit.setup.course_folder import current_course
-from labkit.setup.paths import ROOT
 from labkit.site.api_reference import write_reference
 from labkit.site.course_pages import collect_course, connect_fixes, course_settings
 from labkit.site.examples import with_example

@@ -8,9 +8,9 @@ from typing import Any, NamedTuple
 
 from pika import spec
 
+from labkit.base.words import as_text as text
 from labkit.clients.messages import death_history, fingerprint_of, id_of
 from labkit.management.api_objects import Binding, Exchange, Queue
-from labkit.words import as_text as text
 
 RETRY_HEADER = re.compile(r"(?i)attempt|retr|error|exception|fail")  # in the name of a header
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from pika import frame, spec
 
-from labkit.log import logger
+from labkit.base.log import logger
 
 HEADER = b"AMQP\x00\x00\x09\x01"  # the first bytes of an AMQP 0-9-1 client
 # Older clients announce 0-9 or 0-8, and RabbitMQ speaks 0-9-1 with them as well.

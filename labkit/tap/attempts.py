@@ -13,9 +13,9 @@ from datetime import datetime
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from labkit.log import ignoring
+from labkit.base.log import ignoring
+from labkit.base.words import as_text
 from labkit.tap.amqp_events import Message
-from labkit.words import as_text
 
 # Words in the names of headers and JSON fields, such as "x-retry-count", "attemptsMade" or "last_error".
 COUNTER_WORDS = {"attempt", "attempts", "retry", "retries", "retried", "try", "tries"}

@@ -13,10 +13,10 @@ from typing import Any
 
 from pika import spec
 
+from labkit.base.words import as_text as text
 from labkit.management.api_objects import Binding, Queue
 from labkit.tap import amqp_events
 from labkit.tap.amqp_events import Answered, Delivered, Message, Published, Requeued, Subscribed
-from labkit.words import as_text as text
 
 MOST_UNREAD = 200  # methods that are remembered until the broker shows that it has read them
 ROUND_TRIP = 0.5  # seconds within which the broker closes a channel after the method that it refuses

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.faults import FAULTS as ALL_FAULTS
 from labkit.faults import find_fault

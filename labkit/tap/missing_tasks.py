@@ -14,13 +14,13 @@ from typing import NamedTuple
 import pika
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
+from labkit.base.log import ignoring, logger
 from labkit.brokers.connection import connect
 from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.fate import Clues, fate_of, never_existed
 from labkit.ledger.task_identity import ANY_QUEUE
-from labkit.log import ignoring, logger
 from labkit.tap.traffic_recorder import TrafficRecorder
 
 NOT_FOUND = 404

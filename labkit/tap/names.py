@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 
 import psutil
 
-from labkit.log import ignoring, logger
-from labkit.notebook import in_notebook
+from labkit.base.log import ignoring, logger
+from labkit.base.notebook import in_notebook
 
 # Programs that run a script, with their options that take a value.
 INTERPRETERS = {

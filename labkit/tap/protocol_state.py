@@ -7,11 +7,11 @@ from typing import Any
 
 from pika import spec
 
+from labkit.base.words import as_text as text
 from labkit.management.api_objects import Exchange
 from labkit.tap import amqp_events
 from labkit.tap.amqp_frames import BODY, CONTENT, METHOD, Frame, by_first_bytes, decode_properties
 from labkit.tap.channel_state import ChannelState, routes_changed
-from labkit.words import as_text as text
 
 _B, _Q, _X, _CLIENT, _BROKER = spec.Basic, spec.Queue, spec.Exchange, True, False
 _NO_PROPERTIES = spec.BasicProperties()

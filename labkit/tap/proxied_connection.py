@@ -13,16 +13,16 @@ from typing import Any, cast
 
 from pika import frame, spec
 
+from labkit.base.log import ignoring
+from labkit.base.words import as_text
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
-from labkit.log import ignoring
 from labkit.tap.amqp_events import LoggedIn
 from labkit.tap.amqp_frames import MethodRewriter
 from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.connection_observer import ConnectionObserver
 from labkit.tap.names import ClientProgram
 from labkit.tap.traffic_recorder import TrafficRecorder
-from labkit.words import as_text
 
 RESET_ON_CLOSE = struct.pack("ii", 1, 0)  # SO_LINGER: closing sends an RST
 UNKNOWN_TAG = 1 << 53  # no delivery has it

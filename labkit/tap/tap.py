@@ -10,15 +10,15 @@ from typing import Any
 
 import pika
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring, logger
+from labkit.base.ports import LOOPBACK
 from labkit.errors import UsageError
 from labkit.ledger import Ledger
 from labkit.ledger.evidence import AUTO_ACK, FOREIGN_AUTO_ACK
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.session import Session
-from labkit.log import ignoring, logger
 from labkit.management.topology import Topology
-from labkit.setup.ports import LOOPBACK
 from labkit.tap.byte_forwarder import ByteForwarder
 from labkit.tap.fault_steps import InjectedFault, check_rate, checked_step
 from labkit.tap.missing_tasks import DepthCheck

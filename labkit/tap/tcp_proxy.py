@@ -14,11 +14,11 @@ from typing import Any, TypeVar
 
 import pika
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring, logger
+from labkit.base.ports import LOOPBACK
 from labkit.brokers.connection import NodeParameters, check_parameters, every_node
 from labkit.errors import BrokerDownError, PortTakenError, UsageError, WaitTimeoutError
-from labkit.log import ignoring, logger
-from labkit.setup.ports import LOOPBACK
 from labkit.tap.proxied_connection import ProxiedConnection
 from labkit.tap.proxy_loop import MAX_SOCKETS, ProxyLoop
 

@@ -13,21 +13,21 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring, logger
+from labkit.base.words import as_text
 from labkit.errors import TaskError
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.evidence import FOREIGN_AUTO_ACK
 from labkit.ledger.ledger import MAX_GAPS
 from labkit.ledger.routing import MAX_TASKS
 from labkit.ledger.session import Session
-from labkit.log import ignoring, logger
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
 from labkit.tap import amqp_events
 from labkit.tap.retries import Client, Original, RetryMatcher, Tag
 from labkit.tap.task_queues import TaskQueues
 from labkit.tasks.handlers import parse
-from labkit.words import as_text
 
 MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with large messages
 MAX_RECENT_CONSUMERS = 100

@@ -12,10 +12,10 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief
 from labkit.errors import TaskError
 from labkit.tasks import JOB_COST, JSON, MAX_COST, TEXT, Task, fresh_id
-from labkit.words import brief
 
 MAX_FACTORS = 10_000  # of "multiply"
 MAX_PRODUCT_BITS = 1_000_000  # bits that its product may have: about 300,000 digits, a fraction of a second

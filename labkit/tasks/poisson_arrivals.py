@@ -7,7 +7,7 @@ from collections.abc import Callable
 from random import Random
 from secrets import token_hex
 
-from labkit import checks
+from labkit.base import checks
 from labkit.tasks.patterns import remembered
 from labkit.tasks.task import JSON, MAX_COST, Task, restart_numbering
 from labkit.tasks.typed_costs import SECONDS_PER_DOT

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from heapq import heapreplace
 from itertools import accumulate, pairwise
 
-from labkit import checks
+from labkit.base import checks
 from labkit.tasks.task import Task
 from labkit.tasks.workloads import find_bursts
 

@@ -9,7 +9,7 @@ from itertools import count as _count_from
 from secrets import token_hex
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import UsageError
 
 #: The content type of a text task.

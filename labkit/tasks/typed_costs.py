@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief, duration
 from labkit.errors import UsageError
 from labkit.tasks.task import MAX_COST
 from labkit.tasks.typed_durations import has_durations, parse_durations
-from labkit.words import brief, duration
 
 MAX_TYPED_TASKS = 100_000
 SECONDS_PER_DOT = 0.1  # the default of ``Lab``

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from labkit.base.words import brief, half_width
 from labkit.errors import UsageError
 from labkit.tasks.units import UNIT_WORDS, UNITS
-from labkit.words import brief, half_width
 
 EXAMPLE = "Type each task's duration, such as 2s, 500ms, or 12x1.5s for twelve tasks of 1.5 seconds."
 

@@ -9,7 +9,7 @@ from secrets import token_hex
 from statistics import median_low
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
 from labkit.tasks.patterns import remembered
 from labkit.tasks.poisson_arrivals import poisson
 from labkit.tasks.task import (

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
+from labkit.base.words import some
 from labkit.errors import AccessRefusedError, ManagementError, QueueMissingError, VirtualHostError
 from labkit.management import Management, Overview
 from labkit.management.api_objects import Row, string_at
 from labkit.watch.reports import QueueId
-from labkit.words import some
 
 MONITORING_TAGS = {"monitoring", "administrator"}
 

@@ -7,9 +7,9 @@ import re
 from urllib.parse import SplitResult, parse_qs, unquote, urlsplit, urlunsplit
 
 from labkit import brokers, management
+from labkit.base.log import ignoring
 from labkit.brokers.remote_broker import AMQP_PORTS
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, UsageError
-from labkit.log import ignoring
 from labkit.management import Management
 
 URL_VARIABLE = "LABKIT_MANAGEMENT_URL"

@@ -9,11 +9,11 @@ import math
 from collections.abc import Mapping
 from dataclasses import replace
 
+from labkit.base.words import duration
 from labkit.watch.evidence import Evidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
 from labkit.watch.readings import MAX_LAG
 from labkit.watch.windows import climbs
-from labkit.words import duration
 
 Causes = tuple[Cause, ...]
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
+from labkit.base.words import called
 from labkit.charts import loads_chart
 from labkit.charts.chart import Chart
 from labkit.loads import Loads
 from labkit.watch import summary
 from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.readings import one_line
-from labkit.words import called
 
 BUSIEST = 8  # workers that get a lane if there are too many for all of them
 LEAST_BUSY = 4

@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Literal, NamedTuple
 
+from labkit.base.words import duration, plural
 from labkit.watch import flow_symptoms, loss_symptoms, setting_symptoms, worker_symptoms
 from labkit.watch.evidence import Evidence
 from labkit.watch.findings import Finding
 from labkit.watch.readings import MAX_LAG, Reading
 from labkit.watch.windows import TREND, WINDOW, backlog, last_window, queue_counts, throughout
-from labkit.words import duration, plural
 
 Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"]
 

@@ -7,12 +7,12 @@ import math
 from collections.abc import Sequence
 from functools import cached_property
 
+from labkit.base.words import duration
 from labkit.loads.load import Load
 from labkit.management import Consumer
 from labkit.watch.balance import MessageBalance, balance, opening
 from labkit.watch.readings import MAX_LAG, Reading, WorkerReading
 from labkit.watch.windows import WINDOW, backlog, count_rises, last_window, queue_counts, span_text
-from labkit.words import duration
 
 # The first word of the product that a client reports to the broker. Celery connects through py-amqp.
 CLIENTS = {"pika": "pika", "py-amqp": "Celery", "amqplib": "amqplib", "aiormq": "aio-pika"}

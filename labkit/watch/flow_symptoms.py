@@ -7,6 +7,7 @@ import math
 import re
 from collections.abc import Sequence
 
+from labkit.base.words import duration, plural
 from labkit.watch import causes
 from labkit.watch.evidence import Evidence, whole_seconds
 from labkit.watch.findings import Cause, Finding
@@ -24,7 +25,6 @@ from labkit.watch.windows import (
     last_window,
     span_text,
 )
-from labkit.words import duration, plural
 
 MIN_RETURNED = 5  # messages; fewer failed deliveries than this aren't a loop
 MIN_RISES = 2  # separate reports in which a counter must rise, so that a single event doesn't count

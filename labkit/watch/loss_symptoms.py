@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 
+from labkit.base.words import duration, plural, some
 from labkit.watch.balance import Remainder
 from labkit.watch.causes import ADD_DEAD_LETTERS, KEEP_UP, RING_BUFFER, SOME_RETRIES, Causes, best
 from labkit.watch.evidence import Evidence
 from labkit.watch.findings import Cause, Finding
 from labkit.watch.readings import one_line
 from labkit.watch.windows import acks_text, backlog_change
-from labkit.words import duration, plural, some
 
 MIN_LOST = 5  # messages for a warning
 LOSS_SHARE = 0.1  # of the deliveries; a few rejections may be messages that really are invalid

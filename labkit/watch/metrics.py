@@ -9,13 +9,13 @@ from dataclasses import replace
 
 from labkit import management
 from labkit.alerts import RULES, MetricsReader, Snapshot, named
+from labkit.base.progress import say
+from labkit.base.words import listed, plural
 from labkit.brokers import Broker
 from labkit.lab import virtual_host
 from labkit.management import Channel, Queue
 from labkit.results.table_text import text_table
-from labkit.setup.progress import say
 from labkit.watch.metrics_findings import QueueFindings
-from labkit.words import listed, plural
 
 COUNTERS = ("delivered", "acknowledged", "redelivered", "dead_lettered", "unroutable")
 DEFAULT_SECONDS = 3.0

@@ -6,9 +6,10 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 
+from labkit.base.progress import say, waiting
+from labkit.base.words import some
 from labkit.errors import LabError
 from labkit.management import Management, Queue
-from labkit.setup.progress import say, waiting
 from labkit.watch import rendering
 from labkit.watch.diagnosis import needs_more_time
 from labkit.watch.findings import SHARED_PROBLEMS, Finding
@@ -16,7 +17,6 @@ from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.sampler import QueueSampler
 from labkit.watch.screen import text_width
 from labkit.watch.windows import TREND
-from labkit.words import some
 
 MAX_SECONDS = TREND + 2  # for which a suspicious queue is watched
 MAX_PAUSE = 5.0  # seconds between samples

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.log import ignoring
+from labkit.base.notebook import in_notebook, show
 from labkit.errors import UsageError
 from labkit.live.live_loads import LiveLoads
-from labkit.log import ignoring
-from labkit.notebook import in_notebook, show
 from labkit.watch import rendering, report_files, summary
 from labkit.watch.address import management_api
 from labkit.watch.chart import watch_chart

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import deque
 from dataclasses import replace
 
+from labkit.base.words import duration, plural, some
 from labkit.loads.load import Load
 from labkit.loads.loads import Depth, Loads, Sample
 from labkit.management import Queue
@@ -14,7 +15,6 @@ from labkit.watch.findings import Finding, FindingLog
 from labkit.watch.readings import Reading, ReadingHistory
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
-from labkit.words import duration, plural, some
 
 # The chart shows the latest samples, up to both of these limits. The CSV file has all of them.
 MAX_SAMPLES = 3600

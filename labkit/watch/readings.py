@@ -10,10 +10,10 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from labkit.base.words import natural, plain
 from labkit.loads.load import Balance, Load, RunningTotal, total
 from labkit.management import Consumer, Queue
 from labkit.watch.reports import BrokerState, ConsumingChannel, Holder, QueueReport
-from labkit.words import natural, plain
 
 # By default, a channel reports every 5 s, and the management plugin collects the reports every 5 s.
 MAX_LAG = 10.0  # seconds

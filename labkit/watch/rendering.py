@@ -6,10 +6,10 @@ import html
 import textwrap
 from collections.abc import Iterable
 
+from labkit.base.words import called, plain
 from labkit.results.table_text import html_table
 from labkit.watch.findings import Finding
 from labkit.watch.summary import Block, Heading, Table
-from labkit.words import called, plain
 
 MIN_NAME_LENGTH = 12  # characters
 INDENT = " " * 5

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from datetime import datetime, timezone
 from pathlib import Path
 
+from labkit.base.words import csv_text
 from labkit.errors import UsageError
 from labkit.watch.balance import deliveries
 from labkit.watch.readings import Reading, WorkerReading
 from labkit.watch.reports import QueueId
-from labkit.words import csv_text
 
 SAMPLE_FILE = "samples.csv"
 COLUMNS = (

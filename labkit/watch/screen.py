@@ -7,8 +7,8 @@ import sys
 from collections import Counter
 from dataclasses import replace
 
-from labkit.log import ignoring
-from labkit.setup.progress import CLEAR, LINE_END, UP, say, say_if_possible
+from labkit.base.log import ignoring
+from labkit.base.progress import CLEAR, LINE_END, UP, say, say_if_possible
 from labkit.watch import rendering, summary
 from labkit.watch.findings import SHARED_PROBLEMS, Finding
 from labkit.watch.sampler import QueueSampler

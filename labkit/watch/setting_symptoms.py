@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.base.words import listed, plural
 from labkit.management import Queue
 from labkit.watch import causes
 from labkit.watch.balance import waiting
@@ -10,7 +11,6 @@ from labkit.watch.findings import Cause, Finding
 from labkit.watch.readings import MAX_LAG
 from labkit.watch.windows import TREND, climbs
 from labkit.watch.worker_symptoms import with_verb
-from labkit.words import listed, plural
 
 MIN_DELETED = 10  # waiting messages; a worker may have finished fewer since the last report
 DOWN_STATES = ("down", "crashed", "stopped", "minority")

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple, get_args
 
+from labkit.base.words import called, natural, plural, some
 from labkit.loads.load import Load
 from labkit.watch.balance import MessageBalance
 from labkit.watch.diagnosis import Health
@@ -15,7 +16,6 @@ from labkit.watch.findings import SHARED_PROBLEMS, Finding, importance
 from labkit.watch.queue_watch import DELETED, QueueWatch
 from labkit.watch.readings import WorkerReading, one_line
 from labkit.watch.sampler import QueueSampler
-from labkit.words import called, natural, plural, some
 
 WORKER_HEADS = ("Worker", "Unacked", "Prefetch", "Delivered", "Acked", "Redelivered")
 QUEUE_HEADS = ("Queue", "State", "Workers", "Ready", "Unacked", "Published", "Acked")

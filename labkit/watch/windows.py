@@ -6,10 +6,10 @@ import itertools
 import math
 from collections.abc import Sequence
 
+from labkit.base.words import duration, plural
 from labkit.loads.load import Load, total
 from labkit.watch.balance import waiting
 from labkit.watch.readings import MAX_LAG, Reading, WorkerReading
-from labkit.words import duration, plural
 
 MIN_READINGS = 3  # in a window
 WINDOW = MAX_LAG + 2  # seconds for which a comparison between workers must hold

@@ -10,6 +10,7 @@ import itertools
 import math
 from collections.abc import Sequence
 
+from labkit.base.words import duration, plural, some
 from labkit.watch import causes
 from labkit.watch.evidence import Evidence, client_name, whole_seconds
 from labkit.watch.findings import Cause, Finding
@@ -26,7 +27,6 @@ from labkit.watch.windows import (
     span_text,
     throughout,
 )
-from labkit.words import duration, plural, some
 
 MIN_HOARD = 3  # messages, next to a worker that gets nothing at all
 MIN_PILE = 10  # messages that are too many to be explained by a few long tasks

@@ -14,11 +14,11 @@ import pytest
 from support.waiting import until
 
 from labkit import brokers
+from labkit.base.paths import ROOT
 from labkit.brokers import compose_broker, node_config
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.connection import explain
 from labkit.errors import EngineError, FeatureRefusedError, ImageMissingError
-from labkit.setup.paths import ROOT
 
 IMAGES = ("rabbitmq:4.3-management", "rabbitmq:4.0-management", "rabbitmq:3.10-management")
 

@@ -21,6 +21,7 @@ from support.processes import dead, listening
 from support.waiting import until
 
 from labkit import brokers, management
+from labkit.base import launcher, processes
 from labkit.brokers import first_boot, node_config, ports
 from labkit.brokers.guest_password import GuestPassword
 from labkit.brokers.private_broker import PrivateBroker
@@ -31,7 +32,6 @@ from labkit.errors import (
     LabError,
     ResourceAlarmError,
 )
-from labkit.setup import launcher, processes
 from labkit.setup.downloads import downloaded
 from labkit.setup.find_programs import find_rabbitmq
 

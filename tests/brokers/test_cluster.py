@@ -13,6 +13,7 @@ from support.processes import listening
 from support.waiting import PATIENCE, until
 
 from labkit import brokers, management, tasks
+from labkit.base import processes
 from labkit.bench import cluster as cluster_bench
 from labkit.bench import report
 from labkit.brokers import ports
@@ -23,7 +24,6 @@ from labkit.errors import LabError, UsageError
 from labkit.exercises import lesson_09
 from labkit.lab import Lab
 from labkit.ledger import Outcome
-from labkit.setup import processes
 
 
 def quiet(_sentence):

@@ -14,10 +14,10 @@ from support import stub_rabbitmq
 from support.processes import dead
 from support.waiting import until
 
+from labkit.base import processes
 from labkit.brokers import node_config, node_control, private_broker
 from labkit.brokers.private_broker import PrivateBroker
 from labkit.errors import BrokerError, LabError
-from labkit.setup import processes
 from labkit.setup.find_programs import RabbitMQ
 
 WINDOWS = SimpleNamespace(platform="win32")

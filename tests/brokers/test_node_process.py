@@ -20,10 +20,10 @@ from support.processes import dead
 from support.waiting import PATIENCE, until
 
 from labkit import brokers
+from labkit.base import processes
 from labkit.brokers import ports
 from labkit.brokers.private_broker import ERLANG_PROCESSES, PrivateBroker
 from labkit.errors import BrokerStartError, LabError, PortTakenError, WaitTimeoutError
-from labkit.setup import processes
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 START = "import sys; from labkit.brokers.private_broker import PrivateBroker; PrivateBroker(root=sys.argv[1]).start()"

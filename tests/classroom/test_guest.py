@@ -6,11 +6,11 @@ import pytest
 from support.command_line import labkit_here
 from support.servers import Server, free_port, saying
 
+from labkit.base.ports import port_free
 from labkit.classroom import join_class, tls_proxy
 from labkit.commands import start_command
 from labkit.errors import AccessRefusedError, SetupError
 from labkit.lesson import votes
-from labkit.setup.ports import port_free
 
 DIRECTIONS = {"name": "learner-01", "code": "abcdefgh", "authority": "PEM", "amqp": 5671, "management": 15671}
 

@@ -7,11 +7,11 @@ import pika
 import pytest
 
 from labkit import tasks
+from labkit.base.waiting import wait_until
 from labkit.clients.producer import Producer
 from labkit.errors import UsageError
 from labkit.ledger import Kind, Ledger
 from labkit.results.run import Run
-from labkit.waiting import wait_until
 
 
 def saved_counts(ledger, folder):

@@ -7,7 +7,7 @@ import nbformat
 import pytest
 
 from labkit.commands import lesson_check
-from labkit.handout import ExecutedNotebook
+from labkit.lesson.handout import ExecutedNotebook
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from unittest.mock import Mock
 import pytest
 from support.terminal import ROOT, variables
 
-from labkit.setup import streams
+from labkit.base import streams
 
 pytestmark = pytest.mark.quick
 
@@ -131,7 +131,7 @@ def test_a_command_spells_its_arrow_in_a_code_page_without_one():
 @pytest.mark.parametrize("call", ["notebook.show(line, '')", "progress.say(line)"])
 def test_the_lab_can_print_in_a_users_script_whose_code_page_lacks_its_symbols(call):
     """No command has prepared the streams here, as when a script calls ``judge()``."""
-    script = f"from labkit import notebook; from labkit.setup import progress; line = {LINE!a}; {call}"
+    script = f"from labkit.base import notebook, progress; line = {LINE!a}; {call}"
     environment = variables({"PYTHONIOENCODING": "cp1252"})
     done = subprocess.run([sys.executable, "-c", script], cwd=ROOT, env=environment, capture_output=True)
     assert done.stdout.decode("cp1252").strip() == "Starting… Zoë -> 3 × 1 + \\u65e5\\u672c", done.stderr

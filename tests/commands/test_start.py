@@ -17,9 +17,9 @@ from support.stub_node import stub_node
 from support.terminal import Program
 from support.waiting import PATIENCE, until
 
+from labkit.base import processes
 from labkit.commands import cli, start_command
 from labkit.commands import jupyter_servers as servers_of_ours
-from labkit.setup import processes
 from labkit.setup.jupyter_settings import FIRST_PAGE
 
 YARN_SETTINGS = "config --json"  # the arguments with which JupyterLab asks Yarn

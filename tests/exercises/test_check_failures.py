@@ -25,7 +25,7 @@ from labkit.lab.stale_resources import owner
 from labkit.ledger import Ledger
 from labkit.lesson import votes
 from labkit.tap import Tap
-from labkit.trial import TrialQueues
+from labkit.tap.trial import TrialQueues
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from labkit.exercises.shared.channels import is_for_blocking
 from labkit.exercises.shared.harness import Trial
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
+from labkit.tap.trial import WireLog
 
 # ---------------------------------------------------------------- which kind of connection
 

@@ -11,7 +11,7 @@ import pytest
 from labkit.judge import advice, frameworks
 from labkit.judge.advice import advice_text, library_of
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
+from labkit.tap.trial import WireLog
 
 pytestmark = pytest.mark.quick
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from support.releases import released
 
+from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm
 from labkit.brokers.remote_broker import RemoteBroker
 from labkit.errors import ResourceAlarmError
@@ -15,7 +16,6 @@ from labkit.judge import TRIALS, Verdict, alarm_trial, failing_work, judge
 from labkit.judge.sample_tasks import TaskSource
 from labkit.judge.trial_queue import KnownQueue, TrialQueue
 from labkit.judge.trials import DEFAULT_TRIALS
-from labkit.setup.paths import FILES
 
 PRODUCTION_WORKER = "notebooks/production/worker.py"
 ONLY_CONSUMES = Path(__file__).parent / "workers" / "main_thread.py"

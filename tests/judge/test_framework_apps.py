@@ -14,13 +14,13 @@ import pika
 import pytest
 from support.waiting import until
 
+from labkit.base.log import ignoring
 from labkit.commands.cli import main
 from labkit.errors import UsageError
 from labkit.judge import Verdict, judge, trial_queue
 from labkit.judge.task_file import read_tasks
 from labkit.lab import virtual_host
-from labkit.log import ignoring
-from labkit.trial import TrialQueues
+from labkit.tap.trial import TrialQueues
 
 APPS = Path(__file__).parent / "apps"
 MANUAL = Path(__file__).parents[2] / "docs" / "own-system" / "frameworks.md"

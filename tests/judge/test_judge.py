@@ -66,7 +66,7 @@ def test_a_judgement_is_named_after_the_program(command, name):
 
 
 def test_a_path_keeps_its_backslashes_on_windows(monkeypatch):
-    monkeypatch.setattr("labkit.words.ESCAPE", "")
+    monkeypatch.setattr("labkit.base.words.ESCAPE", "")
     command = f'"{sys.executable}" src\\worker.py'
     words = split_command(command, r"{queue} --config 'my conf\dev.json'")
     assert words == [sys.executable, r"src\worker.py", "{queue}", "--config", r"my conf\dev.json"]

@@ -14,7 +14,7 @@ from labkit.judge.program_arguments import fill_placeholders, split_command
 from labkit.judge.sample_tasks import SampleTask
 from labkit.judge.task_log import REQUEUED, TaskLog
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
+from labkit.tap.trial import WireLog
 
 pytestmark = pytest.mark.quick
 

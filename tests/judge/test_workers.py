@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from support.releases import code_cells
 
+from labkit.base.paths import FILES
 from labkit.brokers.faults import can_alarm
 from labkit.judge import (
     TRIALS,
@@ -23,7 +24,6 @@ from labkit.judge import (
     trial_runner,
     trial_schedule,
 )
-from labkit.setup.paths import FILES
 
 pytestmark = pytest.mark.realtime  # the judge compares how long tasks take with when they are acknowledged
 

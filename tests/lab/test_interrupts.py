@@ -6,7 +6,7 @@ from nbclient import NotebookClient
 from support.kernels import interrupt, kernel_of, run
 from support.terminal import BROKER, ROOT
 
-from labkit.notebook import STOPPED
+from labkit.base.notebook import STOPPED
 
 SETUP = """
 import sys, threading, time

@@ -13,11 +13,11 @@ from support.servers import free_port
 from support.waiting import PATIENCE, until
 
 from labkit import brokers, charts, tasks
+from labkit.base.ports import port_free
 from labkit.errors import PortTakenError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
 from labkit.loads import Load
-from labkit.setup.ports import port_free
 
 
 @pytest.fixture

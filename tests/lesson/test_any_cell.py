@@ -4,8 +4,8 @@ import pytest
 from nbformat import v4, write
 from support.kernels import client_of, interrupt, kernel_of, run
 
+from labkit.base.notebook import STOPPED
 from labkit.lesson.lesson_file import USES_UP
-from labkit.notebook import STOPPED
 
 SET_UP = """from labkit import lesson, tasks
 from labkit.lab import Lab

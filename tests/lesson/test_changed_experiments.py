@@ -96,9 +96,13 @@ def test_a_changed_program_is_named(execute):
 
 
 def test_a_pressed_fault_button_is_named(execute):
-    execute("button", source="from labkit.notebook import note_intervention as note; note('pressed Kill')")
+    execute(
+        "button", source="from labkit.base.notebook import note_intervention as note; note('pressed Kill')"
+    )
     assert "pressed Kill" not in execute("experiment", "derived", "outcome"), "it was before this experiment"
-    later = "import labkit.notebook as nb; lab.at_end(lambda: nb.note_intervention('pressed Kill for Ben'))"
+    later = (
+        "import labkit.base.notebook as nb; lab.at_end(lambda: nb.note_intervention('pressed Kill for Ben'))"
+    )
     execute("button", source=later)
     execute("experiment")
     assert "You pressed Kill for Ben, so" in execute("derived", "outcome")

@@ -69,7 +69,7 @@ class FakeNotebook:
         import IPython.display
 
         self.shown = []
-        for module in ("labkit.lesson.asking", "labkit.notebook"):
+        for module in ("labkit.lesson.asking", "labkit.base.notebook"):
             monkeypatch.setattr(f"{module}.in_notebook", lambda: True)
         monkeypatch.setattr(IPython.display, "display", lambda thing, **more: self.shown.append(thing))
 

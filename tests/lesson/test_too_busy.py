@@ -13,12 +13,12 @@ from hypothesis import strategies as st
 from support.machine_load import taken_for_busy, taken_for_calm
 from support.waiting import until
 
-from labkit import machine_load
+from labkit.base import machine_load
+from labkit.base.machine_load import INTERVAL, TOO_BUSY, LoadWatch, Sample
 from labkit.exercises import Mark, lesson_05
 from labkit.lesson import ClaimError, changes, claims
 from labkit.lesson.cell_history import CellHistory
 from labkit.lesson.claims import Timed
-from labkit.machine_load import INTERVAL, TOO_BUSY, LoadWatch, Sample
 
 LAB = SimpleNamespace(version=(4, 2, 0))
 # What each counter gains in one interval on two processors: clock, processors, idle, writing

@@ -12,11 +12,11 @@ from support.live_frames import Replay, workers
 from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import live, tasks
+from labkit.base.notebook import take_interventions
 from labkit.errors import UsageError
 from labkit.faults import DELAY, find_fault
 from labkit.ledger import Kind
 from labkit.live import faults
-from labkit.notebook import take_interventions
 
 TIMEOUT = 60  # seconds, generous for a busy machine
 SECONDS_PER_DOT = 0.05  # in the shared lab

@@ -6,8 +6,8 @@ from support.changed_lessons import learner_in
 from support.kernels import run
 from support.load_claims import contradictions
 
+from labkit.base.machine_load import LoadWatch
 from labkit.loads.series import LoadSeries
-from labkit.machine_load import LoadWatch
 from labkit.results.run import Run
 
 pytestmark = pytest.mark.realtime

@@ -5,9 +5,9 @@ import pytest
 from pika.exceptions import AMQPConnectionError, AMQPError, NackError, UnroutableError
 from support.exercise_answers import accepted, refused, variant
 
+from labkit.base.waiting import becomes_true
 from labkit.brokers.faults import can_alarm
 from labkit.exercises import Mark, lesson_07
-from labkit.waiting import becomes_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 NOT_TAKEN = (NackError, UnroutableError)

@@ -7,11 +7,11 @@ import numpy as np
 import pytest
 
 from labkit import charts, tasks
+from labkit.base.words import duration, prefetch_limit
 from labkit.commands import cli
 from labkit.commands.plan_command import CHECK_LINES, SCREEN_LINES
 from labkit.plan import plan
 from labkit.plan.summary import summary
-from labkit.words import duration, prefetch_limit
 
 
 def rows(seed, period):

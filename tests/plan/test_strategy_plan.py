@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 
 from labkit import Strategy, charts
+from labkit.base.words import duration
 from labkit.commands import cli
 from labkit.compare import STRATEGIES
 from labkit.compare.model import refusals
@@ -19,7 +20,6 @@ from labkit.errors import UsageError
 from labkit.plan import plan
 from labkit.plan.recommendation import choose
 from labkit.tasks.reading.recorded import RecordedWorkload
-from labkit.words import duration
 
 
 def history(rows):

@@ -11,13 +11,13 @@ from bs4 import BeautifulSoup
 from support import simulated_runs
 from support.waiting import until
 
+from labkit.base import paths
 from labkit.compare import SCENARIOS, STRATEGIES, Strategy
 from labkit.errors import UsageError
 from labkit.playground import Playground, ScheduledFault, Settings, show
 from labkit.playground.chart_gallery import ChartGallery, Drawing
 from labkit.playground.markup import TABS
 from labkit.playground.page import Page
-from labkit.setup import paths
 from labkit.tasks import WORKLOADS
 
 RELEASED = Path(__file__).parents[1] / "released"

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from support.waiting import PATIENCE
 
+from labkit.base.paths import ROOT
 from labkit.errors import UsageError
 from labkit.programs import program_lookup
 from labkit.programs.program_lookup import command_line
 from labkit.programs.program_windows import posix_status
-from labkit.setup.paths import ROOT
 
 pytestmark = pytest.mark.quick
 

@@ -13,11 +13,12 @@ from support.terminal import Program as Terminal
 from support.waiting import FOREVER, until
 
 from labkit import tasks
+from labkit.base import progress
 from labkit.errors import ProgramError, QueueMissingError, UsageError, WaitTimeoutError
 from labkit.lab import Lab
 from labkit.programs import program_launcher
 from labkit.programs.output_reader import OutputReader
-from labkit.setup import bootstrap, progress
+from labkit.setup import bootstrap
 
 TIMEOUT = 60
 # RabbitMQ's tutorial two, written anew from its description; the tests change where it connects to.

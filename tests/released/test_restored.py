@@ -14,14 +14,15 @@ from labkit.clients.program import lesson_versions
 from PIL import Image
 from support.waiting import until
 
-from labkit import exercises, handout, lesson, trial
+from labkit import exercises, lesson
 from labkit.alerts import Snapshot
 from labkit.charts import Chart
 from labkit.charts.chart import DPI, Style, empty_chart
 from labkit.exercises import failures, lesson_04, lesson_08, lesson_11
 from labkit.lab import Lab
 from labkit.ledger import Ledger
-from labkit.tap import amqp_events
+from labkit.lesson import handout
+from labkit.tap import amqp_events, trial
 
 RED, GREEN, BLUE = (255, 0, 0), (0, 255, 0), (0, 0, 255)
 

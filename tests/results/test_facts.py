@@ -6,6 +6,7 @@ import pytest
 from support.simulated_runs import fault, scripted, simulated, workload
 from support.waits import LATE_WORKER, REDELIVERY, recorded
 
+from labkit.base.words import duration
 from labkit.compare import Strategy, measure
 from labkit.ledger import Kind, Ledger
 from labkit.results import Result, Run, Waits
@@ -13,7 +14,6 @@ from labkit.results.conditions import Conditions
 from labkit.results.fault_records import FaultRecord
 from labkit.results.phrases import factor_text, quoted, time_range, worker_names
 from labkit.tasks import Task
-from labkit.words import duration
 
 pytestmark = pytest.mark.quick
 

@@ -296,7 +296,8 @@ def test_an_interrupted_installation_leaves_an_empty_stamp_and_no_process(checko
 
 
 DURING_THE_DOWNLOAD = """import contextlib, os, sys
-from labkit.setup import bootstrap, run_command
+from labkit.base import run_command
+from labkit.setup import bootstrap
 download = [sys.executable, "-c", "import os, time\\nwhile not os.path.exists('go'): time.sleep(0.05)"]
 def beside():
     print("Exit status:", run_command.run(download, "Downloading")[0], flush=True)

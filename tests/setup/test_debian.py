@@ -6,8 +6,9 @@ import subprocess
 
 import pytest
 
+from labkit.base import paths
 from labkit.errors import BrokerNotInstalledError, SetupError
-from labkit.setup import conda_forge, debian, downloads, find_programs, paths, provide_rabbitmq
+from labkit.setup import conda_forge, debian, downloads, find_programs, provide_rabbitmq
 
 pytestmark = pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="this is no Debian")
 CONTENTS = {

@@ -18,7 +18,8 @@ from support.processes import dead, listening
 from support.terminal import BARE_PYTHON, Program, listen, variables
 from support.waiting import until
 
-from labkit.setup import conda_forge, node_version, processes
+from labkit.base import processes
+from labkit.setup import conda_forge, node_version
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.own_broker]
 COLD = 300  # seconds for the first start on a busy machine

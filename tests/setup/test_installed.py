@@ -83,7 +83,7 @@ def test_the_wheel_has_every_module_the_lessons_and_the_compose_file_and_nothing
 def test_an_editable_installation_counts_as_the_checkout(uv, tmp_path):
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path], check=True)
     uv("pip", "install", f"--python={tmp_path}", "--no-deps", f"--editable={ROOT}")
-    code = "from labkit.location import INSTALLED, ROOT; print(INSTALLED, ROOT)"
+    code = "from labkit.base.location import INSTALLED, ROOT; print(INSTALLED, ROOT)"
     printed = subprocess.check_output([tmp_path / BIN / "python", "-I", "-c", code], cwd=tmp_path, text=True)
     assert printed.strip() == f"False {ROOT}"
 

@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from labkit.base import paths
 from labkit.errors import SetupError
-from labkit.setup import bootstrap, conda_forge, debian, downloads, paths, python_packages
+from labkit.setup import bootstrap, conda_forge, debian, downloads, python_packages
 
 pytestmark = pytest.mark.skipif(os.name == "nt", reason="these are POSIX permissions")
 OTHER_USER = 54321

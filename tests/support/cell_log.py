@@ -1,7 +1,7 @@
 """Run a notebook from top to bottom, and list at the end of the test run how many of its code cells ran."""
 
+from labkit.base.machine_load import TOO_BUSY
 from labkit.lesson.cell_hooks import NOT_READY
-from labkit.machine_load import TOO_BUSY
 from support.changed_lessons import text_of
 from support.kernels import client_of, kernel_of, problems, run
 

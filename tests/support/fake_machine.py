@@ -2,7 +2,8 @@
 
 import sys
 
-from labkit.setup import conda_forge, downloads, find_erlang, find_programs, paths, provide_rabbitmq
+from labkit.base import paths
+from labkit.setup import conda_forge, downloads, find_erlang, find_programs, provide_rabbitmq
 
 SETTINGS = (
     "LABKIT_AMQP_URL",

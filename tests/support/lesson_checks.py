@@ -5,8 +5,8 @@ import re
 import pytest
 
 from labkit import management
-from labkit.handout.executed_notebook import checks_in
 from labkit.lesson.cell_hooks import NOT_READY
+from labkit.lesson.handout.executed_notebook import checks_in
 from support.changed_lessons import YOUR_VERSION, text_of
 from support.kernels import core
 from support.lessons import LESSONS, number_of

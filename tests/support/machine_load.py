@@ -4,8 +4,8 @@ from unittest import mock
 
 import pytest
 
+from labkit.base.machine_load import TOO_BUSY, LoadWatch
 from labkit.exercises import Mark
-from labkit.machine_load import TOO_BUSY, LoadWatch
 
 
 def taken_for_calm():

@@ -3,7 +3,7 @@
 import itertools
 import re
 
-from labkit.machine_load import TOO_BUSY
+from labkit.base.machine_load import TOO_BUSY
 
 ASKED = "Predict: "
 # By lesson and outcome cell: the results between two options, which depend on the speed of the computer or on the

@@ -10,11 +10,11 @@ from xml.etree import ElementTree
 from tabulate import tabulate
 
 from labkit import brokers
+from labkit.base.paths import state_path
+from labkit.base.progress import say
 from labkit.commands import arguments
 from labkit.errors import LabError, SetupError
 from labkit.setup.docker_cli import engine_answers
-from labkit.setup.paths import state_path
-from labkit.setup.progress import say
 
 LESSONS = ["tests/notebooks/test_running.py"]
 NIGHT_BROKERS = ["3.10"]  # private nodes from earlier releases still run it

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator, Sequence
 
+from labkit.base import file_lock
+from labkit.base.paths import ROOT, state_directory
+from labkit.base.progress import say
 from labkit.errors import SetupError
-from labkit.setup import file_lock, provide_rabbitmq
-from labkit.setup.paths import ROOT, state_directory
-from labkit.setup.progress import say
+from labkit.setup import provide_rabbitmq
 from wine import (
     checkout_copy,
     first_start,

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import psutil
 
+from labkit.base.log import ignoring
+from labkit.base.progress import waiting
 from labkit.errors import SetupError
-from labkit.log import ignoring
 from labkit.setup import conda_forge, system_packages
-from labkit.setup.progress import waiting
 from wine import forwarding_dll, network_settings
 from wine.windows_program import WindowsProgram
 

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from labkit.base.paths import ROOT
 from labkit.errors import UsageError
-from labkit.setup.paths import ROOT
 from wine import limits
 
 

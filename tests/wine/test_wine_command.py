@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from labkit.base.paths import ROOT
 from labkit.errors import UsageError
-from labkit.setup.paths import ROOT
 from wine import checkout_copy, limits, outcome, pytest_report, selection
 
 SAMPLE_TESTS = """

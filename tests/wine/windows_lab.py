@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from labkit.base.progress import say
 from labkit.brokers import Broker
 from labkit.brokers.private_broker import PrivateBroker
-from labkit.setup.progress import say
 from wine import pytest_report
 from wine.prefix import Prefix
 from wine.windows_program import WindowsProgram

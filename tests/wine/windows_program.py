@@ -8,8 +8,8 @@ import threading
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from labkit.log import ignoring
-from labkit.setup.progress import say
+from labkit.base.log import ignoring
+from labkit.base.progress import say
 
 LAST_OUTPUT_TIMEOUT = 2.0  # seconds; a process that the program left behind can keep the pipe open
 TOKEN = re.compile(r"(?<=token=)\w+")

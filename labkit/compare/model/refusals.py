@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields
 from typing import Any
 
+from labkit.base.words import brief, listed
 from labkit.clients.worker_settings import WorkerSettings
 from labkit.compare.faults import Fault
 from labkit.compare.layout import Layout, queue_type_of
@@ -13,7 +14,6 @@ from labkit.compare.strategy import TYPES, Strategy
 from labkit.compare.turns import COMPUTING_KINDS
 from labkit.errors import UsageError
 from labkit.tasks import Task
-from labkit.words import brief, listed
 
 MAX_TASKS = 1_000_000
 MAX_WORKERS = 10_000

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from labkit import checks
+from labkit.base import checks
 from labkit.compare.layout import Layout, queue_type_of
 
 NO_LIMIT = 0

@@ -8,7 +8,9 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
-from labkit import checks, tasks
+from labkit import tasks
+from labkit.base import checks
+from labkit.base.words import duration, listed, plural
 from labkit.compare import planning
 from labkit.compare.description import describe
 from labkit.compare.faults import Fault
@@ -24,7 +26,6 @@ from labkit.tasks import Task, poisson_arrivals
 from labkit.tasks.patterns import Pattern, pattern_of
 from labkit.tasks.poisson_arrivals import POISSON
 from labkit.tasks.reading.recorded import RecordedWorkload
-from labkit.words import duration, listed, plural
 
 DEFAULT_SEEDS = 10
 SIMULATED_TASKS = 5000  # unless the workload has a count

@@ -13,12 +13,12 @@ from typing import Any
 import joblib
 import numpy as np
 
+from labkit.base.log import logger
 from labkit.compare.compare import compare
 from labkit.compare.labs import HasLanes
 from labkit.compare.planning import plan_comparison
 from labkit.compare.studies.design import Design
 from labkit.compare.studies.sampling import Sample, samples_of, simulated_samples, with_loads
-from labkit.log import logger
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
 

@@ -10,7 +10,9 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.progress import waiting
+from labkit.base.words import duration, plural
 from labkit.compare.faults import Fault
 from labkit.compare.labs import HasLanes
 from labkit.compare.scenarios import Focus, Scenario
@@ -21,9 +23,7 @@ from labkit.errors import UsageError
 from labkit.results.comparison import WIDTH
 from labkit.results.curves import tables, text
 from labkit.results.curves.curves import Curves
-from labkit.setup.progress import waiting
 from labkit.tasks import Task
-from labkit.words import duration, plural
 
 if TYPE_CHECKING:
     from labkit.charts import Chart

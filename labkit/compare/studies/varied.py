@@ -8,7 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import Any
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief, plural
 from labkit.compare.strategy import Strategy
 from labkit.errors import UsageError
 from labkit.results.curves.curves import Axis
@@ -16,7 +17,6 @@ from labkit.tasks.patterns import Pattern
 from labkit.tasks.typed_costs import parse_option
 from labkit.tasks.typed_durations import has_durations
 from labkit.tasks.workloads import DOTS, SECONDS, option_value
-from labkit.words import brief, plural
 
 MAX_VALUES = 200
 GENERAL = ("utilization", "workers", "latency")

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from importlib.metadata import version
 from typing import Any
 
+from labkit.base.notebook import show
 from labkit.errors import WaitTimeoutError
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import Trial
@@ -20,7 +21,6 @@ from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.lab import Lab
 from labkit.lesson import card, page, tested_versions
-from labkit.notebook import show
 from labkit.tap import amqp_events
 
 texts = Texts("lesson_00")

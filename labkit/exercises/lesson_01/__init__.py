@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 
+from labkit.base.words import plural
 from labkit.exercises.lesson_01.api_requests import api_access as api_access
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import Receiver, Trial
 from labkit.exercises.shared.texts import Texts
-from labkit.words import plural
 
 texts = Texts("lesson_01")
 before, chart, terminals, pager = texts.questions("before", "chart", "terminals", "pager")

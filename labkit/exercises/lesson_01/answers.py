@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from labkit import lesson
+from labkit.base.words import listed, plural
 from labkit.exercises.shared import shares
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.results.run import Run
-from labkit.words import listed, plural
 
 
 def reveal_who(lab: Lab, prediction: Prediction, run: Run) -> None:

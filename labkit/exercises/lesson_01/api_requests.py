@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 from urllib.parse import quote, urlsplit
 
+from labkit.base.ca_file import authority
 from labkit.brokers import Broker
 from labkit.management.http_client import ANSWER_TIMEOUT, is_loopback
-from labkit.setup.ca_file import authority
 
 
 def api_access(broker: Broker) -> tuple[str, str, dict[str, Any]]:

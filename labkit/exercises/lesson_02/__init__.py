@@ -6,6 +6,7 @@ import random
 from collections.abc import Callable, Iterable, Mapping
 
 from labkit import tasks
+from labkit.base.words import some
 from labkit.brokers import faults
 from labkit.clients.worker_settings import Ack
 from labkit.exercises.lesson_02.worker_logs import read_logs as read_logs
@@ -14,7 +15,6 @@ from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, Trial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.results.run import Run
-from labkit.words import some
 
 texts = Texts("lesson_02")
 before, pager = texts.questions("before", "pager")

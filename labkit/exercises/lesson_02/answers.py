@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pika.adapters.thread_safe_connection import Channel
 
 from labkit import lesson
+from labkit.base.words import plural
 from labkit.clients.worker import Worker
 from labkit.exercises import lesson_02
 from labkit.lab import Lab
@@ -15,7 +16,6 @@ from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program
 from labkit.results.run import Run
-from labkit.words import plural
 
 
 def reveal_kill(lab: Lab, prediction: Prediction, run: Run, ben: Program) -> None:

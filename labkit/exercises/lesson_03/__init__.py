@@ -11,13 +11,13 @@ from collections.abc import Iterable, Mapping
 
 import pika
 
+from labkit.base.words import listed, plural
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.lab import Lab
 from labkit.programs.program import Program
 from labkit.results.run import Run
-from labkit.words import listed, plural
 
 texts = Texts("lesson_03")
 before, pager = texts.questions("before", "pager")

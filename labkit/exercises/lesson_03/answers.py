@@ -5,13 +5,13 @@ from __future__ import annotations
 import pika
 
 from labkit import lesson
+from labkit.base.words import plural
 from labkit.exercises import lesson_03
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.programs.program import Program
 from labkit.results.run import Run
-from labkit.words import plural
 
 
 def reveal_kill(lab: Lab, prediction: Prediction, run: Run) -> None:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 
 from labkit import tasks
+from labkit.base.waiting import becomes_true
 from labkit.brokers import faults
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.texts import Texts
@@ -15,7 +16,6 @@ from labkit.lab import Lab
 from labkit.ledger import Kind, Ledger
 from labkit.ledger.lab_actions import Action
 from labkit.tasks import Task
-from labkit.waiting import becomes_true
 
 texts = Texts("lesson_03b")
 before, pager = texts.questions("before", "pager")

@@ -9,6 +9,8 @@ from collections.abc import Iterable
 from pika import DeliveryMode
 from pika.spec import RESOURCE_LOCKED
 
+from labkit.base.waiting import becomes_true
+from labkit.base.words import listed, plural
 from labkit.errors import BrokerError, QueueMissingError
 from labkit.exercises.lesson_04.reconnecting import ORDERS, open_lab, order_names, restart_broker
 from labkit.exercises.lesson_04.reconnecting import deliver as deliver
@@ -18,8 +20,6 @@ from labkit.exercises.shared.harness import Trial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab, survival
 from labkit.management.api_objects import Queue
-from labkit.waiting import becomes_true
-from labkit.words import listed, plural
 
 texts = Texts("lesson_04")
 before, pager = texts.questions("before", "pager")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pika
 
 from labkit import lesson, survival
+from labkit.base.words import plural
 from labkit.exercises import lesson_04
 from labkit.exercises.lesson_04.survivors import explain_survivors
 from labkit.lab import Lab
@@ -13,7 +14,6 @@ from labkit.lesson.claims import Claims
 from labkit.programs.program import Program
 from labkit.results.run import Run
 from labkit.results.survival_result import SurvivalMatrix
-from labkit.words import plural
 
 
 def reveal_restart(lab: Lab, prediction: Prediction, survived: SurvivalMatrix) -> None:

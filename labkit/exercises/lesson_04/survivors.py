@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from labkit.base.words import plural
 from labkit.results.survival_result import SurvivalMatrix, SurvivalResult
-from labkit.words import plural
 
 
 def explain_survivors(matrix: SurvivalMatrix) -> str:

@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit import tasks
+from labkit.base.machine_load import LoadWatch
+from labkit.base.words import listed
 from labkit.compare import Strategy
 from labkit.exercises.shared.exercise import Function, TooBusy, Wrong, expect
 from labkit.exercises.shared.harness import Receiver, Trial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
-from labkit.machine_load import LoadWatch
 from labkit.tap import amqp_events
-from labkit.words import listed
 
 texts = Texts("lesson_05")
 before, pager = texts.questions("before", "pager")

@@ -6,6 +6,7 @@ import re
 from collections.abc import Sequence
 
 from labkit import lesson
+from labkit.base.words import plural, prefetch_limit
 from labkit.exercises import lesson_05
 from labkit.exercises.shared import shares
 from labkit.lab import Lab
@@ -16,7 +17,6 @@ from labkit.results.pace import difference_in_work
 from labkit.results.run import Run
 from labkit.results.run_history import history_of
 from labkit.tasks.task import Task
-from labkit.words import plural, prefetch_limit
 
 
 def reveal_prefetch(

@@ -10,13 +10,13 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any
 
+from labkit.base.words import brief, plural
 from labkit.exercises.lesson_05b.example_day import write_example_day as write_example_day
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, Trial
 from labkit.exercises.shared.texts import Texts
 from labkit.ledger import Kind
 from labkit.results.run import Run
-from labkit.words import brief, plural
 
 texts = Texts("lesson_05b")
 before, pager = texts.questions("before", "pager")

@@ -6,6 +6,7 @@ import math
 from statistics import fmean
 
 from labkit import lesson
+from labkit.base.words import duration, listed, plural
 from labkit.compare import Study
 from labkit.exercises import lesson_05b
 from labkit.lab import Lab
@@ -15,7 +16,6 @@ from labkit.plan import StrategyPlan
 from labkit.results.comparison import Comparison
 from labkit.results.run import Run
 from labkit.tasks.task import Task
-from labkit.words import duration, listed, plural
 
 
 def reveal_short(lab: Lab, prediction: Prediction, comparison: Comparison) -> None:

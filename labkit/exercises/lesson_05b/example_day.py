@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
-from labkit.setup.paths import backup_path
+from labkit.base.paths import backup_path
 
 FILE_NAME = "example_day.csv"
 # With some seeds, the lesson's short race hinges on whether a worker is free a millisecond before an email arrives.

@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import tasks
+from labkit.base.waiting import becomes_true
+from labkit.base.words import plural
 from labkit.exercises.lesson_03b import emails_to
 from labkit.exercises.lesson_06.dead_letters import first_death, put_policy
 from labkit.exercises.lesson_06.refused_copy import expect_confirmed_copies
@@ -19,9 +21,7 @@ from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import ALWAYS, try_worker
 from labkit.results.task_history import TaskHistory, task_history
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
-from labkit.waiting import becomes_true
-from labkit.words import plural
+from labkit.tap.trial import WireLog
 
 # The notebook finds these helpers here.
 __all__ = [

@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote
 
+from labkit.base.log import ignoring
+from labkit.base.words import listed
 from labkit.errors import AccessRefusedError, QueueMissingError
 from labkit.lab import Lab
-from labkit.log import ignoring
-from labkit.words import listed
 
 
 def put_policy(lab: Lab, queue: str, policy: Mapping[str, Any]) -> str:

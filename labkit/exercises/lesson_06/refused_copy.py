@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from labkit.base.log import ignoring
+from labkit.base.words import listed
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.harness import Trial
-from labkit.log import ignoring
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
-from labkit.words import listed
+from labkit.tap.trial import WireLog
 
 
 class _StillTrying(Exception):

@@ -13,6 +13,9 @@ from typing import Any
 import pika
 
 from labkit import tasks
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
+from labkit.base.words import brief, listed, natural, plural
 from labkit.brokers.faults import can_alarm, memory_alarm
 from labkit.clients.producer import Producer
 from labkit.errors import LabError
@@ -23,9 +26,6 @@ from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.lesson import card, html_lines
 from labkit.lesson.asking import ask
-from labkit.log import ignoring
-from labkit.waiting import becomes_true
-from labkit.words import brief, listed, natural, plural
 
 texts = Texts("lesson_07")
 before, pager = texts.questions("before", "pager")

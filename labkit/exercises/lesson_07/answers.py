@@ -8,12 +8,12 @@ from statistics import median
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.words import plural, some
 from labkit.exercises import lesson_07
 from labkit.lab import Lab
 from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
-from labkit.words import plural, some
 
 
 def reveal_typo(lab: Lab, prediction: Prediction, replies: dict[bool, list[str]]) -> None:

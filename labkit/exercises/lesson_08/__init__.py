@@ -7,6 +7,7 @@ import itertools
 
 from labkit import tasks
 from labkit.alerts import Snapshot, Watcher
+from labkit.base.words import plural
 from labkit.clients.worker_settings import Ack
 from labkit.exercises.lesson_08.incidents import Incident
 from labkit.exercises.lesson_08.real_prometheus import prometheus
@@ -20,7 +21,6 @@ from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.results.run import Run
 from labkit.tasks.handlers import HANDLERS
-from labkit.words import plural
 
 __all__ = ["failures", "metrics_table", "prometheus", "watch"]  # the notebook finds them here
 

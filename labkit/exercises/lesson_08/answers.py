@@ -7,6 +7,7 @@ from IPython.display import Markdown
 
 from labkit import lesson
 from labkit.alerts.watcher import Alert, Watcher
+from labkit.base.words import plural
 from labkit.exercises import lesson_08
 from labkit.exercises.lesson_08.staged_failures import Watched
 from labkit.lab import Lab
@@ -14,7 +15,6 @@ from labkit.lab.lab_tap import LabTap
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Claims, Timed
 from labkit.results.run import Run
-from labkit.words import plural
 
 
 def reveal_forgetful(

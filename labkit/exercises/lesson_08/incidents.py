@@ -8,12 +8,12 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import tasks
+from labkit.base.words import listed, plural
 from labkit.exercises.lesson_08.staged_failures import always_fail
 from labkit.exercises.shared.exercise import Exercise, NotAttempted, Wrong
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.tasks.handlers import HANDLERS
-from labkit.words import listed, plural
 
 JOB_INTERVAL, JOBS = 0.2, 3000  # seconds between two jobs, and how many: enough for ten minutes
 BREAK_TIMEOUT = 15.0  # seconds until the ledger must show that the system is broken

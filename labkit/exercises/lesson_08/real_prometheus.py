@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 
 from labkit.alerts import RULES, Rule
 from labkit.alerts.queue_activity import FAMILIES
+from labkit.base.ports import LOOPBACK
 from labkit.exercises.shared.closed_port import free_port
 from labkit.lab import Lab
 from labkit.management.http_client import get_json
-from labkit.setup.ports import LOOPBACK
 
 NAME = "prometheus"
 READY_TIMEOUT = 30.0  # seconds; it takes a tenth of a second if the machine is idle

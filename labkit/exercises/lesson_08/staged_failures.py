@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any
 from labkit import tasks
 from labkit.alerts import Detection, Rule, Snapshot, Watcher, rules_for
 from labkit.alerts.metrics_snapshot import COUNTS_DEAD_LETTERS
+from labkit.base.progress import waiting
 from labkit.brokers.faults import LONGEST, can_alarm, memory_alarm
 from labkit.errors import TaskError
 from labkit.lab import Lab
 from labkit.ledger import Kind
-from labkit.setup.progress import waiting
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS
 

@@ -9,6 +9,8 @@ from urllib.parse import quote
 import pika
 
 from labkit import brokers, tasks
+from labkit.base.ports import LOOPBACK
+from labkit.base.words import brief
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.faults import CTL_LIMIT, cut_off
 from labkit.brokers.private_broker import PrivateBroker
@@ -19,8 +21,6 @@ from labkit.exercises.shared.exercise import Function, Wrong, expect, expect_num
 from labkit.exercises.shared.outages import watching_for_outage
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
-from labkit.setup.ports import LOOPBACK
-from labkit.words import brief
 
 texts = Texts("lesson_09")
 before, pager = texts.questions("before", "pager")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.words import duration
 from labkit.clients.producer import Producer
 from labkit.errors import LabError
 from labkit.exercises import lesson_09
@@ -15,7 +16,6 @@ from labkit.programs.program import Program
 from labkit.results.failover import Failover
 from labkit.results.run import Run
 from labkit.tasks.task import Task
-from labkit.words import duration
 
 
 def reveal_kill(

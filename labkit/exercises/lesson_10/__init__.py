@@ -12,6 +12,8 @@ from pathlib import Path
 
 import trustme
 
+from labkit.base.notebook import show
+from labkit.base.words import brief, plural
 from labkit.exercises.lesson_10.tls_parties import (  # noqa: F401 - the notebook finds them here
     Authority,
     Stranger,
@@ -25,8 +27,6 @@ from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong, expect
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
-from labkit.notebook import show
-from labkit.words import brief, plural
 
 SHOWN = 1100  # characters of the eavesdropped bytes
 UNREADABLE = re.compile(rb"[^ -~]")

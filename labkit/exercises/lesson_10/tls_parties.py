@@ -12,9 +12,9 @@ import pika
 import trustme
 from pika.adapters.utils.connection_workflow import AMQPConnectionWorkflowFailed
 
+from labkit.base.log import ignoring
 from labkit.lab import Lab
 from labkit.ledger import Closure
-from labkit.log import ignoring
 from labkit.tap import TcpProxy
 
 ORDER = b'{"cake": 1, "card": "4000 1234"}'

@@ -8,6 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from labkit.base.words import brief, listed, plural
 from labkit.errors import WaitTimeoutError
 from labkit.exercises.lesson_11.shop_effects import Effects, Shop, shop
 from labkit.exercises.lesson_11.week_of_faults import bad_week, orders_struck, start_service
@@ -16,7 +17,6 @@ from labkit.exercises.shared.exercise import Wrong, expect
 from labkit.exercises.shared.texts import Texts
 from labkit.programs.program import Program
 from labkit.programs.program_environment import plain_environment
-from labkit.words import brief, listed, plural
 
 __all__ = ["bad_week", "orders_struck", "shop", "start_service"]  # the notebook finds them here
 

@@ -7,13 +7,13 @@ import html
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.notebook import show
 from labkit.exercises import lesson_11
 from labkit.exercises.lesson_11.shop_effects import Effects, Shop
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.lesson import Prediction
 from labkit.lesson.kept_programs import keep
-from labkit.notebook import show
 from labkit.results.run import Run
 
 CUSTOMER = "rosalind@example.org"

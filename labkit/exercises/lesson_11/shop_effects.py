@@ -21,10 +21,10 @@ from typing import Any
 from aiosmtpd.controller import Controller
 from PIL import Image, ImageOps
 
+from labkit.base.log import ignoring, logger
+from labkit.base.ports import LOOPBACK
 from labkit.lab import Lab
 from labkit.lesson import card
-from labkit.log import ignoring, logger
-from labkit.setup.ports import LOOPBACK
 from labkit.tasks import JSON, Task
 
 FOLDER = "shop"  # below the folder in which the programs run

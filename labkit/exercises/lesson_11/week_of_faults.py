@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from labkit import checks
+from labkit.base import checks
 from labkit.exercises.lesson_11.shop_effects import Shop, shop
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind

@@ -9,11 +9,11 @@ from typing import Protocol
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.words import plural
 from labkit.exercises import lesson_12
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.words import plural
 
 
 class Rates(Protocol):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 
-from labkit import checks
+from labkit.base import checks
 from labkit.exercises.shared.exercise import expect, expect_numbers
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab

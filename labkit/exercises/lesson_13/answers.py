@@ -5,12 +5,12 @@ from __future__ import annotations
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.words import plural
 from labkit.exercises import lesson_13
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
 from labkit.plan.plan import Plan
-from labkit.words import plural
 
 
 def reveal_wait(lab: Lab, prediction: Prediction, waits: dict[str, float]) -> Markdown:

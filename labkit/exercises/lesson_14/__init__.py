@@ -9,11 +9,11 @@ from pathlib import Path
 
 import requests
 
+from labkit.base.ports import LOOPBACK
 from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
-from labkit.setup.ports import LOOPBACK
 
 ANY_PORT = 0  # the system picks one as the server starts listening, so no other program can take it first
 LISTENING = "Running on http"  # how the line begins in which Flask prints its address

@@ -6,11 +6,11 @@ import requests
 from IPython.display import Markdown
 
 from labkit import lesson
+from labkit.base.words import plural
 from labkit.exercises import lesson_14
 from labkit.lab import Lab
 from labkit.lesson import Prediction
 from labkit.lesson.claims import Timed
-from labkit.words import plural
 
 
 def reveal_click(lab: Lab, prediction: Prediction, response: requests.Response, took: float = 0.0) -> None:

@@ -7,9 +7,9 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
+from labkit.base.words import brief
 from labkit.exercises.shared.exercise import NotAttempted, Wrong, expect
 from labkit.exercises.shared.learner_errors import describe_error
-from labkit.words import brief
 
 #: How long a learner's function may take, in seconds.
 ANSWER_TIMEOUT = 5.0

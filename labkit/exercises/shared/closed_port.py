@@ -7,9 +7,9 @@ import random
 import socket
 from collections.abc import Iterator
 
+from labkit.base.log import ignoring
+from labkit.base.ports import LOOPBACK
 from labkit.errors import PortTakenError
-from labkit.log import ignoring
-from labkit.setup.ports import LOOPBACK
 
 # Above the ports of the lab's brokers, and below those that Linux, macOS and Windows assign on their own.
 UNASSIGNED_PORTS = range(28_000, 32_768)

@@ -17,15 +17,15 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Any
 
-from labkit.checks import is_number
+from labkit.base.checks import is_number
+from labkit.base.log import ignoring
+from labkit.base.machine_load import TOO_BUSY
+from labkit.base.notebook import show
+from labkit.base.words import brief
 from labkit.errors import LabError
 from labkit.exercises.shared.learner_errors import describe_error, raised_by
 from labkit.exercises.shared.starter_code import is_starter_code
 from labkit.lesson import card, folded, html_lines, votes
-from labkit.log import ignoring
-from labkit.machine_load import TOO_BUSY
-from labkit.notebook import show
-from labkit.words import brief
 
 Function = Callable[..., object]  # that a learner wrote
 COLLECTION = re.compile(r"\w+ = ([\[{])")  # a solution that is a list or a dictionary

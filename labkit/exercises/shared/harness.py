@@ -17,6 +17,8 @@ import pika
 from pika.exceptions import AMQPError, ChannelClosedByBroker
 
 from labkit import brokers
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
 from labkit.brokers.connection import quiet_pika
 from labkit.clients.connection_classes import DIFFERENCE
 from labkit.errors import ResourceAlarmError
@@ -27,10 +29,8 @@ from labkit.exercises.shared.exercise import CheckError, Function, Wrong, expect
 from labkit.exercises.shared.learner_errors import describe_error
 from labkit.exercises.shared.outages import is_about_the_answer, raise_after_outage
 from labkit.lab.stale_resources import owner
-from labkit.log import ignoring
 from labkit.tap import amqp_events
-from labkit.trial import TrialQueues, WireLog, start_tap
-from labkit.waiting import becomes_true
+from labkit.tap.trial import TrialQueues, WireLog, start_tap
 
 ARRIVAL_TIMEOUT = 0.5  # seconds until a published message must be in its queue; it takes milliseconds
 CONSUME_TIMEOUT = 10.0  # seconds that a function may take to consume a handful of messages

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pika
 
 from labkit.errors import BrokerDownError, LabError
-from labkit.trial import TrialQueues
+from labkit.tap.trial import TrialQueues
 
 
 def is_about_the_answer(error: BaseException | None) -> bool:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from labkit.base.words import plural
 from labkit.results.run import Run
-from labkit.words import plural
 
 MAX_TASKS_LISTED = 24
 

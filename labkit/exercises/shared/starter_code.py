@@ -5,10 +5,10 @@ from __future__ import annotations
 import linecache
 from pathlib import Path
 
+from labkit.base.log import ignoring
+from labkit.base.notebook import in_notebook
 from labkit.lesson.lesson_file import LessonFile, find_lesson
 from labkit.lesson.program_file import digest
-from labkit.log import ignoring
-from labkit.notebook import in_notebook
 
 
 def is_starter_code(answer: object) -> bool:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import time
 
+from labkit.base.log import ignoring
+from labkit.base.waiting import becomes_true
 from labkit.errors import ProgramError
 from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
-from labkit.log import ignoring
 from labkit.results.run import Run
-from labkit.waiting import becomes_true
 
 END_TIMEOUT = 1.0  # seconds in which the lab notices that a worker has exited
 RESTART_DELAY = 0.5  # seconds between a crash and the restart, long enough to see

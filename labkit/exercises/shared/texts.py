@@ -12,10 +12,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from labkit.base import package_files
 from labkit.exercises.shared import recorded_runs
 from labkit.exercises.shared.exercise import Exercise
 from labkit.lesson import Question, Questions
-from labkit.setup import package_files
 
 SECTION = re.compile(r"^## (\w+)(?:: (.*))?\n", re.M)
 QUESTION = re.compile(r"^(?:!\[(\w+)\]\((\S+)\)\n)?(.+)\n((?:- \[[ x]\] .+(?:\n|\Z))+)", re.M)

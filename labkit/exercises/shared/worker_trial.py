@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
+from labkit.base.words import listed
 from labkit.exercises.shared.exercise import Function, expect
 from labkit.exercises.shared.harness import CONSUME_TIMEOUT, Crash, FunctionRun, Trial
 from labkit.tap import amqp_events
-from labkit.trial import WireLog
-from labkit.words import listed
+from labkit.tap.trial import WireLog
 
 CRASH_AT = 3  # the task, or the acknowledgement, at which the worker crashes
 ALWAYS = 10**9  # attempts

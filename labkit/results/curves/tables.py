@@ -8,10 +8,10 @@ import math
 import textwrap
 from statistics import median
 
+from labkit.base.words import csv_text
 from labkit.results.curves.curves import Curves, Point, Quantity
 from labkit.results.phrases import one_line
 from labkit.results.table_text import text_table
-from labkit.words import csv_text
 
 NAME_WIDTH = 18  # characters of a strategy's name in a line
 UNITS = {"hours": 3600.0, "minutes": 60.0, "seconds": 1.0, "milliseconds": 0.001}

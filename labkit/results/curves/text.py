@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, product
 from statistics import median
 
+from labkit.base.words import duration, listed, plural, some
 from labkit.results.curves.curves import Curves, Dot, Point
 from labkit.results.phrases import capitalized, quoted
-from labkit.words import duration, listed, plural, some
 
 MAX_CLAUSES = 3  # of a headline
 MAX_LEADERS = 2  # that a headline names for one value

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from labkit.base.words import listed, plural
 from labkit.results.explanation.disturbances import disturbances
 from labkit.results.explanation.sharing import Sharing
 from labkit.results.explanation.wording import MAX_NAMED, all_of, name, names, pronouns
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
-from labkit.words import listed, plural
 
 # In a shorter run, the time that workers spend idle is mostly the broker's and the computer's overhead.
 MIN_BUSY_SECONDS = 0.1

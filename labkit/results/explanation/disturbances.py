@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from math import inf, nextafter
 
+from labkit.base.words import called, plural
 from labkit.faults import speed_factor
 from labkit.ledger import Kind
 from labkit.ledger.lab_actions import Action
@@ -13,7 +14,6 @@ from labkit.results.explanation.departures import Departure, deeds_of, deliverie
 from labkit.results.explanation.trails import trails_behind, words_for
 from labkit.results.explanation.wording import as_plain_text, name, names, ordinal, pronouns, times
 from labkit.results.facts import RunFacts
-from labkit.words import called, plural
 
 MAX_CLAUSES = 4
 MAX_REASON_LENGTH = 90

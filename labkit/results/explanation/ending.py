@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections import Counter
 
+from labkit.base.words import listed
 from labkit.ledger import Outcome
 from labkit.results.explanation.leftover_causes import is_elsewhere
 from labkit.results.explanation.trails import Removal, Trail, removals_of, trails_of
 from labkit.results.explanation.wording import all_of
 from labkit.results.facts import RunFacts
-from labkit.words import listed
 
 _DONE = "{was} {done}"
 _UNACKNOWLEDGED = "{was} processed but never acknowledged"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 
+from labkit.base.words import plural
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
 from labkit.ledger.routing import Subscription
@@ -14,7 +15,6 @@ from labkit.results.explanation.trails import Trail, receivers, trails_of
 from labkit.results.explanation.wording import names, pronouns, queue_names
 from labkit.results.facts import RunFacts
 from labkit.results.run_history import history_of
-from labkit.words import plural
 
 
 def _with_outcome(facts: RunFacts, outcome: Outcome) -> list[Trail]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from labkit.base.words import plural
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
 from labkit.ledger.routing import QueueSettings
@@ -20,7 +21,6 @@ from labkit.results.explanation.trails import (
 )
 from labkit.results.explanation.wording import all_of, as_plain_text, names, queue_names, sentence_case, times
 from labkit.results.facts import RunFacts
-from labkit.words import plural
 
 _SENTENCES = {
     Removal.AUTO_ACK: (

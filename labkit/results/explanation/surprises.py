@@ -6,6 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 
+from labkit.base.words import called, listed
 from labkit.faults import speed_factor
 from labkit.ledger import Event, Kind
 from labkit.ledger.notices import NoticeKind
@@ -14,7 +15,6 @@ from labkit.results.explanation.disturbances import MAX_REASON_LENGTH
 from labkit.results.explanation.wording import TaskWords, as_plain_text, name, names, queue_names
 from labkit.results.facts import RunFacts
 from labkit.results.pace import has_programs, times_as_long
-from labkit.words import called, listed
 
 CONNECTION_FORCED = 320  # the reply code of a shutdown
 MAX_ERRORS = 2  # kinds of exception that get a sentence each

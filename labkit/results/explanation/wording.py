@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from labkit.base.words import called, listed, natural, plural
 from labkit.results.phrases import MAX_NAME_LENGTH, one_line
-from labkit.words import called, listed, natural, plural
 
 MAX_NAMED = 4
 _ORDINALS = ("first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth")

@@ -6,8 +6,8 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 from sphinx.highlighting import PygmentsBridge
 
+from labkit.base.words import listed
 from labkit.setup.course_folder import current_course
-from labkit.words import listed
 
 _ENVIRONMENT = Environment(
     loader=PackageLoader("labkit.site.playground"),

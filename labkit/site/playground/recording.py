@@ -7,11 +7,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import date
 
+from labkit.base.log import logger
 from labkit.compare import STRATEGIES, Comparison, ComparisonPlan, Result, Scenario, Strategy, plan_comparison
 from labkit.compare.layout import BrokerFeatures
 from labkit.errors import UsageError
 from labkit.lab import Lab
-from labkit.log import logger
 
 MAX_LANES = 4  # strategies that race at the same time, both on the broker and on the page
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 import numpy as np
 import numpy.typing as npt
 
+from labkit.base.words import listed, plural, some
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.reading.column_names import UNNAMED, Role, role_of, unit_of
@@ -16,7 +17,6 @@ from labkit.tasks.reading.recorded import Seconds
 from labkit.tasks.reading.times import Times, resolution
 from labkit.tasks.reading.values import DAY, EARLIEST
 from labkit.tasks.units import UNITS
-from labkit.words import listed, plural, some
 
 CLOCK_SKEW = 1.0  # seconds by which the producer's clock may be ahead of the worker's
 MIN_WAIT = 0.01  # seconds; a column that is never further ahead of the start only repeats it

@@ -12,12 +12,12 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import brief, plural, some
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.reading.similar_keys import similar_keys_caveats
 from labkit.tasks.task import MAX_KEY_BYTES, MAX_PRIORITY
-from labkit.words import brief, plural, some
 
 NO_COLUMN = "none"  # in place of a column's name: don't read this attribute
 # The usual names of each attribute's column, the most specific first.

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import pandas as pd
 
+from labkit.base.words import some
 from labkit.errors import UsageError
 from labkit.tasks.reading import column_contents as contents
 from labkit.tasks.reading.attributes import is_attribute
@@ -23,7 +24,6 @@ from labkit.tasks.reading.column_names import (
 )
 from labkit.tasks.reading.columns import ARRIVALS, Chosen, Columns
 from labkit.tasks.reading.named_columns import add_named
-from labkit.words import some
 
 BULLMQ_DELAY = "opts.delay"  # milliseconds after its "timestamp" at which a job is due
 

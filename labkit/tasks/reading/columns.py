@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from labkit.base.words import some
 from labkit.tasks.reading.column_names import Role, bare_name
 from labkit.tasks.reading.reading_error import ReadingError
-from labkit.words import some
 
 ARRIVALS = (Role.ENQUEUED, Role.SENT, Role.RECEIVED, Role.CREATED)
 # Beside "received", these names give away Celery's events; the weaker signs yield to the user's choice of column.

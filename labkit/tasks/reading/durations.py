@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
+from labkit.base.words import listed, plural, some
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.reading.column_names import Role, role_of, unit_of
 from labkit.tasks.reading.columns import Columns
@@ -13,7 +14,6 @@ from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import Seconds
 from labkit.tasks.reading.times import Times, resolution
 from labkit.tasks.units import UNITS
-from labkit.words import listed, plural, some
 
 UNIT_NAMES = {
     "h": "hours",

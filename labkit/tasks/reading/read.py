@@ -13,7 +13,8 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import duration, plural
 from labkit.errors import UsageError
 from labkit.tasks.reading import saved_run
 from labkit.tasks.reading.arrivals import Arrivals, find_arrivals
@@ -28,7 +29,6 @@ from labkit.tasks.reading.times import Times
 from labkit.tasks.reading.values import CLOCKS, DAY, EARLIEST, MAX_FOOTER_ROWS
 from labkit.tasks.task import MAX_COUNT
 from labkit.tasks.units import UNITS
-from labkit.words import duration, plural
 
 SUMMARY_ROW = r"(?i)\s*(?:(?:grand )?total|sum|average|mean|median|min|max|count):?\s*"
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import Literal
 
+from labkit.base.words import listed
 from labkit.errors import UsageError
-from labkit.words import listed
 
 Interface = Literal["python", "command line", "upload"]
 

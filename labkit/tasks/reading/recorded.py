@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from labkit import checks
+from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.tasks.reading.caveat import Caveat
 from labkit.tasks.task import MAX_COST, Task, timed

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import numpy as np
 
+from labkit.base.words import plural
 from labkit.errors import SavedRunError, UsageError
 from labkit.tasks.reading.recorded import RecordedWorkload
-from labkit.words import plural
 
 LATEST = 3e10  # seconds since 1970: the year 2920
 ATTRIBUTE_FIELDS = ("key", "class", "priority")  # of a task's line

@@ -7,8 +7,8 @@ import unicodedata
 from collections import defaultdict
 from collections.abc import Iterable
 
+from labkit.base.words import brief, some
 from labkit.tasks.reading.caveat import Caveat
-from labkit.words import brief, some
 
 MAX_GROUPS_NAMED = 3
 MAX_SPELLINGS_NAMED = 4

@@ -23,14 +23,14 @@ from typing import IO, Any
 import pandas as pd
 from python_calamine import CalamineError, CalamineWorkbook, SheetTypeEnum
 
-from labkit import checks
+from labkit.base import checks
+from labkit.base.words import plural
 from labkit.errors import UsageError
 from labkit.tasks.reading import logs
 from labkit.tasks.reading.column_names import is_duration, is_known, unit_of
 from labkit.tasks.reading.decimal_commas import NUMBER_WITH_COMMA, is_one_column
 from labkit.tasks.reading.values import EMPTY, VALUE
 from labkit.tasks.task import MAX_COUNT
-from labkit.words import plural
 
 OPENERS: dict[str, Callable[..., Any]] = {".gz": gzip.open, ".bz2": bz2.open, ".xz": lzma.open}
 SHEETS = (".xlsx", ".xlsm", ".xlsb", ".xls", ".ods")

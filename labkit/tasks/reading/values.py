@@ -12,10 +12,10 @@ import numpy.typing as npt
 import pandas as pd
 from pandas.tseries.api import guess_datetime_format
 
+from labkit.base.words import called, half_width
 from labkit.tasks.reading.reading_error import ReadingError
 from labkit.tasks.reading.recorded import Seconds
 from labkit.tasks.units import UNIT_WORDS
-from labkit.words import called, half_width
 
 DAY = 86_400.0  # seconds
 EARLIEST = 946_684_800.0  # the year 2000, in seconds since 1970

@@ -1,0 +1,116 @@
+"""Show output as HTML in a notebook and as text elsewhere. Imports nothing heavy."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from labkit.base.symbols import printable
+
+STOPPED = "Stopped. You can run this cell again, or move on."
+
+_interventions: list[str] = []
+
+
+def in_notebook() -> bool:
+    """Return True if this process is a notebook's kernel, without importing IPython."""
+    ipython = sys.modules.get("IPython")
+    shell = ipython.get_ipython() if ipython else None
+    return getattr(shell, "kernel", None) is not None
+
+
+def show(text: str, markup: str, metadata: dict[str, Any] | None = None) -> None:
+    """Show the HTML ``markup`` in a notebook, which saves ``metadata`` with it. Print the ``text`` anywhere else."""
+    if in_notebook():
+        from IPython.display import display
+
+        display({"text/html": markup, "text/plain": text}, raw=True, metadata=metadata)
+    else:
+        print(printable(text))
+
+
+def show_widget(widget: Any, text: str, markup: str) -> None:
+    """Show a widget. Its ``markup`` and ``text`` are for readers of the saved notebook, where no kernel runs."""
+    from IPython.display import display
+
+    display({**widget._repr_mimebundle_(), "text/html": markup, "text/plain": text}, raw=True)
+
+
+def heard_at_once(widget: Any) -> None:
+    """Make this widget react to the browser also while a cell runs.
+
+    By default ipykernel 7.4 delays its events until the cell that created the widget has ended. ipykernel 6 always
+    delays them until the running cell has ended.
+    """
+    if widget.comm is not None:
+        widget.comm._reply_subshell_for = None
+
+
+def note_intervention(action: str) -> None:
+    """Record that the user interfered with a running experiment, as a phrase such as "pressed Kill for Ada"."""
+    _interventions.append(action)
+
+
+def take_interventions() -> list[str]:
+    """Return the interventions since the last call."""
+    actions = list(_interventions)
+    del _interventions[: len(actions)]
+    return actions
+
+
+def when_interrupted(callback: Callable[[], None]) -> Callable[[], None]:
+    """Call ``callback`` after every cell that is interrupted, which then shows one line instead of a traceback.
+
+    Outside of a notebook nothing is called.
+    """
+    if in_notebook():
+        from IPython import get_ipython
+
+        def after(result: Any) -> None:
+            if interrupted(result.error_in_exec):
+                callback()
+
+        _edit_tracebacks(lambda error, lines: [STOPPED] if interrupted(error) else lines)
+        get_ipython().events.register("post_run_cell", after)
+    return callback
+
+
+def explain_errors(advice_for: Callable[[BaseException], str]) -> None:
+    """Show the advice for a cell's error, if there is any, below its traceback. This only affects notebooks."""
+
+    def with_advice(error: BaseException, lines: list[str]) -> list[str]:
+        advice = advice_for(error)
+        return [*lines, f"→ {advice}"] if advice else lines
+
+    if in_notebook():
+        _edit_tracebacks(with_advice)
+
+
+def _edit_tracebacks(edit: Callable[[BaseException, list[str]], list[str]]) -> None:
+    """Pass each error and the lines of its traceback through ``edit`` before the notebook shows them.
+
+    This takes a private method of IPython. If that is missing, tracebacks are shown as usual.
+    """
+    from IPython import get_ipython
+
+    shell = get_ipython()
+    show_traceback = getattr(shell, "_showtraceback", None)  # each kind of shell has its own
+    if show_traceback is None:
+        return
+
+    def show_error(kind: type, error: BaseException, lines: list[str]) -> None:
+        show_traceback(kind, error, edit(error, lines))
+
+    shell._showtraceback = show_error
+
+
+def interrupted(error: BaseException | None) -> bool:
+    """Return True for a KeyboardInterrupt, and for an error that followed from one, as when it cut a connection."""
+    seen = set[int]()
+    while error is not None and id(error) not in seen:
+        if isinstance(error, KeyboardInterrupt):
+            return True
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    return False

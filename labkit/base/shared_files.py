@@ -1,0 +1,46 @@
+"""Replace and read files that other processes use at the same time. Standard library only.
+
+Windows refuses to replace a file while any process has it open, and to open a file while it's being replaced. Virus
+scanners also open each new file for a moment. These conflicts are brief, so the functions here wait them out.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import TypeVar
+
+from labkit.base.log import logger
+
+CONFLICT_TIMEOUT = 5.0  # seconds after which a refusal is taken to be permanent
+RETRY_INTERVAL = 0.005  # seconds
+
+Result = TypeVar("Result")
+
+
+def replace_file(draft: Path, target: Path) -> None:
+    """Move ``draft`` over ``target`` atomically. If that fails, delete the draft and raise OSError."""
+    try:
+        _retry_conflicts(lambda: draft.replace(target))
+    except OSError:
+        draft.unlink(missing_ok=True)
+        raise
+
+
+def read_shared(path: Path) -> str:
+    """Return the text of a UTF-8 file that another process may be replacing. Raises OSError if it can't be read."""
+    return _retry_conflicts(lambda: path.read_text(encoding="utf-8"))
+
+
+def _retry_conflicts(operation: Callable[[], Result]) -> Result:
+    deadline = time.monotonic() + CONFLICT_TIMEOUT
+    while True:
+        try:
+            return operation()
+        except PermissionError:
+            if sys.platform != "win32" or time.monotonic() > deadline:
+                raise
+            logger.debug("The file is in use; trying again", exc_info=True)
+        time.sleep(RETRY_INTERVAL)

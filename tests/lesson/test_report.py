@@ -1,0 +1,193 @@
+"""``labkit report`` writes a page with the outputs of a lesson, which plays its runs and loads nothing."""
+
+import asyncio
+import os
+import re
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import nbformat
+import psutil
+import pytest
+from jupyter_core.utils import ensure_event_loop
+from support.command_line import labkit_here
+from support.terminal import Program, labkit
+from support.waiting import until
+
+from labkit import live
+from labkit.lesson.claims import AS_DESCRIBED, CHECKS_KEY
+from labkit.lesson.handout import ExecutedNotebook, for_readers
+from labkit.lesson.handout.executed_notebook import run_notebooks
+from labkit.lesson.handout.page import page as report_page
+
+RUN = """from labkit import charts, lesson, live, tasks
+from labkit.lab import Lab
+lab = Lab("report", seconds_per_dot=0.05)
+guess = lesson.predict("Who does more?", options=["Ada", "Ben"])
+{answer}
+queue = lab.queue("work")
+lab.workers(2, queue, names=["Ada", "Ben"])
+with live.watch(lab, title="Two workers"):
+    run = lab.run(tasks.equal(10), queue)
+guess.reveal("neither")
+lesson.claims(lab, {{"nothing is lost": (run.counts.lost, 0)}})
+charts.loads(run)"""
+
+
+@pytest.fixture
+def notebook(tmp_path):
+    """Return a function that saves a notebook with these cells, and returns its path."""
+
+    def save(*sources, name="mine", title="A short lesson"):
+        cells = [nbformat.v4.new_markdown_cell(f"# {title}"), *map(nbformat.v4.new_code_cell, sources)]
+        path = tmp_path / f"{name}.ipynb"
+        nbformat.write(nbformat.v4.new_notebook(cells=cells), path)
+        return path
+
+    return save
+
+
+def test_a_report_needs_no_network_plays_the_run_and_names_a_failed_lesson(broker, notebook, tmp_path, page):
+    good = notebook(RUN.format(answer="guess.answer = 'Ben'"))
+    bad = notebook("1 / 0", name="bad", title="Another one")
+    answer = labkit("report", good, bad, "--to", tmp_path, "--name", "Ada <3", timeout=240)
+    assert "Running 2 lessons. This takes about 2 minutes." in answer.stdout
+    assert answer.returncode == 1, answer.stdout + answer.stderr
+    assert "A short lesson · 1 check passed on RabbitMQ" in answer.stdout
+    assert "✘ Another one · stopped early: ZeroDivisionError" in answer.stdout
+    assert "ZeroDivisionError" in (tmp_path / "bad.html").read_text(encoding="utf-8")
+    asked = []
+    page.on("request", lambda request: asked.append(request.url))
+    page.goto((tmp_path / "index.html").as_uri())
+    assert page.get_by_text("stopped early").count() == 1
+    page.get_by_role("link", name="A short lesson").click()
+    page.wait_for_url("**/mine.html")  # until the whole page has loaded, because count() doesn't wait
+    assert page.get_by_text("Ada <3 · ").count() == 1 and not page.get_by_text("1 check").count()
+    assert page.get_by_text("You predicted").count() and page.get_by_text("Ben", exact=True).count()
+    assert page.locator(".jp-OutputArea img:visible").count() == 1, "the chart, light or dark"
+    plays(page)
+    assert {url.partition(":")[0] for url in asked} <= {"file", "data", "blob"}
+
+
+def plays(page):
+    """Play the run from its beginning to its end, and go back by the slider."""
+    picture, frames = page.locator(".lk-caption"), page.locator(".lk-live[data-frames]")
+    last = until(lambda: "10" in picture.text_content() and picture.text_content(), "the last picture")
+    before = int(frames.get_attribute("data-frames"))
+    page.get_by_role("button", name="Replay").click()
+    until(lambda: int(frames.get_attribute("data-frames")) > before + 2, "pictures that follow each other")
+    page.get_by_role("button", name="Replay").wait_for()
+    page.get_by_label("Position in the run").fill("0")
+    until(lambda: picture.text_content() != last, "the beginning")
+
+
+def test_saved_outputs_are_used_without_a_run(notebook, tmp_path, monkeypatch):
+    path = notebook("raise SystemExit('this must not be run')")
+    saved = nbformat.read(path, as_version=4)
+    saved.cells[1].outputs = [nbformat.v4.new_output("stream", text="what I found")]
+    nbformat.write(saved, path)
+    monkeypatch.setenv("LABKIT_BROKER", "nothing of the kind")
+    assert labkit_here("report", str(path), "--to", str(tmp_path)) == 0
+    assert "what I found" in (tmp_path / "mine.html").read_text()
+
+
+def test_self_checks_are_counted_but_not_shown_whichever_release_saved_them(tmp_path):
+    metadata = {CHECKS_KEY: {"passed": 3, "rabbitmq": "4.2.0"}}
+    outputs = [
+        nbformat.v4.new_output("display_data", {"text/plain": AS_DESCRIBED}, metadata=metadata),
+        nbformat.v4.new_output("display_data", {"text/plain": "✔ 2 checks passed on RabbitMQ 4.2.0"}),
+    ]
+    saved = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=outputs)])
+    assert ExecutedNotebook(saved, tmp_path).claims == {"4.2.0": 5}
+    assert for_readers(saved).cells[0].outputs == []
+
+
+def test_links_lead_to_other_pages_or_are_plain_text(notebook, tmp_path):
+    target = "/user/ada/labkit/management/127.0.0.1:15672/?vhost=lab#/queues"
+    path, other = notebook(name="one"), notebook(name="other")
+    saved = nbformat.read(path, as_version=4)
+    saved.cells[0].source += (
+        "\n[up](#A-short-lesson) [word](other.ipynb#Glossary) [gone](missing.ipynb#Glossary) [out](https://x.example)"
+        f"\n[Management page]({target}) [Queues](http://127.0.0.1:15672/#/queues)"
+    )
+    saved.cells.append(nbformat.v4.new_code_cell(outputs=[nbformat.v4.new_output("stream", text="done")]))
+    for file in (path, other):
+        nbformat.write(saved, file)
+    assert labkit_here("report", str(path), str(other), "--to", str(tmp_path)) == 0
+    text = (tmp_path / "one.html").read_text(encoding="utf-8").partition("</head>")[2]
+    links = set(re.findall(r'<a [^>]*href="([^"]*)"', text))
+    assert links == {"#A-short-lesson", "other.html#Glossary", "https://x.example"}
+    assert "gone" in text and "Management page" in text and "Queues" in text
+
+
+def test_ctrl_c_ends_it_with_one_line(broker, notebook, tmp_path):
+    begun = tmp_path / "begun"
+    path = notebook(f"import pathlib, time\npathlib.Path({str(begun)!r}).touch()\ntime.sleep(60)")
+    with Program(sys.executable, "-m", "labkit", "report", path, "--to", tmp_path) as report:
+        until(begun.exists, "a cell that runs")
+        (kernel,) = psutil.Process(report.process.pid).children()
+        report.interrupt()
+        assert report.end() == 130
+        assert report.lines[-1] == "Interrupted." and report.lines[-2] == "Running mine…"
+        until(lambda: not kernel.is_running(), "the kernel's end")
+
+
+def test_an_interrupted_run_leaves_no_task_that_could_fail_later(notebook, tmp_path):
+    begun = tmp_path / "begun"
+    path = notebook(f"import pathlib, time\npathlib.Path({str(begun)!r}).touch()\ntime.sleep(60)")
+    tasks = set()
+
+    def interrupt_the_cell(loop):
+        if begun.exists():
+            tasks.update(asyncio.all_tasks(loop))
+            raise KeyboardInterrupt
+        loop.call_later(0.01, interrupt_the_cell, loop)
+
+    def run_until_interrupted():
+        with closing(ensure_event_loop(prefer_selector_loop=True)) as loop, pytest.raises(KeyboardInterrupt):
+            loop.call_soon(interrupt_the_cell, loop)
+            list(run_notebooks([path]))
+
+    with ThreadPoolExecutor() as pool:  # Playwright may be running an event loop in this thread
+        pool.submit(run_until_interrupted).result()
+    assert len(tasks) > 1 and all(task.done() for task in tasks)
+    assert sum(not task.cancelled() for task in tasks) <= 1, (
+        "only the notebook's own task catches the cancellation"
+    )
+
+
+@pytest.mark.parametrize("text", ["", '{"cells": [\n<<<<<<< HEAD\n', "[]"])
+def test_a_damaged_notebook_is_named(notebook, tmp_path, capsys, text):
+    path = notebook()
+    path.write_text(text)
+    assert labkit_here("report", str(path), "--to", str(tmp_path)) == 1
+    assert f"{path} is not a valid notebook" in capsys.readouterr().err
+
+
+def test_a_folder_without_write_permission_is_refused_before_a_lesson_runs(
+    notebook, tmp_path, monkeypatch, capsys
+):
+    monkeypatch.setattr(os, "access", lambda path, mode: path != tmp_path)
+    assert labkit_here("report", str(notebook("1 / 0")), "--to", str(tmp_path)) == 1
+    assert f"You don't have permission to write to {tmp_path}" in capsys.readouterr().err
+
+
+def test_a_run_is_exported_as_one_page_that_plays(tmp_path, page):
+    from labkit.exercises.shared import recorded_runs
+
+    saved = recorded_runs.FOLDER / "lesson_01" / "pager.jsonl"
+    page.goto(live.export(saved, tmp_path / "run.html").as_uri())
+    page.get_by_role("button", name="Replay").click()
+    page.get_by_role("button", name="Pause").click()
+    page.get_by_role("button", name="Play", exact=True).wait_for()
+
+
+def test_code_in_a_markdown_output_has_a_fixed_width(tmp_path, page):
+    output = nbformat.v4.new_output("display_data", {"text/markdown": "```python\niiii\n+\nWWWW\n```"})
+    saved = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(outputs=[output])])
+    path = tmp_path / "listing.ipynb"
+    nbformat.write(saved, path)
+    page.set_content(report_page(ExecutedNotebook(saved, path)))
+    narrow, wide = (page.get_by_text(text).bounding_box()["width"] for text in ("iiii", "WWWW"))
+    assert narrow == pytest.approx(wide, abs=0.1)
