@@ -1,4 +1,4 @@
-"""The two ways in which a consumer receives messages: it subscribes to its queues, or it polls them.
+"""Keep track of how a worker receives messages: it subscribes to its queues, or it polls them.
 
 An intake belongs to one channel, and all of its methods are called in that connection's event loop.
 https://www.rabbitmq.com/docs/consumers#subscribing, https://www.rabbitmq.com/docs/consumers#polling
@@ -6,6 +6,7 @@ https://www.rabbitmq.com/docs/consumers#subscribing, https://www.rabbitmq.com/do
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from itertools import cycle
 from typing import Any
@@ -14,10 +15,27 @@ from pika.channel import Channel
 from pika.spec import Basic, BasicProperties
 
 from labkit.base import checks
-from labkit.clients.worker_settings import ConsumerSettings
+from labkit.clients.link import Callback
+from labkit.errors import LabError
 
 OnMessage = Callable[[Channel, Any, BasicProperties, bytes], None]
-Callback = Callable[[], None]
+Arrival = Basic.Deliver | Basic.GetOk  # the method frame that comes with a message
+
+
+class SubscriptionCancelledError(LabError):
+    """The broker has ended a subscription, for example because the queue was deleted."""
+
+
+def queue_names(queue: str | Sequence[str]) -> tuple[str, ...]:
+    """Return one queue name, or a list of them, as a tuple; UsageError if it is empty or repeats a name."""
+    if isinstance(queue, str | bytes) or not isinstance(queue, Sequence):
+        return (checks.text("queue", queue),)
+    names = tuple(checks.text("queue", name) for name in queue)
+    if not names:
+        raise checks.refused("queue", queue, "Use a queue name, or a list with at least one name.")
+    if len(set(names)) < len(names):
+        raise checks.refused("queue", queue, "List each queue only once.")
+    return names
 
 
 def consumer_tags(name: str, count: int) -> tuple[str, ...]:
@@ -39,11 +57,47 @@ def check_queues(channel: Channel, queues: Sequence[str], then: Callback) -> Non
     channel.queue_declare(queues[-1], passive=True, callback=lambda _: then())
 
 
-class Subscriber:
-    """Runs a consumer for each queue, to which RabbitMQ pushes messages.
+class Intake(ABC):
+    """The flow of messages to a worker on one channel."""
+
+    def __init__(self, channel: Channel) -> None:
+        self.channel = channel
+        self.stopping = False
+        self._has_stopped = False
+        self._on_stopped: Callback | None = None
+
+    @abstractmethod
+    def start(self) -> None:
+        """Start to receive from all queues, or from none if one of them is missing."""
+
+    @abstractmethod
+    def queue_of(self, method: Any) -> str:
+        """Return the queue of the message that has just arrived."""
+
+    @abstractmethod
+    def _request_stop(self) -> None:
+        """Stop the flow, and call ``_stopped`` when no more messages can arrive."""
+
+    def stop(self, then: Callback | None = None) -> None:
+        """Take no more messages, and call ``then`` when none can arrive. Earlier ones can still be acknowledged."""
+        self._on_stopped = then or self._on_stopped
+        if self._has_stopped or not self.channel.is_open:
+            self._stopped()
+        elif not self.stopping:
+            self.stopping = True
+            self._request_stop()
+
+    def _stopped(self) -> None:
+        self._has_stopped = True
+        if self._on_stopped is not None:
+            self._on_stopped()
+
+
+class Subscriber(Intake):
+    """Follows a worker's subscriptions, one for each queue, from the request to the cancellation.
 
     ``queues``     by consumer tag
-    ``consumers``  the prefetch limit and the priority (``x-priority``) of each consumer, by queue
+    ``consume``    subscribes to all queues; it gets the channel, and a callback for each of the broker's replies
     ``on_ready``   called when the broker has confirmed all subscriptions
     ``on_cancel``  called with a queue whose subscription the broker has ended
     """
@@ -53,67 +107,43 @@ class Subscriber:
         channel: Channel,
         queues: Mapping[str, str],
         *,
-        auto_ack: bool,
-        consumers: Mapping[str, ConsumerSettings],
-        on_message: OnMessage,
+        consume: Callable[[Channel, Callable[[Any], None]], None],
         on_ready: Callback,
         on_cancel: Callable[[str], None],
     ) -> None:
-        self.stopping = False
-        self._channel = channel
+        super().__init__(channel)
         self._queues = queues
-        self._auto_ack = auto_ack
-        self._consumers = consumers
-        self._on_message = on_message
+        self._consume = consume
         self._on_ready = on_ready
         self._on_cancel = on_cancel
         self._requested = False  # basic.consume has been called for all queues
         self._confirmed = 0  # subscriptions
 
     def start(self) -> None:
-        """Subscribe to all queues, or to none if one of them is missing."""
-        self._channel.add_on_cancel_callback(self._cancelled_by_broker)
+        self.channel.add_on_cancel_callback(self._cancelled_by_broker)
         if len(self._queues) == 1:
             self._subscribe()
         else:
             # Otherwise every failed attempt would take messages from the queues before the missing one.
-            check_queues(self._channel, list(self._queues.values()), self._subscribe)
+            check_queues(self.channel, list(self._queues.values()), self._subscribe)
 
     def queue_of(self, method: Any) -> str:
-        """Return the queue from which a message was delivered."""
         return self._queues[method.consumer_tag]
 
-    def stop(self, then: Callback) -> None:
-        """Cancel the subscriptions, and call ``then`` when no more messages can arrive."""
-        self.stopping = True
+    def _request_stop(self) -> None:
         if not self._requested:
-            then()
+            self._stopped()
             return
         *tags, last_tag = self._queues
         for tag in tags:
-            self._channel.basic_cancel(tag, callback=lambda _: None)
+            self.channel.basic_cancel(tag, callback=lambda _: None)
         # pika sends each request after the reply to the previous one.
-        self._channel.basic_cancel(last_tag, callback=lambda _: then())
+        self.channel.basic_cancel(last_tag, callback=lambda _: self._stopped())
 
     def _subscribe(self) -> None:
-        if self.stopping or not self._channel.is_open:
-            return
-        self._requested = True
-        channel_prefetch = None
-        for tag, queue in self._queues.items():
-            prefetch, priority = self._consumers[queue]
-            # A consumer keeps the limit that was set when it subscribed.
-            if prefetch != channel_prefetch:
-                self._channel.basic_qos(prefetch_count=prefetch or 0)
-                channel_prefetch = prefetch
-            self._channel.basic_consume(
-                queue,
-                self._on_message,
-                auto_ack=self._auto_ack,
-                consumer_tag=tag,
-                arguments=None if priority is None else {"x-priority": priority},
-                callback=self._subscribed,
-            )
+        if not self.stopping and self.channel.is_open:
+            self._requested = True
+            self._consume(self.channel, self._subscribed)
 
     def _subscribed(self, _: Any) -> None:
         self._confirmed += 1
@@ -124,7 +154,7 @@ class Subscriber:
         self._on_cancel(self.queue_of(frame.method))
 
 
-class Poller:
+class Poller(Intake):
     """Fetches one message at a time with ``basic_get``, from each queue in turn.
 
     ``interval``  seconds to sleep after all queues were empty
@@ -144,8 +174,7 @@ class Poller:
         on_ready: Callback,
         on_idle: Callback,
     ) -> None:
-        self.stopping = False
-        self._channel = channel
+        super().__init__(channel)
         self._queues = queues
         self._auto_ack = auto_ack
         self._interval = interval
@@ -159,31 +188,26 @@ class Poller:
         self._awake = False
         self._ready = False
         self._reply_pending = False
-        self._after_reply: Callback | None = None
 
     def start(self) -> None:
         """Begin polling, unless a queue is missing."""
-        self._channel.add_callback(self._got_nothing, [Basic.GetEmpty], one_shot=False)
-        check_queues(self._channel, self._queues, self._wake_up)
+        self.channel.add_callback(self._got_nothing, [Basic.GetEmpty], one_shot=False)
+        check_queues(self.channel, self._queues, self._wake_up)
 
     def fetch(self) -> None:
         """Ask the next queue for a message; do nothing while it sleeps or waits for a reply."""
-        if self._awake and not self._reply_pending and not self.stopping and self._channel.is_open:
+        if self._awake and not self._reply_pending and not self.stopping and self.channel.is_open:
             self._reply_pending = True
             self._queue = next(self._rotation)
-            self._channel.basic_get(self._queue, self._got_message, auto_ack=self._auto_ack)
+            self.channel.basic_get(self._queue, self._got_message, auto_ack=self._auto_ack)
 
     def queue_of(self, method: Any) -> str:
         """Return the queue from which the latest message came; basic.get-ok doesn't name it."""
         return self._queue
 
-    def stop(self, then: Callback) -> None:
-        """Stop polling, and call ``then`` when no more messages can arrive."""
-        self.stopping = True
-        if self._reply_pending:
-            self._after_reply = then
-        else:
-            then()
+    def _request_stop(self) -> None:
+        if not self._reply_pending:
+            self._stopped()
 
     def _wake_up(self) -> None:
         self._awake = True
@@ -211,7 +235,7 @@ class Poller:
 
     def _reply_handled(self) -> None:
         self._reply_pending = False
-        if self._after_reply is not None:
-            self._after_reply()
+        if self.stopping:
+            self._stopped()
         else:
             self._on_idle()

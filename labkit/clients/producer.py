@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
@@ -13,7 +14,7 @@ from pika.spec import Basic, BasicProperties
 
 from labkit.base import checks
 from labkit.base.words import brief, plural
-from labkit.clients.reconnecting_client import SEND_POLL_INTERVAL, ReconnectingClient
+from labkit.clients.link import SEND_POLL_INTERVAL, Link, unexpected_failure, wait_for_exit
 from labkit.errors import (
     AccessRefusedError,
     BrokerDownError,
@@ -54,7 +55,7 @@ class NoLeaderError(BrokerError):
 
 
 @checks.known_settings()
-class Producer(ReconnectingClient):
+class Producer(threading.Thread):
     """A thread that publishes a workload in order, over its own connection, and records that in a ledger.
 
     You normally get a producer from ``Lab.publish``. If you create one yourself, call ``start`` to run it. If the
@@ -115,7 +116,17 @@ class Producer(ReconnectingClient):
         if ledger is not None and not isinstance(ledger, Ledger):
             raise checks.refused("ledger", ledger, "Use a labkit.ledger.Ledger, or leave it out.")
         checks.text("name", name)
-        super().__init__(parameters, name=name, reconnect=reconnect)
+        super().__init__(name=name, daemon=True)
+        self._link = Link(
+            parameters,
+            is_leaving=lambda: self.leaving,
+            on_channel=self._on_channel,
+            on_disconnect=self._on_disconnect,
+        )
+        self.reconnect = reconnect
+        self.error: LabError | None = None
+        self.connections = 0
+        self._stopping = False
         self.queue, self.workload = checks.text("queue", queue), _valid_workload(workload)
         self.confirms = (
             confirms if isinstance(confirms, bool) else checks.whole("confirms", confirms, 0, MAX_UNCONFIRMED)
@@ -165,6 +176,24 @@ class Producer(ReconnectingClient):
         """Whether the producer has published everything or has been asked to stop."""
         return self._stopping or self.published >= len(self.workload)
 
+    def stop(self, timeout: float | None = 10) -> None:
+        """Ask the producer to publish nothing more, and to disconnect once its messages have been confirmed.
+
+        Args:
+            timeout: How long to wait, in seconds. Pass None to return immediately.
+
+        Raises:
+            WaitTimeoutError: The producer is still busy. It will disconnect once it is done.
+        """
+        self._stopping = True
+        self._link.cancel_backoff()
+        self._link.call_in_loop(self._close_if_confirmed)
+        wait_for_exit(self, timeout)
+
+    def cut(self) -> bool:
+        """Drop the producer's TCP connection, as a network failure would. Return False if it wasn't connected."""
+        return self._link.cut()
+
     def wait(self, timeout: float = 60) -> None:
         """Wait up to ``timeout`` seconds for everything to be published.
 
@@ -197,7 +226,16 @@ class Producer(ReconnectingClient):
 
     # --- the connection ----------------------------------------------------------------------
 
-    def _use_channel(self, channel: Channel) -> None:
+    def run(self) -> None:
+        """Connect and publish. This is the thread's main function, so call ``start`` instead."""
+        try:
+            self._link.connect()
+        except Exception as error:
+            self.error = unexpected_failure(self.name, error)
+        finally:
+            self._record_unpublished()
+
+    def _on_channel(self, channel: Channel) -> None:
         # What was not confirmed is published again. The tasks' delays count from now, without catching up.
         self._to_republish = deque(sorted([*self._to_republish, *self._unconfirmed.values()]))
         self._unconfirmed.clear()
@@ -205,7 +243,7 @@ class Producer(ReconnectingClient):
         self._publish_number, self._timer_set, self._due = 0, False, time.perf_counter()
         self._has_leader, self._bytes_sent = False, 0
         if int(self.confirms) == 1:
-            self._send_unbuffered()
+            self._link.send_unbuffered()
         if self.confirms:
             channel.add_on_return_callback(self._returned)
             channel.confirm_delivery(self._confirmed, callback=self._begin)
@@ -213,14 +251,17 @@ class Producer(ReconnectingClient):
             self._begin()
 
     def _begin(self, _: object = None) -> None:
-        self._mark_connected()
+        self.connections += 1
+        self.error = None
+        self._link.reset_backoff()
         self._publish()
 
-    def _handle_disconnect(self, error: LabError) -> bool:
+    def _on_disconnect(self, error: LabError) -> bool:
+        self.error = error
         self._failed = isinstance(error, UsageError | QueueMissingError | AccessRefusedError)
-        return not self._failed
+        return self.reconnect and not self._failed
 
-    def _before_thread_ends(self) -> None:
+    def _record_unpublished(self) -> None:
         early = "before it had published all of its tasks"
         if self._stopping or self.error is None:
             reason = f"{self.name} was stopped {early}"
@@ -231,9 +272,9 @@ class Producer(ReconnectingClient):
         # The last task that was taken has no event if the thread failed just before publishing it.
         self.ledger.record_unpublished(self.workload[max(0, self._next - 1) :], reason)
 
-    def _apply_controls(self) -> None:
+    def _close_if_confirmed(self) -> None:
         if not self._unconfirmed:
-            self._close_connection()
+            self._link.close()
 
     # --- publishing --------------------------------------------------------------------------
 
@@ -241,12 +282,12 @@ class Producer(ReconnectingClient):
         """Publish what may be published now; called in the loop."""
         window = int(self.confirms) or MAX_UNCONFIRMED
         for _ in range(BATCH_SIZE):
-            channel = self._channel
+            channel = self._link.channel
             if channel is None or self._timer_set or len(self._unconfirmed) >= window:
                 return
             index = self._to_republish[0] if self._to_republish else self._next
             if self._stopping or index >= len(self.workload):
-                self._apply_controls()
+                self._close_if_confirmed()
                 return
             task, wait = self.workload[index], 0.0
             if pause := (1 / self.rate if self.rate else task.delay):
@@ -269,11 +310,11 @@ class Producer(ReconnectingClient):
         try:
             route = _valid_route(choose(task), f"route for task {task.id}", self.exchange)
         except UsageError as error:
-            self._close_because(error)
+            self._link.close(error)
             return False
         except Exception as error:  # pika would take it for a broken connection, and reconnect
             what = f"The routes function failed with {type(error).__name__}: {checks.error_text(error)}."
-            self._close_because(UsageError(what, do="Return a Route for every task.", field="routes"))
+            self._link.close(UsageError(what, do="Return a Route for every task.", field="routes"))
             return False
         self.routes[task.id] = route
         self.ledger.routing.add_task(task.id, route.queue, self.persistent, route.priority)
@@ -281,14 +322,14 @@ class Producer(ReconnectingClient):
 
     def _bytes_unsent(self) -> int:
         """Return how many bytes wait to be sent, at most: those since everything was sent last."""
-        written = 0 if self._connection is None else self._connection.bytes_sent
-        if not self._anything_unsent:
+        written = self._link.bytes_written
+        if not self._link.has_unsent_data:
             self._bytes_sent = written
         return written - self._bytes_sent
 
     def _publish_in(self, seconds: float) -> None:
         self._timer_set = True
-        self._call_later(self._timer_expired, seconds)
+        self._link.call_later(self._timer_expired, seconds)
 
     def _timer_expired(self) -> None:
         self._timer_set = False
@@ -316,7 +357,7 @@ class Producer(ReconnectingClient):
 
     def _may_lack_leader(self) -> bool:
         """Return True if a refusal may be temporary: a cluster's queue is choosing its leader."""
-        if self._has_leader or len(self._nodes) == 1:
+        if self._has_leader or len(self._link.nodes) == 1:
             return False
         now = time.perf_counter()
         self._refused_since = self._refused_since or now
@@ -333,7 +374,7 @@ class Producer(ReconnectingClient):
             self._has_leader, self._refused_since = True, None
         elif self._may_lack_leader():
             # A quorum queue without a leader refuses messages, and RabbitMQ 3.10 all that follow on this channel.
-            self._close_because(
+            self._link.close(
                 NoLeaderError(
                     "The queue has no leader right now.", do="Try again once a leader has been elected."
                 )

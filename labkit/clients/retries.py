@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pika.spec import BasicProperties
@@ -69,3 +70,18 @@ class Retries:
 def attempts(properties: BasicProperties) -> int:
     value = (properties.headers or {}).get(ATTEMPT, 0)
     return int(value) if isinstance(value, int) and value >= 0 else 0
+
+
+def check_retries(retries: object, worker: str, queues: Sequence[str]) -> None:
+    """Raise UsageError unless a worker that consumes from these queues can use ``retries``, which may be None."""
+    if retries is None:
+        return
+    if not isinstance(retries, Retries):
+        raise checks.refused("retries", retries, "Use the object that lab.retries(queue, …) returns.")
+    if len(queues) > 1:
+        raise UsageError(
+            f"{worker} uses retries and consumes from {len(queues)} queues, but every retried task"
+            f" would return to {retries.queue}.",
+            do="Use separate workers for each queue, or leave out retries.",
+            field="retries",
+        )

@@ -3,9 +3,11 @@
 MODULES = {
     "labkit.charts.watch_chart": "labkit.watch.chart",
     "labkit.checks": "labkit.base.checks",
+    "labkit.clients.consumer": "labkit.clients.intake",
     "labkit.clients.program": "labkit.programs.program",
     "labkit.clients.program_environment": "labkit.programs.program_environment",
     "labkit.clients.program_lookup": "labkit.programs.program_lookup",
+    "labkit.clients.reconnecting_client": "labkit.clients.link",
     "labkit.commands.loads_screen": "labkit.watch.screen",
     "labkit.commands.metrics_findings": "labkit.watch.metrics_findings",
     "labkit.exercises.answers_00": "labkit.exercises.lesson_00.answers",

@@ -16,7 +16,7 @@ from labkit.base.log import ignoring
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
 from labkit.brokers.connection import check_parameters, every_node
-from labkit.clients.consumer import queue_names
+from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.worker import State, Worker
 from labkit.compare.faults import Fault

@@ -13,7 +13,7 @@ from pika.adapters.blocking_connection import BlockingChannel
 from pika.spec import Basic
 
 from labkit.base import checks
-from labkit.clients.consumer import queue_names
+from labkit.clients.intake import queue_names
 from labkit.errors import UsageError
 from labkit.lab.lab_session import LabSession
 

@@ -28,14 +28,12 @@ class _CrewMember(Worker):
     def unsubscribe(self) -> None:
         """Cancel the subscription, and keep processing the tasks that have already been delivered."""
         self.is_retiring = True
-        self._call_in_loop(self._apply_controls)
+        self._link.call_in_loop(self._apply_controls)
 
     def _apply_controls(self) -> None:
-        channel = self._channel
         is_finishing = self.is_retiring or (self._stopping and self.current is not None)
-        if is_finishing and self._intake is not None and channel is not None and channel.is_open:
-            self._intake = None
-            channel.basic_cancel(self.consumer_tags[0])
+        if is_finishing and self._intake is not None:
+            self._intake.stop()
         super()._apply_controls()
 
 

@@ -30,9 +30,9 @@ RUN_TIMEOUT = 60.0  # seconds
 class NackingWorker(Worker):
     """A worker that sends basic.nack wherever an ordinary worker sends basic.reject."""
 
-    def _use_channel(self, channel: Channel) -> None:
+    def _on_channel(self, channel: Channel) -> None:
         channel.basic_reject = channel.basic_nack  # type: ignore[method-assign, assignment]
-        super()._use_channel(channel)
+        super()._on_channel(channel)
 
 
 class FailingHandler:

@@ -113,7 +113,7 @@ def test_a_clean_stop_records_every_automatic_delivery_from_every_queue(lab, cha
         worker.stop(timeout=None)
         worker._apply_controls()
 
-    worker._call_in_loop(publish_and_stop)
+    worker._link.call_in_loop(publish_and_stop)
     worker.join(PATIENCE)
     assert worker.error is None
     assert len(lab.ledger.delivered_to("ada")) == 3

@@ -8,7 +8,7 @@ from support.waiting import until
 
 from labkit import tasks
 from labkit.clients import event_loop
-from labkit.clients.worker import Worker
+from labkit.clients.link import Link
 
 
 @pytest.mark.parametrize("seconds", [0.0003, 0.0012, 0.01, 0.0102, 0.0499, 1.0])
@@ -32,8 +32,8 @@ def test_json_tasks_wait_for_nothing_but_their_own_time(lab, monkeypatch):
     queue = lab.queue("fractions")
     workload = [tasks.timed(cost) for cost in (0.003, 0.012, 0.102, 0.05, 0.0, 0.0, 0.0)]
     lab.publish(queue, workload, confirms=100)
-    monkeypatch.setattr(Worker, "_anything_unsent", True)
-    monkeypatch.setattr(Worker, "_call_when_sent", waits)
+    monkeypatch.setattr(Link, "has_unsent_data", True)
+    monkeypatch.setattr(Link, "call_when_sent", waits)
     lab.workers(1, queue, loads=False, seconds_per_dot=0.1)
     until(lambda: lab.ledger.counts().done == len(workload), "all tasks to be done")
     waits.assert_not_called()

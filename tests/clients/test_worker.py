@@ -13,8 +13,7 @@ from support.waiting import FOREVER, PATIENCE, until
 
 from labkit import tasks
 from labkit.brokers.faults import short_ack_timeout
-from labkit.clients import event_loop
-from labkit.clients import reconnecting_client as client
+from labkit.clients import event_loop, link
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.errors import LabError, TaskError, WaitTimeoutError
@@ -49,7 +48,7 @@ def test_a_task_is_redelivered_and_done_again_when_the_connection_was_cut_during
 def test_an_acknowledgement_counts_only_if_the_connection_outlived_the_handler(lab, channel, by, message_id):
     def work(task, _):
         if worker.connections == 1:
-            worker.cut() if by == "the lab" else worker._socket.shutdown(socket.SHUT_RDWR)
+            worker.cut() if by == "the lab" else worker._link.socket.shutdown(socket.SHUT_RDWR)
 
     queue = lab.queue("computes")
     (worker,) = lab.workers(1, queue, loads=False, handlers={**HANDLERS, "dots": work})
@@ -84,7 +83,7 @@ def test_a_task_that_outlasts_the_consumer_timeout_is_done_once_and_others_follo
         if fails and task.cost == 30:
             raise ValueError("too long")
 
-    monkeypatch.setattr(client, "SILENCE_TIMEOUT", 0.3)  # the task goes on for longer than that
+    monkeypatch.setattr(link, "SILENCE_TIMEOUT", 0.3)  # the task goes on for longer than that
     mixed = tasks.workload([30, 1])
     arguments = {"x-consumer-timeout": 1000} if lab.version >= (4, 3) else None
     queue = lab.queue(f"long-{fails}", type="quorum", arguments=arguments)
@@ -141,7 +140,7 @@ def test_a_client_waits_before_its_first_attempt_to_reconnect(lab):
     assert worker.cut()
     lab.wait(lambda: worker.connections == 2, "it to be back")
     (gone,), (_, back) = times(lab, worker, Kind.DISCONNECTED), times(lab, worker, Kind.CONNECTED)
-    assert back - gone >= client.MIN_RECONNECT_DELAY
+    assert back - gone >= link.MIN_RECONNECT_DELAY
 
 
 # --- messages of other clients --------------------------------------------------------------
@@ -191,7 +190,7 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
     """The queue cannot show it: RabbitMQ may drop an acknowledgement that comes with the end of the connection."""
     queue, unsent = lab.queue("answered"), []
     (worker,) = lab.workers(1, queue, loads=False)
-    acknowledge, go_on, cut = worker._channel.basic_ack, worker._end_task, worker.cut
+    acknowledge, go_on, cut = worker._link.channel.basic_ack, worker._free_slot, worker.cut
     crash = threading.Thread(target=worker.crash)
 
     def slowly(tag):
@@ -201,12 +200,12 @@ def test_a_crash_waits_until_a_pending_acknowledgement_is_sent(lab, monkeypatch)
 
     def later(slot):
         crash.join(0.1)
-        unsent.append(worker._anything_unsent)
+        unsent.append(worker._link.has_unsent_data)
         go_on(slot)
 
-    monkeypatch.setattr(worker._channel, "basic_ack", slowly)
-    monkeypatch.setattr(worker, "_end_task", later)
-    monkeypatch.setattr(worker, "cut", lambda: unsent.append(worker._anything_unsent) or cut())
+    monkeypatch.setattr(worker._link.channel, "basic_ack", slowly)
+    monkeypatch.setattr(worker, "_free_slot", later)
+    monkeypatch.setattr(worker, "cut", lambda: unsent.append(worker._link.has_unsent_data) or cut())
     monkeypatch.setattr("labkit.clients.worker.LAST_ACKS_TIMEOUT", 30)  # for a busy machine
     lab.publish(queue, tasks.equal(1, cost=1))
     worker.join(PATIENCE)
@@ -432,7 +431,7 @@ def test_a_worker_with_a_slow_connection_reads_everything_before_it_stops(lab):
         line.release()
         began = time.monotonic()
         worker.stop(timeout=60)
-        assert time.monotonic() - began > 1.5 * client.SILENCE_TIMEOUT, (
+        assert time.monotonic() - began > 1.5 * link.SILENCE_TIMEOUT, (
             "it hung up, or the line was too fast for this test"
         )
     read = len(list(worker.ledger.events({Kind.DELIVERED})))
@@ -451,7 +450,7 @@ def test_a_worker_can_be_stopped_before_the_broker_has_answered():
 
 
 def test_an_idle_worker_stops_without_waiting_for_the_silence_timeout(lab, monkeypatch):
-    monkeypatch.setattr(client, "SILENCE_TIMEOUT", FOREVER)
+    monkeypatch.setattr(link, "SILENCE_TIMEOUT", FOREVER)
     (worker,) = lab.workers(1, lab.queue("idle"), loads=False)
     worker.stop(timeout=PATIENCE)
     assert not worker.is_alive()

@@ -7,7 +7,6 @@ import pytest
 from support.waiting import until
 
 from labkit import charts, live, tasks
-from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.compare import Strategy
 from labkit.compare.compare import measure
@@ -66,7 +65,7 @@ def test_the_tasks_of_a_producer_that_died_are_never_published(lab, tmp_path, fa
 
 
 def test_a_producer_whose_thread_fails_reports_the_error(lab, monkeypatch):
-    monkeypatch.setattr(Producer, "_serve_connection", lambda _: 1 / 0)
+    monkeypatch.setattr("labkit.clients.link.Link._serve_connection", lambda _: 1 / 0)
     run = lab.run(tasks.equal(3), lab.queue("work"))
     assert "0 of 3 tasks done, 3 never published" in repr(run)
     assert "ZeroDivisionError" in run.counts.problems[0]
@@ -99,7 +98,7 @@ def test_a_run_is_not_over_while_a_worker_process_is_reconnecting(lab, monkeypat
 
 
 def test_a_worker_whose_thread_fails_is_recorded_as_crashed(lab, monkeypatch):
-    monkeypatch.setattr(Worker, "_acknowledge", lambda *_: 1 / 0)
+    monkeypatch.setattr(Worker, "_on_done", lambda *_: 1 / 0)
     queue = lab.queue("work")
     (worker,) = lab.workers(1, queue, loads=False)
     run = lab.run(tasks.equal(1), queue)

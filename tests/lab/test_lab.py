@@ -12,7 +12,7 @@ from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
 from support.waiting import FOREVER, PATIENCE
 
 from labkit import brokers, tasks
-from labkit.clients import reconnecting_client
+from labkit.clients import link
 from labkit.clients.producer import Producer
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
@@ -96,7 +96,7 @@ def test_deliveries_to_a_crashed_worker_are_counted_even_if_the_first_sample_is_
 
 
 def test_a_crash_breaks_the_connection_without_waiting_for_the_task(lab, monkeypatch):
-    monkeypatch.setattr(reconnecting_client, "SILENCE_TIMEOUT", FOREVER)
+    monkeypatch.setattr(link, "SILENCE_TIMEOUT", FOREVER)
     queue = lab.queue("quick")
     (worker,) = lab.workers(1, queue)
     lab.publish(queue, tasks.equal(2, ENDLESS))
@@ -119,7 +119,7 @@ def test_a_crash_after_the_work_and_before_the_acknowledgement_does_the_task_twi
 
 
 def test_a_worker_finishes_its_task_before_it_stops_and_the_others_are_requeued(lab, monkeypatch):
-    monkeypatch.setattr(reconnecting_client, "SILENCE_TIMEOUT", FOREVER)
+    monkeypatch.setattr(link, "SILENCE_TIMEOUT", FOREVER)
     queue = lab.queue("stop")
     (worker,) = lab.workers(1, queue)
     lab.publish(queue, tasks.equal(20, ENDLESS), confirms=False)

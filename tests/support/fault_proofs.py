@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 
 from labkit.brokers import Broker
-from labkit.clients.reconnecting_client import ReconnectingClient
+from labkit.clients import Producer, Worker
 from labkit.lab import Lab
 from labkit.ledger import Event, Kind, Ledger
 
@@ -79,9 +79,9 @@ def who_consumes(lab: Lab, queue: str) -> str:
     return f"the queue counts {lab.depth(queue)[1]}, listed are {listed or 'none'}"
 
 
-def talks_to(client: ReconnectingClient, broker: Broker, node: str) -> bool:
+def talks_to(client: Producer | Worker, broker: Broker, node: str) -> bool:
     """Return True if this is the node of a cluster that the client is connected to, or tries to connect to."""
-    now = client._nodes[0]
+    now = client._link.nodes[0]
     return f"{now.host}:{now.port}" == broker.address(node)
 
 
