@@ -122,8 +122,10 @@ class ByteForwarder:
         rate, now = self._rate or 1.0, self._loop.time()
         allowance = self._allowance + (now - self._allowance_at) * rate
         self._allowance, self._allowance_at = min(allowance, max(rate * BURST, 1.0)), now
-        if self._allowance < 1:
-            return data, (min(len(data), max(rate * BURST / 2, 1.0)) - self._allowance) / rate
+        # Writing a few bytes takes as long as earning the next few, so tiny pieces would keep the loop to themselves.
+        smallest_piece = min(len(data), max(rate * BURST / 2, 1.0))
+        if self._allowance < smallest_piece:
+            return data, (smallest_piece - self._allowance) / rate
         part = data[: int(self._allowance)]
         self._allowance -= len(part)
         return part, 0.0
