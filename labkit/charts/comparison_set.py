@@ -15,6 +15,10 @@ from labkit.charts.comparison_timeline import comparison_timeline
 def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str, Callable[[], Chart]]:
     """Return the four charts of a comparison as functions, so that you draw only the ones you need.
 
+    "Verdict" shows the deciding measures with a star for each winner, and "Timeline" shows every task and fault. The
+    other two come from the management API, which lags, so "Worker load" needs a run of at least five seconds. With
+    ``loads=False``, they show totals from the workers' own records.
+
     Args:
         results: A comparison, or a list or dictionary of runs.
         compact: If True, the charts have no title, and up to four strategies fit into 840 by 300 CSS pixels.

@@ -216,6 +216,8 @@ class QueuePerWorker(Strategy):
 
     With ``hashing="auto"``, RabbitMQ's consistent-hash exchange picks the queue if its plugin is enabled; otherwise the
     producer does. https://github.com/rabbitmq/rabbitmq-server/tree/main/deps/rabbitmq_consistent_hash_exchange
+
+    Use ``"exchange"`` or ``"producer"`` to choose. The producer uses CRC-32, which usually groups the keys differently.
     """
 
     title = "queue per worker"
@@ -378,7 +380,10 @@ class TwoChoices(Strategy):
 
 
 class ShortestQueue(Strategy):
-    """Each worker has its own queue, and the producer picks the one with the fewest unfinished tasks."""
+    """Each worker has its own queue, and the producer picks the one with the fewest unfinished tasks.
+
+    Ties are broken at random.
+    """
 
     title = "shortest queue"
 

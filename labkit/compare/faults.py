@@ -24,10 +24,23 @@ ENDED_BY = {"pause": ("resume", "stop", "crash"), "silence": ("release", "cut", 
 class Fault:
     """A fault that hits every strategy in a comparison at the same moment.
 
+    A fault spares any strategy that has already finished, and ``run.about["faults"]`` lists those that hit a run. Some
+    faults have conditions:
+
+    - ``pause`` must be followed by ``resume``, ``stop`` or ``crash``, and ``silence`` by ``release``, ``cut`` or
+      ``disconnect``.
+    - After ``stop``, RabbitMQ requeues the worker's prefetched tasks, but with automatic acknowledgement they are lost.
+      Your own command has to handle SIGTERM.
+    - ``join`` adds a worker of normal speed, with the next number as its name.
+    - ``slow down`` and ``speed up`` work only on threads.
+    - Connection faults other than ``cut`` and ``disconnect`` need a tap. A thread gets one only if such a fault is
+      scheduled for it, so threads have no buttons for them. The lab's workers reconnect after losing a connection.
+    - ``swallow_confirm`` needs your own command, because the lab's workers don't publish.
+
     Attributes:
         what: The kind of fault, such as ``"crash"``, ``"stop"``, ``"pause"``, ``"resume"``, ``"slow down"`` or
             ``"cut"``, which apply to a worker, or ``"join"`` or ``"restart broker"``, which don't. The manual lists all
-            of them under "Dispatch strategies". Another name for a fault, such as ``"kill"``, is replaced by its main
+            of them under "Faults". Another name for a fault, such as ``"kill"``, is replaced by its main
             name.
         worker: The name of the worker.
         after: When the fault happens, in seconds after the first task.

@@ -27,6 +27,9 @@ class LoadRouter:
     """Chooses the routes of one lane's tasks. Call ``stop`` when the lane ends.
 
     Loads that aren't counted for every task are refreshed in a thread, so publishing never waits for the API.
+
+    While the broker is down, the last loads stay in use. A worker that joins gets a new queue, and the tasks in a
+    crashed worker's queue are stranded.
     """
 
     def __init__(self, entry: Entry, queues: list[str], ledger: Ledger, management: Management) -> None:

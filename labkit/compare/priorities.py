@@ -1,4 +1,8 @@
-"""Check that a strategy's queues can tell its message priorities apart. https://www.rabbitmq.com/docs/priority"""
+"""Check that a strategy's queues can tell its message priorities apart. https://www.rabbitmq.com/docs/priority
+
+A classic queue has the levels from 0 to its ``x-max-priority``. A quorum queue has no priorities before RabbitMQ 4.0,
+two levels through 4.2, and 32 from 4.3.
+"""
 
 from __future__ import annotations
 

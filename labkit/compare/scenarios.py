@@ -3,6 +3,8 @@
 Their durations suit the load chart. The management API has no numbers for the first second or two of a run, and it can
 miss a load that lasts less than a second. So a strategy runs for at least 10 seconds unless it is several times as fast
 as the slowest one, and a race takes about 20 seconds at most.
+
+A strategy that you add can take longer: a single active consumer needs about a minute.
 """
 
 from __future__ import annotations

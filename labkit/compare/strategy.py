@@ -168,6 +168,8 @@ class Strategy(TeamSettings):
 
         If you override this method, it replaces ``queue_for``, and by default each worker gets its own queue.
 
+        The model calls it too, so keep it free of state.
+
         Args:
             task: The task that is about to be published.
             loads: The number of unfinished tasks in each queue, including those that its workers hold.

@@ -28,6 +28,9 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     """Return the tasks with what the strategies need, and a sentence about each thing that was added.
 
     Raises UsageError if a strategy needs something that the tasks lack and their costs don't suggest.
+
+    Without classes, each priority is a class. Without priorities either, a task is short if it takes less time than
+    average. Without priorities, the class with the shortest tasks is the urgent one.
     """
     notes = []
     if len({task.task_class for task in tasks}) == 1 < len({task.priority for task in tasks}):

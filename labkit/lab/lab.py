@@ -479,6 +479,9 @@ class Lab:
         Each worker is a thread with its own connection. The workers subscribe in order, so the first worker gets the
         first task. They run until the experiment ends.
 
+        With ``concurrency``, a worker's slots are threads that share its connection, so CPU-bound Python handlers don't
+        get faster. The worker finishes its running tasks before it stops or reconnects.
+
         Example:
             Without a prefetch limit, Ada gets every other task even though she is much slower than Ben:
 
@@ -878,6 +881,9 @@ class Lab:
         """Race several strategies on the same tasks, each with its own queues and workers, and return the results.
 
         Each strategy runs in a fresh lane, so the lab's own experiment and the comparison don't affect each other.
+
+        To watch the race, call this inside ``with live.watch(lab):``. A tap records the work of processes and commands.
+        If your command has a hard-coded port, open ``lab.tap(port=…)`` first, and connect nothing else to it.
 
         Args:
             strategies: ``Strategy`` objects, or strings such as ``"priority-queue"`` and ``"prefetch=5"``.

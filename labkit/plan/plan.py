@@ -55,7 +55,16 @@ class Plan(TriedSettings):
         return report.notes(self)
 
     def to_csv(self, path: str | Path) -> Path:
-        """Write one row per setting to a CSV file, with times in seconds, and return the file's path."""
+        """Write one row per setting to a CSV file, with times in seconds, and return the file's path.
+
+        The columns are ``workers``, ``prefetch``, ``waited_median``, ``waited_95``, ``waited_longest`` and ``busy``
+        (from 0 to 1), plus ``total_time`` if all tasks arrive at once and ``warning`` if anything about the file is
+        uncertain. A plan of strategies adds ``total_time``, ``strategy``, ``meets_target``, ``fewest_workers``,
+        ``recommended`` and ``simulated``.
+
+        If most tasks have a start time but no arrival time, the ``waited`` columns hold only the delay that a setting
+        would add to the times in the file.
+        """
         return report.to_csv(self, path)
 
     def render(self, interface: Interface = "python") -> str:
@@ -116,6 +125,12 @@ def plan(
     progress: bool = True,
 ) -> Plan | StrategyPlan:
     """Simulate a workload with different numbers of workers, and find the best prefetch count or strategy.
+
+    "The fewest workers" means that one worker fewer misses the target. With round-robin or a hash, a still smaller team
+    can meet it by luck.
+
+    ``strategies`` can't be combined with ``prefetch`` or ``redelivered``, and allows up to 50 values for ``workers``.
+    Without ``strategies``, the model ignores the time that deliveries and acknowledgements take.
 
     Args:
         workload: The result of ``labkit.tasks.read``.

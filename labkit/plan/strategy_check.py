@@ -73,7 +73,12 @@ class StrategyCheck:
 
     @property
     def outcome(self) -> Outcome:
-        """Whether the broker "agrees" or "disagrees" with the model, or whether the check is "inconclusive"."""
+        """Whether the broker "agrees" or "disagrees" with the model, or whether the check is "inconclusive".
+
+        It agrees if every measure is within 10% (5% for the total time), or within 0.05 s on the clock. It disagrees if
+        a measure is further off, or if the other strategy is ahead. The check is inconclusive if the computer was busy,
+        if the race was disturbed or couldn't run, or if a few milliseconds per task would explain the difference.
+        """
         if self.measured is None or self._disturbance:
             return "inconclusive"
         if all(reading.agrees for reading in self.readings) and not self._is_reversed:

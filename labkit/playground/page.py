@@ -1,4 +1,9 @@
-"""The playground's page: react to what the user does, and keep the browser up to date."""
+"""The playground's page: react to what the user does, and keep the browser up to date.
+
+The page fits a 1280 by 720 projector. Settings that can't work disable Run, but those that depend on the broker are
+checked only when Run is first pressed. Switching from a scenario to another workload removes the scenario's faults and
+keeps its workers and latency. On the standalone page, the settings survive a reload.
+"""
 
 from __future__ import annotations
 

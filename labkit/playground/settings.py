@@ -45,6 +45,9 @@ class Settings:
 
     The constructor accepts invalid settings. To check them, call ``problems()`` or ``validate()``.
 
+    With a file's ``speed_up``, give the latency and the times of faults as they are on your clock. The results are in
+    the file's own time.
+
     Attributes:
         workload: The source of the tasks. Use the name of a scenario, a name in ``tasks.WORKLOADS``, ``"costs"`` or
             ``"your file"``.

@@ -106,7 +106,11 @@ class Comparison:
 
     @property
     def text(self) -> str:
-        """The full verdict, including the headline, its cause, the baseline, the goal, and any faults and caveats."""
+        """The full verdict, including the headline, its cause, the baseline, the goal, and any faults and caveats.
+
+        If the baseline wins or doesn't finish every task, the next strategy stands in for it. A cause is given only if
+        it accounts for more than half of the difference. All workers losing their connections counts as a fault.
+        """
         return verdict_text.text(self.verdict)
 
     @property
@@ -186,6 +190,11 @@ class Comparison:
         """Write the results to a CSV file, with one row per strategy.
 
         All times are in seconds on the clock. Multiply them by the ``speed_up`` column to get the workload's own.
+
+        ``makespan_seconds`` is the total time, even for an incomplete run. ``winner`` is 1 or 0, and ``simulated`` is
+        present only in a simulated comparison. The columns that start with ``class_``, ``busiest_key_`` and
+        ``other_keys_`` hold each group's waits. A name that a spreadsheet would mistake for a formula is prefixed with
+        an apostrophe.
 
         Returns:
             The path of the file.

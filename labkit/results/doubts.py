@@ -16,6 +16,15 @@ STILL_GOING = 0.1  # seconds that a run must outlast a fault; a fault's time is 
 class Doubt(NamedTuple):
     """Why the lab can't tell which strategy is better.
 
+    Each reason has its own remedy:
+
+    - ``busy``: Overhead may have caused or hidden a difference. Try again when the computer is less busy.
+    - ``speed-up``: The difference is within the overhead, or below 0.05 s on the clock. Use a lower speed-up.
+    - ``chance``: Two strategies with the same settings got different results. Use more tasks, or ``repeat``.
+    - ``faults``: A fault spared a run in progress, or its timing differed by more than 0.5 s. Schedule the fault.
+    - ``arrivals``: Only some strategies published their tasks in advance. Use ``publish_first`` for all or none.
+    - ``workloads``: The runs had different tasks or speed-ups. Compare runs of one workload.
+
     Attributes:
         reason: The runs had different ``"faults"``, ``"workloads"`` or ``"arrivals"``, so they aren't comparable; or
             their difference may be due to a ``"speed-up"``, a ``"busy"`` computer or ``"chance"``.

@@ -46,7 +46,12 @@ def requested_focus(results: Sequence[Result]) -> str:
 
 
 def focus_of(results: Sequence[Result]) -> str:
-    """Return "time", "finish", "class", "key", "order" or "safety": what the runs ask for, if it applies."""
+    """Return "time", "finish", "class", "key", "order" or "safety": what the runs ask for, if it applies.
+
+    Otherwise, the first match decides: "safety" if a worker crashed or the workers lost the broker, "class" if there
+    are several classes, "key" if a key repeats and the busiest customers flood the queue, "order" if a key repeats, and
+    finally "time". The focus is "finish" only on request.
+    """
     if not results:
         return "time"
     facts = fullest(results)

@@ -78,7 +78,10 @@ class Measure:
         return min(value, ideal), max(value, ideal)
 
     def beats(self, result: Result, other: Result) -> bool:
-        """Return True if the result is better than the other by more than noise and overhead can explain."""
+        """Return True if the result is better than the other by more than noise and overhead can explain.
+
+        Two times that round to the same displayed value always tie.
+        """
         if not self.seems_to_beat(result, other):
             return False
         return not self.is_noise(self.bounds(result)[1], self.bounds(other)[0])
@@ -112,7 +115,11 @@ class Measure:
 
 @dataclass(frozen=True)
 class Count(Measure):
-    """A number of tasks to which something bad happened. Its ``noise`` is in standard deviations."""
+    """A number of tasks to which something bad happened. Its ``noise`` is in standard deviations.
+
+    Two counts tie if they differ by at most ``noise`` times the square root of their sum, but zero beats any other
+    count.
+    """
 
     quantity: Quantity = "count"
     if_none: str = ""
@@ -232,7 +239,11 @@ def group_measure(statistic: Statistic, results: Sequence[Result], group: Group 
 
 
 def measures_of(results: Sequence[Result], focus: str, groups: Sequence[Group]) -> list[Measure]:
-    """Return the measures that decide a comparison, the most important one first."""
+    """Return the measures that decide a comparison, the most important one first.
+
+    Duplicates come first whenever there are any. The focus's own measures follow, and then the total time. A group's
+    p95 wait counts only if the group has at least 20 tasks.
+    """
     measures: list[Measure] = []
     if focus == "safety" or any(result.done_twice for result in results):
         measures.append(DUPLICATES)

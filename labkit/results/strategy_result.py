@@ -26,6 +26,11 @@ class Result:
     Times are in seconds on the clock, so multiply them by any speed-up to get the workload's own. The clock
     starts once there is both a task and a connected worker.
 
+    All times come from the workers' own records. A wait includes any time in the worker's buffer, and ends with the
+    first attempt. If your own program holds several tasks at a time, its waits are unknown, and the verdict uses the
+    times to finish instead. In ``spread``, each worker counts only for the time that it was there, and a pool is as
+    busy as its average slot.
+
     Attributes:
         name: The strategy's name.
         settings: The strategy's settings, in the form that ``Strategy(**settings)`` accepts.
@@ -180,7 +185,10 @@ class Result:
 
     @property
     def out_of_order(self) -> int:
-        """The number of tasks that finished after a later task with the same key."""
+        """The number of tasks that finished after a later task with the same key.
+
+        Only a task's first completion counts. A count of zero doesn't prove that a strategy guarantees ordering.
+        """
         return len(self.facts.out_of_order)
 
     @property

@@ -45,6 +45,11 @@ class Standing(NamedTuple):
 class Verdict:
     """The ranking of a comparison's results. Only strategies that finished every task are ranked.
 
+    A strategy wins if no other beats it on any of ``measures``, even if it makes the busiest customers or the other
+    classes wait longer. ``tie_breakers`` decide between several such strategies by the same rule. There is a trade-off
+    if every strategy is beaten on some measure, if the winner did more tasks twice than a loser, or if a strategy
+    shortened its waits by dropping tasks with a length limit or a TTL.
+
     Attributes:
         results: All results, in their original order.
         baseline: The result that the others are compared with, or None if there are no results.

@@ -1,4 +1,11 @@
-"""Refuse, by name, whatever would affect a real run but isn't part of the model."""
+"""Refuse, by name, whatever would affect a real run but isn't part of the model.
+
+Besides faults, CPU-bound tasks, and the queue arguments and worker settings that aren't listed below, that means:
+
+- ``ack=forgotten``, ``publish_first`` and ``hashing=exchange``. By default, the model hashes keys in the producer.
+- Message priorities on a quorum queue, whose ranking depends on RabbitMQ's version.
+- ``loads=api`` with quorum queues, ``ack=automatic`` or ``ack_when=before``.
+"""
 
 from __future__ import annotations
 

@@ -71,7 +71,12 @@ class Study(Curves):
         return charts.curves(self)
 
     def save(self, directory: str | Path) -> list[Path]:
-        """Write ``curves.csv`` and the chart, as PNG and SVG, to a folder. Return the paths of the files."""
+        """Write ``curves.csv`` and the chart, as PNG and SVG, to a folder. Return the paths of the files.
+
+        The CSV file has a row for each value and strategy. Each measure of ``comparison.csv`` has a mean and the bounds
+        ``_low`` and ``_high``, with times in the workload's own seconds. ``winner`` and ``settles`` are 1 or 0, but
+        ``settles`` is empty if some tasks weren't done.
+        """
         from labkit import charts
 
         Path(directory).mkdir(parents=True, exist_ok=True)
@@ -110,6 +115,16 @@ def study(
     on_progress: Callable[[str], object] = print,
 ) -> Study:
     """Find out when each strategy wins, and whether the difference is luck.
+
+    Strategies are ranked by the average wait, or by the total time if all tasks arrive at once. With faults or workers
+    of different speeds, the average time to finish decides. ``focus`` chooses another measure.
+
+    Varying ``utilization`` stretches the arrival times to suit the first strategy's workers. Varying ``workers`` keeps
+    the utilization of ``poisson`` the same. Unless there are faults, ``poisson`` also gets a warm-up, which counts
+    toward totals such as ``done`` but not toward waits or times to finish. Seeds count up from the workload's own.
+
+    A study can have 12 strategies, 200 values, 1,000 seeds and about 300 million ``poisson`` tasks in all, or a tenth
+    as many of another workload. It uses all cores; to use a cluster, call it inside ``joblib.parallel_config("dask")``.
 
     Args:
         strategies: The strategies to compare. The arguments that aren't listed here are as for ``Lab.compare``.

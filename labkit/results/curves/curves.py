@@ -158,7 +158,11 @@ class Curves:
 
     @cached_property
     def leaders(self) -> list[list[int]]:
-        """For each value, the strategies that did every task and that no other such strategy clearly beats."""
+        """For each value, the strategies that did every task and that no other such strategy clearly beats.
+
+        The test is a paired t-test on a log scale. A lead of less than 2% (5% or 10% on the broker) doesn't count; for
+        the average wait, that's a share of the time to finish.
+        """
         leaders = []
         for position, samples in enumerate(self.samples[self.quantity.column]):
             contenders = [

@@ -159,7 +159,10 @@ def _group_name(text: str) -> str:
 def _add_priorities(
     attributes: Attributes, name: str, codes: Codes, values: list[str], is_chosen: bool
 ) -> None:
-    """Read a column of priorities: all numbers, all words such as "high", or all levels such as "P1"."""
+    """Read a column of priorities: all numbers, all words such as "high", or all levels such as "P1".
+
+    The words "low", "normal", "high" and "urgent" become 1 to 4, and an empty cell among them counts as "normal".
+    """
     filled = [value for value in values if value]
     default: float | None
     parse, default, meaning = max(

@@ -1,4 +1,7 @@
-"""Read the tasks in the log of a Celery worker, and recognize other logs so that they can be refused clearly."""
+"""Read the tasks in the log of a Celery worker, and recognize other logs so that they can be refused clearly.
+
+Celery's lines may be color-coded, formatted as JSON, or prefixed by Docker, Kubernetes or journald.
+"""
 
 from __future__ import annotations
 

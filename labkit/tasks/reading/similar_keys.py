@@ -1,4 +1,7 @@
-"""Warn about keys such as "Acme" and "acme.", which may be one customer or two."""
+"""Warn about keys such as "Acme" and "acme.", which may be one customer or two.
+
+They stay separate, because IDs can differ in that way. Keys that differ only in Unicode normalization are the same key.
+"""
 
 from __future__ import annotations
 
