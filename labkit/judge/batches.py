@@ -1,4 +1,8 @@
-"""Find out whether a worker that acknowledges several tasks at a time does so after its work."""
+"""Find out whether a worker that acknowledges several tasks at a time does so after its work.
+
+Acknowledging only full batches causes a warning in ``early``. With any batching, ``repeated`` and ``alarm`` are
+skipped.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The command of the judged program: its words, its arguments with their placeholders, and its name."""
+"""The command of the judged program: its words, its arguments with their placeholders, and its name.
+
+Braces other than {name}, {queue} and {url} are left alone. A path with spaces needs quotes of its own, as in ``"node
+'my app/worker.js'"``. A backslash is part of a path on Windows, and an escape character elsewhere.
+"""
 
 from __future__ import annotations
 

@@ -60,6 +60,8 @@ class TaskSource:
 
     They are ``{"job_id": "1-5f0c", "operation": "sleep", "payload": {"seconds": 0.3}}``; with ``texts`` they are like
     "job 1 ..", as in RabbitMQ's second tutorial, where a dot is a second.
+
+    A JSON task also contains one dot per tenth of a second, for workers that count dots as the lessons' workers do.
     """
 
     from_user = False  # True if the user has given the tasks

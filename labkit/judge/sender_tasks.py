@@ -1,4 +1,10 @@
-"""Record tasks from the user's own producer, which runs against the worker in a scratch virtual host."""
+"""Record tasks from the user's own producer, which runs against the worker in a scratch virtual host.
+
+The sender gets the broker's address in ``AMQP_URL`` and through ``--env``. It runs twice, to reveal which IDs must
+change in each copy. ``{seconds}`` becomes a decimal number; without it, trials that need a long task can't run. If
+the message is binary or uses another unit, the sender runs once per duration. In a binary message, ``{number}`` is
+the same in every copy. Without ``--failing-sender``, the failing task is bytes that aren't valid text.
+"""
 
 from __future__ import annotations
 

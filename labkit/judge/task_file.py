@@ -1,4 +1,11 @@
-"""Read and write a file of the user's own tasks: one message per line, or JSON that describes a message."""
+"""Read and write a file of the user's own tasks: one message per line, or JSON that describes a message.
+
+The file is UTF-8 or UTF-16, with any line endings, and may also be a single JSON list.
+In a body, ``{number}``, ``{seconds}`` and ``{queue}`` are filled in.
+
+With fixed durations, include two or three tasks of 0.5 to 2 seconds, one of 5 seconds for ``long``, one of 12 to 120
+seconds for ``deploy``, and one that hangs for ``hang``.
+"""
 
 from __future__ import annotations
 

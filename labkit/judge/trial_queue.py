@@ -1,4 +1,8 @@
-"""The queue of one trial, in a virtual host of its own: a program may declare more queues, with fixed names."""
+"""The queue of one trial, in a virtual host of its own: a program may declare more queues, with fixed names.
+
+The program may redeclare the queue, even with different arguments. Without permission to create virtual hosts, a
+queue with a hard-coded name must not exist yet, and its trials run one at a time.
+"""
 
 from __future__ import annotations
 

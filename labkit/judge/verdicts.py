@@ -1,4 +1,7 @@
-"""The verdicts, and what a trial returns: a verdict, what happened, and what to change."""
+"""The verdicts, and what a trial returns: a verdict, what happened, and what to change.
+
+``deploy`` and ``hang`` are skipped rather than inconclusive, so that a lack of evidence there can't break a build.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Turn a file or a command into the words that start it, so that the same command works on every system."""
+"""Turn a file or a command into the words that start it, so that the same command works on every system.
+
+On Windows, "python" and "python3" both mean the ``python`` on the PATH. If there is none, or it's only the Microsoft
+Store shortcut, the lab uses its own Python.
+"""
 
 from __future__ import annotations
 

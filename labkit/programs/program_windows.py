@@ -5,6 +5,11 @@
 - SIGINT is Ctrl-C in the guard's hidden console, which the guard shares only with the program.
 - SIGTERM goes to a Python program through ``labkit.programs.signal_relay``. Any other program gets Ctrl-C, which is
   how it would be asked to exit on Windows.
+
+The relay relies on PYTHONPATH, so Python gets Ctrl-C instead if it's started with ``-E``, ``-I`` or ``-S``. A signal
+interrupts ``time.sleep()`` and ``input()``, but other waits need a timeout: ``while not event.wait(1): pass``. Exit
+codes are the same as on Linux: -9 after SIGKILL and, for Python without a handler, -15 after SIGTERM and -2 after
+SIGINT.
 """
 
 from __future__ import annotations

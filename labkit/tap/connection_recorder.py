@@ -1,4 +1,8 @@
-"""Record one connection through a tap: what its client publishes, consumes and answers, as tasks of the ledger."""
+"""Record one connection through a tap: what its client publishes, consumes and answers, as tasks of the ledger.
+
+Each copy that an exchange routes to a queue is a separate task, labeled by its ``message_id``, ``id`` header or
+``job_id``. Whatever happens inside a transaction counts only when the transaction commits.
+"""
 
 from __future__ import annotations
 

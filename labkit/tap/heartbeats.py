@@ -2,6 +2,8 @@
 
 It closes the socket without giving a reason, two to three heartbeat timeouts after the client's last byte. A client
 that was silent for less than that lost its connection for some other reason. https://www.rabbitmq.com/docs/heartbeats
+
+A broker that crashes just before it would have dropped the client looks the same.
 """
 
 from __future__ import annotations

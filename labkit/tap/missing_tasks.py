@@ -3,6 +3,9 @@
 The tap knows which messages should be in a queue, and the broker how many are. If some are missing in two checks in a
 row, they are in the queue to which the first one dead-letters, or it cannot be known what happened to them.
 https://www.rabbitmq.com/docs/ttl, https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling
+
+A task only counts as lost if the tap saw its queue being purged or deleted. Clients that bypass the tap can also take
+tasks, and ``Lab.finish`` asks the broker how many they acknowledged.
 """
 
 from __future__ import annotations

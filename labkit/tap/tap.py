@@ -44,6 +44,8 @@ class Tap(TcpProxy):
     Each fault method applies to the connections with the given ``name``, or to all connections if you omit the name. It
     returns the number of connections affected, and raises ``UsageError`` if no connection has that name.
 
+    On Windows, a tap accepts up to 250 connections at a time, or 125 with TLS.
+
     Args:
         parameters: The connection parameters for the broker.
         ledger: The ``Ledger`` in which to record what happens to each task.

@@ -1,4 +1,8 @@
-"""Decide which queues hold tasks, and where they dead-letter them to."""
+"""Decide which queues hold tasks, and where they dead-letter them to.
+
+By default, exclusive queues, server-named queues, auto-delete reply queues and Celery's control queues are ignored.
+Selecting a dramatiq queue such as ``default`` also selects its delay queue, ``default.DQ``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Find the management API to watch, without connecting over AMQP or starting a broker."""
+"""Find the management API to watch, without connecting over AMQP or starting a broker.
+
+If ``LABKIT_MANAGEMENT_URL`` has no login, the one in ``LABKIT_AMQP_URL`` is used, or else ``guest``. Any node reports
+on its whole cluster, so further URLs are only needed for failover.
+"""
 
 from __future__ import annotations
 

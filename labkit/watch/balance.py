@@ -6,6 +6,10 @@ subtraction, from the numbers of ready and held messages.
 
 These two numbers can be several seconds older than the counters in the same response. A remainder therefore jitters,
 and it only counts if all readings at the end differ from all readings at the start.
+
+A publish counts even if a length limit refuses it. A closed channel's traffic stays counted, except that up to five
+seconds of it are lost every ``CLEANUP_INTERVAL``; the margin allows for that if workers keep reconnecting. This
+behavior was measured on RabbitMQ 3.13.7, 4.2.5 and 4.3.6. The balance starts over when the broker restarts.
 """
 
 from __future__ import annotations

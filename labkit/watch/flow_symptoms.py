@@ -1,4 +1,18 @@
-"""The symptoms that a queue's own numbers show: messages that come back, or aren't being worked off."""
+"""The symptoms that a queue's own numbers show: messages that come back, or aren't being worked off.
+
+A finding is a warning in these cases:
+
+- Workers requeue 60% of the deliveries and the queue never empties, or they keep leaving with messages and fall
+  behind.
+- Messages have had no worker for 70 seconds, for 45 since a worker left them behind, or for 24 if the queue has never
+  delivered any. Delay queues, queues for a single reply and dead-letter queues are exempt. A dead-letter queue is
+  recognized by its name, or by receiving no publishes.
+- Nothing is acknowledged while at least 10 ready messages pile up for 20 seconds, while a worker collects messages
+  for 70, or for 10 seconds more than ``--longest-task``.
+- The backlog has grown steadily for 45 seconds, by more than chance would explain.
+
+A backlog that is merely long, and publishes that stop, are never warnings.
+"""
 
 from __future__ import annotations
 

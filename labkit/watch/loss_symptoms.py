@@ -1,4 +1,12 @@
-"""The symptoms of messages that leave a queue without an acknowledgement, and their causes."""
+"""The symptoms of messages that leave a queue without an acknowledgement, and their causes.
+
+A warning takes at least ``MIN_LOST`` messages, and more than the API's lag explains. In addition:
+
+- Undelivered messages that a dead-letter queue keeps must be 10% of those published. Delay queues, temporary queues
+  and queues that only keep the latest messages are exempt.
+- Unacknowledged deliveries must be 10% of all deliveries, or 30% if a dead-letter queue keeps them, or 60% if they
+  come back from it. Any share counts if the dead-letter exchange routes nowhere, or a delivery limit discards them.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Write a watch as JSON, and save it as a page and as charts."""
+"""Write a watch as JSON, and save it as a page and as charts.
+
+The JSON has each queue's ``state``, ``verdict``, ``balance``, ``findings`` and ``workers``. The page,
+``report.html``, is a single file with the findings, the balance and the charts of the most urgent queues.
+"""
 
 from __future__ import annotations
 

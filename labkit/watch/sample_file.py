@@ -24,6 +24,8 @@ COLUMNS = (
 class SampleFile:
     """A CSV file with a row for each worker in each sample. A number that the API didn't report is left empty.
 
+    Times are in UTC. A failed sample has the reason in the ``problem`` column.
+
     Raises:
         UsageError: The file can't be written.
     """

@@ -1,4 +1,8 @@
-"""Sample the chosen queues for as long as you like, and ask a struggling broker less often."""
+"""Sample the chosen queues for as long as you like, and ask a struggling broker less often.
+
+A failed sample doubles the wait, and ``Retry-After`` is respected. The gap is hatched in the chart, and no finding
+uses samples from both sides of it. ``labkit loads`` fails if no sample succeeds.
+"""
 
 from __future__ import annotations
 
