@@ -3,6 +3,8 @@
 On Windows, Python writes redirected output in a legacy code page that has no "→", while PowerShell reads a pipe in
 yet another one, the console's. So files get UTF-8, and pipes get the lab's own symbols in ASCII, which every reader
 understands.
+
+Windows PowerShell 5.1 also uses a pipe for ``>``. Set ``PYTHONUTF8=1`` to get UTF-8 in pipes too.
 """
 
 from __future__ import annotations

@@ -41,7 +41,9 @@ def find(
 ) -> Broker:
     """Return the broker that this lab uses, without starting it.
 
-    The manual page "Choosing a broker" explains how the broker is chosen.
+    Unless ``LABKIT_BROKER`` names a kind, this is the first that applies: the broker in ``LABKIT_AMQP_URL``; the lab's
+    running broker; its existing private node, if it has never used ``compose.yaml``; the container, if Docker is
+    running; or a new private node.
 
     Args:
         nodes: 1 for the single node, or 3 for the cluster, which is a separate broker. The default is

@@ -37,6 +37,7 @@ DISCONNECTED_TIMEOUT = 1000
 QUORUM_TICK = 500  # milliseconds between the statistics of a quorum queue, instead of 5 s
 
 PLUGINS = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_auth_mechanism_ssl")
+# Enabled if the build includes it. On RabbitMQ 3.10, a restart can move its keys to different queues.
 HASH_EXCHANGE_PLUGIN = "rabbitmq_consistent_hash_exchange"  # the lab also works without it
 # As it starts, RabbitMQ looks into every module of its dependencies, and Erlang copies its tables for each module that
 # it loads. Loading all of them before halves the time. Erlang runs this file of its home directory first.

@@ -6,6 +6,8 @@ can ask for single ones (``VARIABLES``).
 
 Docker is not left to choose, because it chooses again at each start of a container: after a restart of the broker no
 worker could reconnect.
+
+For the nodes of a cluster, the variables' names end in ``_A``, ``_B`` or ``_C``.
 """
 
 from __future__ import annotations

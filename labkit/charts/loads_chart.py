@@ -1,4 +1,17 @@
-"""``loads``: show each worker's load over time, as RabbitMQ's management API reported it."""
+"""``loads``: show each worker's load over time, as RabbitMQ's management API reported it.
+
+Workers are identified by their connection names. A worker's load is the deliveries minus the acknowledgements in its
+channels' ``message_stats``. RabbitMQ doesn't count rejections, so wherever a worker may have rejected a message, the
+chart draws only as much as the slower ``messages_unacknowledged`` confirms. The queue's lane is the ``messages_ready``
+of all the run's queues. Lesson 01 shows how to fetch these numbers.
+
+Because the API lags, a task can briefly appear in two lanes or in none, and the title compares workers only if their
+difference outlasted the lag. A speed-up magnifies it: at 1,000 times the speed, one second covers about 17 minutes.
+
+A total is marked "≥" if a restart or a reconnect may have lost the latest counts. Runs saved by earlier releases have
+less data, so more of their peaks have that mark. Where a comparison's lanes are too thin to label, "max" gives the
+highest peak of any worker.
+"""
 
 from __future__ import annotations
 

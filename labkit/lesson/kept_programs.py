@@ -2,6 +2,9 @@
 
 ``%%keep 04 worker.py`` at the top of a cell writes the cell to ``worker.py``, as ``%%writefile`` does. An edit made in
 a cell is safe in its notebook. An edit made to the file itself is backed up before a cell replaces it.
+
+nbclient and papermill save the programs in their working directory instead of next to the notebook. Files such as
+``worker_03.py`` from earlier releases are no longer used.
 """
 
 from __future__ import annotations

@@ -74,6 +74,10 @@ def race_html(runs: Runs, height: int | None = None) -> str:
 def race_films(runs: Runs) -> list[str]:
     """Return a compressed recording of each run, which a web page can pass to the JavaScript function ``playRace``.
 
+    Include the results of ``labkit.live.front_end.script("page.js")`` and ``labkit.live.front_end.style()`` in the
+    page, then call ``await playRace(element, films, { start: "paused" })``. ``front/page.js`` describes its options,
+    result and events.
+
     Args:
         runs: A comparison, a list of runs or a list of saved run files.
 

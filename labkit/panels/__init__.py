@@ -6,6 +6,8 @@ separate lab, so it doesn't disturb the lesson's queues or workers. Outside a no
 questions instead.
 
 Every function raises ``UsageError`` if its argument isn't a ``Lab``.
+
+A panel's settings and results aren't saved with the notebook.
 """
 
 # ``experiment`` defines what a panel consists of, ``runner`` runs it in the background, and ``panel`` is the widget.

@@ -2,6 +2,9 @@
 
 ``mine/.originals`` has each notebook as it was when it was copied. A copy whose cells differ from that was edited, and
 is never overwritten. Outputs and metadata do not count as edits. The copies of a course have a folder inside ``mine/``.
+
+Until they are reset, edited copies from early releases may have hard-coded outcomes, and answers in their collapsed
+cells, which VS Code shows expanded.
 """
 
 from __future__ import annotations

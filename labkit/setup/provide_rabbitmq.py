@@ -1,6 +1,18 @@
 """Get the RabbitMQ that a private node needs: from conda-forge, or else from the system's packages.
 
 Standard library only.
+
+A new node uses the first of these that is available:
+
+1. The RabbitMQ unpacked in ``LABKIT_RABBITMQ_HOME``.
+2. An installed RabbitMQ 4.2 or later.
+3. On Linux with glibc and on macOS, RabbitMQ 4.2 and Erlang 27 from conda-forge (about 110 MB).
+4. An installed RabbitMQ 3.9 or later.
+5. The system's package. On Debian and Ubuntu, it's unpacked into the state folder without root. Elsewhere, the lab runs
+   ``brew`` without asking, or ``dnf`` with ``sudo``.
+
+conda-forge has no RabbitMQ for Windows, so there the lab prints Chocolatey's commands. They also start a Windows
+service on port 5672, which moves the lab's node to other ports.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Install Python packages with uv, in seconds. uv is downloaded into the state folder. Standard library only."""
+"""Install Python packages with uv, in seconds. uv is downloaded into the state folder. Standard library only.
+
+Every required package has a wheel for Python 3.10 and 3.15 on Linux (x86-64 and Arm, glibc 2.28 or later), Intel and
+Apple silicon Macs, and Windows x64. This was checked by resolving the requirements with uv, not by installing them.
+"""
 
 from __future__ import annotations
 

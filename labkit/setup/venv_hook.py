@@ -5,6 +5,9 @@ the port changes. So the address is looked up when a program first reads it.
 
 ``venv_files`` copies this module into ``.venv``, where every start of Python imports it. That's why it imports only
 what Python has already loaded, and never ``labkit``, which a program may want from another checkout.
+
+The lookup also covers ``PROMETHEUS_URL``, and works only when a Python program reads the variable by name. A program
+that only tests for it, or copies the whole environment, needs ``labkit shell``.
 """
 
 import os
