@@ -49,12 +49,12 @@ COMMANDS_RUN_ELSEWHERE = {
     "worker": "commands/test_terminals.py",
 }
 COMMAND = re.compile(r"^(?:\$ )?(?:\w+=\S+ )*(?:(?:py|python3?) -m )?labkit\b(.*)", re.MULTILINE)
-COMMANDS = [
+COMMANDS = dict.fromkeys(  # a line that several pages show runs once
     shlex.join(shlex.split(line, comments=True))
     for name in PAGES
     for code in blocks(name, "", "sh", "powershell")
     for line in COMMAND.findall(code)
-]
+)
 PYTHON = {
     f"{name}-{number}": code
     for name in PAGES

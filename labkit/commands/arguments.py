@@ -48,7 +48,7 @@ def add_queue(parser: argparse.ArgumentParser) -> None:
     add_option(
         parser,
         "--queue Q",
-        "the queue to use; if it doesn't exist, it is created as a durable queue",
+        "the queue; an existing one is used as is, and a missing one is created as a durable queue",
         name,
         QUEUE,
     )

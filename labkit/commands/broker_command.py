@@ -1,4 +1,8 @@
-"""Start, stop, restart, kill or inspect the lab's RabbitMQ."""
+"""Start, stop, restart, kill or inspect the lab's RabbitMQ.
+
+A broker that you start this way keeps running after JupyterLab exits. If the broker is down, 'status', 'pause' and
+'resume' exit with status 3. See docs/setup/brokers.md.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +28,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "action",
         choices=["start", "stop", "restart", "kill", "pause", "resume", "status", "logs"],
-        help="'stop' and 'restart' shut the broker down gracefully; 'kill' sends SIGKILL (use 'start' to bring the"
-        " broker back); 'pause' freezes the broker until you resume it; 'status' exits with code 3 if the"
-        " broker is down",
+        help="'stop' and 'restart' shut the broker down gracefully, so durable queues keep their persistent messages;"
+        " 'kill' sends SIGKILL (use 'start' to bring the broker back); 'pause' freezes the broker with its connections"
+        " open until you resume it; 'status' prints its addresses and versions, and 'logs' the end of its log",
     )
     parser.add_argument(
         "--nodes",

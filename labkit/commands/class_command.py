@@ -2,6 +2,8 @@
 
 The teacher's code opens the teacher's page, which shows the class's answers. Press Ctrl-C to stop everything. All
 files are kept for the next session.
+
+See docs/teaching/classroom.md.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=arguments.positive,
         default=30,
         metavar="N",
-        help="number of learners (default: 30)",
+        help="number of learners; existing codes stay valid if you change it (default: 30)",
     )
     parser.add_argument(
         "--port",
@@ -43,8 +45,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--restarts",
         choices=["own", "wait"],
         default="own",
-        help="how to run lessons that restart the broker: 'own' (the default) gives each learner a private broker,"
-        " and 'wait' pauses the lesson until you restart the shared broker",
+        help="how to run lessons that restart or benchmark the broker: 'own' (the default) gives each learner a"
+        " private broker, and 'wait' pauses the lesson until you restart the shared broker",
     )
     parser.add_argument(
         "--lan",

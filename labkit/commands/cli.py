@@ -49,6 +49,10 @@ COMMANDS = {
     "doctor": "check this machine for problems and explain how to fix them",
     "test": "install the test dependencies and run the tests with pytest",
 }
+EXIT_STATUS = (
+    "Unless a command says otherwise, its exit status is 0 if it succeeded, 1 if it failed, 2 if its arguments are"
+    " invalid, and 130 if it was interrupted with Ctrl-C."
+)
 
 TEST_FLAGS = ("-h", "--help", "--yes", "--unit", "--all", "--night", "--wine")
 WITHOUT_JUPYTER = ("broker", "doctor", "judge", "loads", "metrics", "plan", "send", "shell", "tap", "worker")
@@ -122,10 +126,18 @@ def _interrupt(number: int, _frame: object) -> None:
     raise Terminated(number)
 
 
+def declare_command(name: str, parser: argparse.ArgumentParser) -> None:
+    """Give a parser the description and the arguments of one of the ``COMMANDS``."""
+    module = importlib.import_module(f"labkit.commands.{name}_command")
+    parser.description = module.__doc__
+    module.add_arguments(parser)
+
+
 def _parse(argv: list[str]) -> argparse.Namespace:
     parser = help_text.Parser(
         prog="labkit",
         description="A Jupyter teaching lab that shows how RabbitMQ work queues behave on a real broker.",
+        epilog=EXIT_STATUS,
         allow_abbrev=False,
     )
     parser.add_argument("--version", action="version", version=f"labkit {__version__}")
@@ -133,9 +145,7 @@ def _parse(argv: list[str]) -> argparse.Namespace:
     for name, summary in COMMANDS.items():
         sub = subparsers.add_parser(name, help=summary, allow_abbrev=False)
         if name == argv[0]:  # importing all of them would take longer than all else here
-            module = importlib.import_module(f"labkit.commands.{name}_command")
-            sub.description = module.__doc__
-            module.add_arguments(sub)
+            declare_command(name, sub)
     if argv[0] != "test":
         return parser.parse_args(argv)
     own, pytest, words = [], [], iter(argv[1:])  # all other arguments go to pytest unchanged

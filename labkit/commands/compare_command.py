@@ -5,6 +5,7 @@ examples:
   labkit compare --scenario flood
   labkit compare --scenario uneven --strategy prefetch=2 --strategy polling
   labkit compare --workload "5,1,5,1" --fault crash:worker-1@0.3
+  labkit compare --workload jobs.csv --workers 8 --save results
   labkit compare --workload jobs.csv --strategy my_file.py:VipLane,prefetch=1
   labkit compare --workload jobs.csv --workers 40 --simulate
   labkit compare --workers 4 --vary utilization=0.3,0.5,0.7,0.8,0.9
@@ -14,13 +15,20 @@ examples:
 To choose a strategy, give a name from --list, some settings, or both, as in
 priority-queue,prefetch=5. The settings include prefetch=1, ack=automatic,
 queue_type=quorum, publish_first=yes, priorities=10/0, confirms=no, workers=4
-and speeds=1/1/0.5.
+and speeds=1/1/0.5, or any other worker setting; 'default' changes nothing.
+For your own strategy, name a Python file and a class or variable in it, or just
+the file if it defines only one strategy. The command executes that file.
 
 A workload can be a list of task costs in dots ("5,1,5,1" or "12x10 60x0.2"), a
 list of durations with a unit ("2s, 500ms", or "12x1.5s" for twelve tasks), a
 file with one row per task, or a built-in workload: equal, growing, alternating,
 random, bursts, steady or poisson. Put a built-in workload's settings after a
 colon, as in alternating:count=20,heavy=8 or poisson:mean=50ms,durations=pareto.
+Durations are in ms, s, min or h, and a list can't mix them with dots. All the
+tasks in a list arrive at the same time.
+
+The exit status is 2 for an impossible combination or an unusable file, and 1 if
+the broker or a run fails. See docs/comparing/strategies.md.
 """
 
 from __future__ import annotations
@@ -75,8 +83,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_speeds(what, "each worker's speed, as an alternative to --workers")
     option(
         "--fault F",
-        "a fault to inject, such as crash:worker-1@1.5, stop:worker-1@1, cut:worker-2@1, join@2, restart-broker@1"
-        " or none; can be repeated",
+        "a fault to inject, such as crash:worker-1@1.5, stop:worker-1@1, cut:worker-2@1, join@2 or restart-broker@1;"
+        " can be repeated. The time is in seconds after the first task (default: 1). Your faults replace the"
+        " scenario's, and 'none' removes them all",
         action="append",
     )
     option("--latency TIME", "the one-way delay between the workers and the broker, such as 25ms or 0.025")
@@ -119,19 +128,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     option(
         "--speed-up X",
-        "speed up the work, the pauses, the fault schedule and the strategies' timers by a factor of X",
+        "speed up the work, the pauses, the fault schedule and the strategies' timers by a factor of X; give all times"
+        " as they are before the speed-up",
         arguments.above_zero,
     )
     option("--repeat N", "run each strategy N times and use its best run", arguments.positive)
     option("--save DIR", "save the runs, the table (CSV) and every chart (PNG and SVG) in this folder", Path)
     how.add_argument("--details", action="store_true", help="print every measure, and what each one means")
-    how.add_argument("--yes", action="store_true", help="don't ask for confirmation before a long comparison")
+    how.add_argument(
+        "--yes",
+        action="store_true",
+        help="run a comparison of ten minutes or more without asking; otherwise, the command offers to simulate it,"
+        " or fails if there is no terminal",
+    )
 
     instead = parser.add_argument_group("without a broker").add_mutually_exclusive_group()
     instead.add_argument(
         "--simulate",
         action="store_true",
-        help="work out the results with a model of RabbitMQ, for a workload that is too long to race",
+        help="work out the results with a model of RabbitMQ, for a workload that is too long to race; this can't"
+        " be combined with --in-turn, --race, --speed-up, --repeat or faults",
     )
     instead.add_argument("--list", action="store_true", help="list the strategies and scenarios")
     instead.add_argument(

@@ -1,4 +1,7 @@
-"""Check this machine for problems and explain how to fix them. This works even before anything is installed."""
+"""Check this machine for problems and explain how to fix them. This works even before anything is installed.
+
+See docs/setup/troubleshooting.md.
+"""
 
 from __future__ import annotations
 

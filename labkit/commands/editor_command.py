@@ -1,6 +1,8 @@
 """Set up the lab for VS Code or another editor: install the packages, copy the lessons to mine/ and start RabbitMQ.
 
 RabbitMQ keeps running until you stop it with `labkit broker stop`.
+
+See docs/setup/editors.md.
 """
 
 from __future__ import annotations

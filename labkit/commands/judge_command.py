@@ -2,6 +2,8 @@
 
 The exit status is 0 if the worker passed, 1 if it failed a trial, 2 if it couldn't be tested, and 4 if a trial was
 inconclusive or every trial was skipped.
+
+See docs/own-system/judge.md.
 """
 
 from __future__ import annotations

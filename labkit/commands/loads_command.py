@@ -1,6 +1,7 @@
 """Account for the messages of your queues through the management API, and say what's wrong, if anything.
 
-It works with any RabbitMQ broker and any client, and only ever reads. Press Ctrl-C to stop.
+It works with any RabbitMQ broker and any client, and only ever reads. Press Ctrl-C to stop; the exit status is 130 only
+if that cuts --seconds short. See docs/own-system/loads.md.
 """
 
 from __future__ import annotations

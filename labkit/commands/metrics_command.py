@@ -1,4 +1,8 @@
-"""Show a broker's queues, workers and counters, any problems with the workers, and any alerts that would be raised."""
+"""Show a broker's queues, workers and counters, any problems with the workers, and any alerts that would be raised.
+
+The problems are the ones that `labkit loads` finds. They don't affect the exit status, which is 1 if an alert would be
+raised.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +15,14 @@ from labkit.setup import bootstrap
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the arguments of ``labkit metrics``."""
     arguments.add_url(parser)
-    arguments.add_option(parser, "--queue Q", "show only this queue (default: all queues)", arguments.name)
+    queue = (
+        "check only this queue (default: all queues). Exclusive and auto-delete queues are checked for problems only"
+        " if you name them. The DeadLettered, Unroutable and ResourceAlarm alerts always cover the whole broker"
+    )
+    arguments.add_option(parser, "--queue Q", queue, arguments.name)
     duration = (
-        "how long to watch; allow more time than your longest task takes"
-        " (default: 3, or up to 20 to confirm a problem)"
+        "how long to watch; if your tasks take over 15 seconds, allow more time than the longest one, so that a slow"
+        " worker isn't reported as stuck (default: 3, or up to 20 to confirm a problem)"
     )
     arguments.add_option(parser, "--seconds S", duration, arguments.above_zero)
 

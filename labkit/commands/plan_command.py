@@ -11,6 +11,8 @@ With --strategy, it compares dispatch strategies instead of prefetch counts, rec
 
   labkit plan jobs.csv --strategy all --wait "95% < 30s"
   labkit plan jobs.csv --strategy prefetch --strategy my_file.py:VipLane --workers 8
+
+See docs/own-system/plan.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Open the playground in your browser, and compare dispatch strategies without writing code."""
+"""Open the playground in your browser, and compare dispatch strategies without writing code.
+
+Ctrl-C works as it does for `labkit start`. See docs/comparing/playground.md.
+"""
 
 from __future__ import annotations
 

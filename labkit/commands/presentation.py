@@ -1,6 +1,10 @@
 """Configure JupyterLab for a projector: notebooks open as slides.
 
 The slides' keys and style are part of the lab's extension, in ``labkit/setup/jupyter/labextensions``.
+
+Besides the keys in the manual, PageDown, Down and Shift+Enter step forward; PageUp, Up and Shift+Space go back; F5
+returns to the slides; and a double click edits code. The setup cell runs automatically if it was skipped. Outputs saved
+from a rehearsal stay hidden until their cell runs again.
 """
 
 from __future__ import annotations

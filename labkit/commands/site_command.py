@@ -2,7 +2,10 @@
 
 The lesson pages include their outputs, charts for light and dark themes, and playable recordings. The
 Playground page races recordings of every scenario. The site loads nothing from other servers.
-With --course, it contains only that course's lessons and scenarios. To publish it, see docs/teaching/website.md.
+With --course, it contains only that course's README.md, lessons and scenarios.
+
+You can leave your own lab running during the build. If a lesson or a recording fails, or a link is broken, the pages
+are still written, but the exit status is 1. To publish the site, see docs/teaching/website.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Set up the lab and open the first lesson in JupyterLab."""
+"""Set up the lab and open the first lesson in JupyterLab.
+
+Press Ctrl-C to stop. This also stops RabbitMQ, unless it was already running or the lab is still using it in another
+terminal.
+"""
 
 from __future__ import annotations
 

@@ -15,6 +15,8 @@ the name of a connection; without it, the fault applies to all connections.
   swallow_ack NAME      drop the next ack, then cut the connection
   swallow_confirm NAME  drop the next confirm, then cut the connection
   close_channel NAME    make RabbitMQ close the consumer's channels
+
+See docs/own-system/tap.md.
 """
 
 from __future__ import annotations

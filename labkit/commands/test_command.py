@@ -12,7 +12,7 @@ An installed package has no test suite, so there the command takes no arguments.
 It runs the core lessons with their self-checks instead.
 
 All other arguments are passed to pytest. Tests that you select with a path, -k
-or -m run one at a time; add -n 4 to run them in four processes, each with its
+or -m run one at a time; add `-n 4` to run them in four processes, each with its
 own broker. RabbitMQ and Chromium are only installed and started if those tests
 need them. On a remote broker, all tests run in a single process.
 

@@ -1,6 +1,9 @@
 """Run a worker in this terminal. Each dot in a message takes one second to process.
 
 Press Ctrl-C once to finish the tasks in progress and exit, or twice to requeue them and exit immediately.
+
+By default, a message that fails or can't be parsed is rejected: it goes to the queue's dead-letter exchange, or is
+discarded if the queue doesn't have one. With --on-error, 'requeue' puts it back and 'acknowledge' discards it.
 """
 
 from __future__ import annotations
@@ -37,7 +40,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         add_setting(parser, one)
     parser.set_defaults(seconds_per_dot=1.0)
     parser.add_argument(
-        "--auto-ack", dest="ack", action="store_const", const="automatic", help="the same as --ack automatic"
+        "--auto-ack",
+        dest="ack",
+        action="store_const",
+        const="automatic",
+        help="the same as `--ack automatic`",
     )
     metrics = "serve the worker's Prometheus metrics (done, failed, busy, unacknowledged) at http://127.0.0.1:P/metrics"
     arguments.add_option(parser, "--metrics-port P", metrics, arguments.port)
