@@ -1,4 +1,4 @@
-"""Every link in README and docs/ leads somewhere, and every command there is accepted as it is written."""
+"""Every link in the READMEs and docs/ leads somewhere, and every command there is accepted as it is written."""
 
 import re
 import shlex
@@ -9,7 +9,12 @@ import pytest
 from labkit.commands import cli
 
 ROOT = Path(__file__).parents[1]
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
+MANUAL = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")])
+READMES = sorted([*ROOT.glob("labkit/**/README.md"), *ROOT.glob("tests/**/README.md")])
+# Installed packages and tools' caches have READMEs too.
+PAGES = MANUAL + [
+    page for page in READMES if not re.search(r"/(\.|node_modules/)", page.relative_to(ROOT).as_posix())
+]
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 CALL = re.compile(r"^(?:\$ )?(?:\w+=\S+ )*(?:(?:py|python[\d.]*) -m )?labkit(?:$| (.*)$)")
@@ -21,7 +26,7 @@ def anchors(page):
     return {re.sub(r"[^\w\- ]", "", heading.lower()).strip().replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.relative_to(ROOT).as_posix())
 def test_every_link_within_the_repository_leads_somewhere(page):
     broken = []
     for link in LINK.findall(page.read_text(encoding="utf-8")):
@@ -32,6 +37,18 @@ def test_every_link_within_the_repository_leads_somewhere(page):
         if not target.exists() or (anchor and target.suffix == ".md" and anchor not in anchors(target)):
             broken.append(link)
     assert broken == []
+
+
+def test_the_index_lists_every_page():
+    index = ROOT / "docs" / "index.md"
+    listed = {(index.parent / link).resolve() for link in LINK.findall(index.read_text("utf-8"))}
+    pages = [*MANUAL, ROOT / "labkit" / "bench" / "README.md"]
+    assert [page for page in pages if page != index and page.resolve() not in listed] == []
+
+
+def test_every_page_has_a_name_of_its_own():
+    """The tests that run the manual's examples look its pages up by name."""
+    assert len({page.name for page in MANUAL}) == len(MANUAL)
 
 
 def commands():

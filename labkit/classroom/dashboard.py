@@ -1,4 +1,8 @@
-"""Keep the state of the teacher's page: the class's answers, and what the teacher has chosen to show."""
+"""Keep the state of the teacher's page: the class's answers, and what the teacher has chosen to show.
+
+The page opens on "How to join", and switches to the question when the first learner reaches a prediction. It offers
+"Show what happened" once someone has run the unmodified experiment and its outcome cell.
+"""
 
 from __future__ import annotations
 

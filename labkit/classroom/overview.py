@@ -11,7 +11,8 @@ from labkit.base.paths import FILES
 from labkit.setup.course_folder import current_course, lesson_folder, notebooks_in, read_notebook, source_of
 from labkit.setup.lesson_copies import copies_folder
 
-FILE, PLANS = "overview.md", "teaching.md"
+FILE, PLANS = "overview.md", "teaching.md"  # in a member's folder
+PLANS_SOURCE = FILES / "docs" / "teaching" / "lesson-plans.md"
 TITLE = re.compile(r"^# (.+)$", re.MULTILINE)
 # A lesson begins with a bold sentence below its title, and then says "**Time:** about 23 minutes, plus 26 minutes".
 SITUATION = re.compile(r"\A# .+\n+\*\*([^*]*[^*:])\*\*")
@@ -37,7 +38,7 @@ def write_overview(folder: Path) -> None:
 
 def write_plans(folder: Path) -> None:
     """Write the manual's page for teachers into the teacher's folder, where its links open the lessons."""
-    text = (FILES / "docs" / PLANS).read_text(encoding="utf-8").replace("(../notebooks/", "(")
+    text = PLANS_SOURCE.read_text(encoding="utf-8").replace("(../../notebooks/", "(")
     if current_course():  # it may not have those lessons
         text = LESSON_LINK.sub(r"\1", text)
     (folder / PLANS).write_text(OTHER_PAGE.sub(r"\1", text), encoding="utf-8")

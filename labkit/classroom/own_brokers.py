@@ -2,6 +2,8 @@
 
 A lesson that restarts the broker needs one. So does a lesson whose notebook has ``"labkit": {"broker": …}`` in its
 metadata: "measured" if it measures the broker, or "administered" if it needs a cluster or creates users.
+
+Exercises use the same broker as their lesson. After ``labkit join``, the private broker runs on the learner's laptop.
 """
 
 from __future__ import annotations

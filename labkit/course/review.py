@@ -1,4 +1,8 @@
-"""Run a course's notebook as a student would, and find what they would trip over."""
+"""Run a course's notebook as a student would, and find what they would trip over.
+
+Problems are errors, outcomes that match none of the options, and solutions that fail their own checker. Not every
+reordering of reworded options can be detected, so the right answers are listed for the teacher to read.
+"""
 
 from __future__ import annotations
 

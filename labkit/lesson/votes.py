@@ -3,6 +3,13 @@
 A message has the question, the answer, the lesson, and a random word for this JupyterLab, but no name. Only the result
 of an exercise has the learner's account, and no such word, so that it does not tell whose the answers are. Messages go
 to the exchange ``votes`` in the class's own virtual host, where a learner may publish answers and nothing else.
+
+Because votes are anonymous, nothing stops a learner from writing a program that votes twice. The teacher can still see
+who is connected in the management UI.
+
+While the broker is down, ``labkit.lesson.outbox`` keeps the answers, with exercise results in the state folder's
+``unsent-results/``. A result that version 0.6 left on a laptop doesn't name its class, so the learner is asked to check
+that exercise again. If the broker fails during a check, the learner sees an error and the answer isn't graded.
 """
 
 from __future__ import annotations

@@ -31,6 +31,12 @@ def test_the_overview_has_a_working_link_to_each_numbered_lesson(tmp_path):
     assert rows == sorted(path.name for path in NOTEBOOKS.glob("[0-9]*.ipynb"))
 
 
+def test_the_links_in_the_teachers_plans_open_the_lessons_next_to_them(tmp_path):
+    write_plans(tmp_path)
+    links = set(re.findall(r"\]\((?!#)(.*?)\)", (tmp_path / PLANS).read_text("utf-8")))
+    assert links and links <= {path.name for path in NOTEBOOKS.glob("*.ipynb")}
+
+
 def test_the_teachers_plans_name_sections_and_votes_as_the_lessons_have_them(tmp_path):
     write_plans(tmp_path)
     text = (tmp_path / PLANS).read_text("utf-8")
