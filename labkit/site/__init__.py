@@ -1,4 +1,8 @@
-"""Write the course and the manual as a static website, with Sphinx and MyST-NB."""
+"""Write the course and the manual as a static website, with Sphinx and MyST-NB.
+
+``labkit site`` runs one lesson per core, each on a temporary broker. If the lab's RabbitMQ is in Docker or on another
+machine, the lessons run there, one at a time. Outputs and recordings are kept in ``.labkit/site``.
+"""
 
 from labkit.site.examples import with_example
 from labkit.site.opening_recorder import OPENINGS, record_opening

@@ -29,9 +29,9 @@ def write_reference(source: Path) -> None:
     for module in modules:
         (source / FOLDER / f"{module}.rst").write_text(module_page(module, modules), encoding="utf-8")
     overview = source / "docs" / "reference" / "api.md"
-    link = rf"| [`\g<module>`](../{FOLDER}/\g<module>.rst)"
+    link = rf"| [`\g<module>`](../../{FOLDER}/\g<module>.rst)"
     text = public_names.MODULE_LINK.sub(link, overview.read_text(encoding="utf-8"))
-    navigation = ["```{toctree}", ":hidden:", *(f"../{FOLDER}/{module}" for module in modules), "```"]
+    navigation = ["```{toctree}", ":hidden:", *(f"../../{FOLDER}/{module}" for module in modules), "```"]
     overview.write_text("\n".join([text, *navigation]), encoding="utf-8")
 
 

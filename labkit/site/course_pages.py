@@ -1,4 +1,7 @@
-"""Collect the pages of a teacher's course, whose notebooks weren't written with Sphinx in mind."""
+"""Collect the pages of a teacher's course, whose notebooks weren't written with Sphinx in mind.
+
+This also works from an installed package. Nothing is written into the course unless ``--to`` says so.
+"""
 
 from __future__ import annotations
 

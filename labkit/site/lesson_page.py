@@ -2,6 +2,9 @@
 
 The cell tags are MyST-NB's: https://myst-nb.readthedocs.io/en/latest/render/hiding.html. The classes that start with
 ``lk-`` are for the scripts and the style sheet in ``static``.
+
+Whatever needs a broker is left out: *Try it* panels, questions about the management UI, and the exercises' checkers.
+An exercise keeps its starter code, hints and solution. A cell that opens the playground becomes a link to its scenario.
 """
 
 from __future__ import annotations

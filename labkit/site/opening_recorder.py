@@ -1,4 +1,7 @@
-"""Record a lesson's opening experiment on a real broker, with the programs that the lesson's cells save."""
+"""Record a lesson's opening experiment on a real broker, with the programs that the lesson's cells save.
+
+The experiment is in the lesson's ``opening.py``, and must not answer any of the lesson's predictions.
+"""
 
 from __future__ import annotations
 

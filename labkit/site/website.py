@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -21,14 +20,13 @@ from labkit.site.course_pages import collect_course, connect_fixes, course_setti
 from labkit.site.examples import with_example
 from labkit.site.home_page import home_page
 from labkit.site.lesson_page import insert_opening, lesson_page, with_title
+from labkit.site.manual_links import PAGES_OUTSIDE_DOCS, with_site_links
 from labkit.site.opening_recorder import find_opening, opening_path
 from labkit.site.pictures import without_player, write_player
 from labkit.site.playground import copy_assets, playground_page, site_scenarios
 
 HERE = Path(__file__).parent
 PLAYGROUND = "playground"  # the name of its notebook, its page, and the folder with its recordings
-# A link from the manual to a file that is only in the repository.
-OUTSIDE = re.compile(r"\[([^\]]+)\]\(\.\./(?!api/|docs/|notebooks/|index|SECURITY)([^)]+)\)")
 
 
 def write_website(executed: Path, target: Path, repository: str = "", url: str = "") -> bool:
@@ -57,16 +55,17 @@ def _collect_lab(source: Path, repository: str) -> None:
     """Put the lab's own lessons, home page, manual and API reference into the folder ``source``."""
     for name in ("docs", "notebooks"):
         shutil.copytree(ROOT / name, source / name)
-    shutil.copy(ROOT / "SECURITY.md", source)
+    for name in PAGES_OUTSIDE_DOCS:
+        (source / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, source / name)
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     (source / "index.md").write_text(home_page(readme), encoding="utf-8")
     write_reference(source)
     player = player_html(scenes_of(Run.load(HERE / "home.jsonl")))
     (source / "run.html").write_text(without_player(player), encoding="utf-8")
-    for page in source.glob("docs/**/*.md"):
-        text = page.read_text(encoding="utf-8").replace("(../README.md", "(../index.md")
-        link = rf"[\1]({repository}/blob/HEAD/\2)" if repository else r"\1"
-        page.write_text(OUTSIDE.sub(link, text), encoding="utf-8")
+    for page in source.rglob("*.md"):
+        text = page.read_text(encoding="utf-8")
+        page.write_text(with_site_links(text, page.relative_to(source), repository), encoding="utf-8")
 
 
 def _page(lesson: Path, executed: Path, names: list[str]) -> nbformat.NotebookNode:

@@ -122,6 +122,22 @@ def test_the_reference_documents_every_public_name_and_method_once(site):
     assert "api/labkit.html" in Page(site[0] / "index.html").links
 
 
+def test_the_manual_links_to_the_reference_the_measurements_and_the_repository(site):
+    docs = site[0] / "docs"
+    assert "../../api/labkit.lab.html" in Page(docs / "reference" / "api.html").links
+    assert "../labkit/bench/README.html" in Page(docs / "index.html").links
+    workflow = "https://github.com/owner/lab/blob/HEAD/.github/workflows/pages.yml"
+    assert workflow in Page(docs / "teaching" / "website.html").links
+
+
+def test_the_navigation_has_a_group_for_each_folder_of_the_manual(site):
+    home = (site[0] / "index.html").read_text("utf-8")
+    groups = home.partition("<article")[0].split('class="caption-text"')[1:]
+    folders = [set(re.findall(r'href="docs/([\w-]+)/', group)) for group in groups]
+    expected = [[path.name] for path in sorted((site[0] / "docs").iterdir()) if path.is_dir()]
+    assert sorted(list(names) for names in folders if names) == expected
+
+
 def test_the_search_finds_a_method_whose_signature_fits_the_screen(site, page):
     page.goto(f"{site[1]}search.html?q=Lab.workers")
     page.get_by_role("link", name="labkit.lab.Lab.workers", exact=True).click()
@@ -222,7 +238,9 @@ def test_a_lesson_is_accessible_and_written_for_the_web(site, page, name):
     assert BUILD_MACHINE.findall(text) == []
 
 
-@pytest.mark.parametrize("name", ["index", "docs/website", "api/labkit.live"])
+@pytest.mark.parametrize(
+    "name", ["index", "docs/index", "docs/reference/commands", "docs/teaching/website", "api/labkit.live"]
+)
 def test_the_home_page_the_manual_and_the_reference_are_accessible(site, page, name):
     page.goto(f"{site[1]}{name}.html")
     assert violations(page) == []

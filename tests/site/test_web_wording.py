@@ -33,7 +33,7 @@ def visible_cells(path):
 @pytest.mark.parametrize("path", named(PAGES))
 def test_no_notebook_wording_reaches_the_website(path):
     text = "\n".join(cell.source for cell in visible_cells(path))
-    assert notebook_wording(text) == [], 'Mark these as "notebook-only": see docs/teaching/website.md.'
+    assert notebook_wording(text) == [], 'Mark these as "notebook-only": see labkit/site/notebook_only.py.'
     assert "notebook-only" not in text, "A marked span must be closed on the line where it starts."
 
 

@@ -2,6 +2,9 @@
 
 ``recording`` runs a scenario with every strategy, ``scenario_files`` saves what the browser needs to show it, and
 ``page`` turns the saved scenarios into the page.
+
+Two strategies on the page may come from different races, although every race uses the same tasks, workers and faults.
+The verdict and the numbers follow the reader's selection, but the charts always show the scenario's own strategies.
 """
 
 from labkit.site.playground.page import copy_assets, playground_page, site_scenarios

@@ -1,0 +1,44 @@
+"""The manual's links work on the website, from any folder."""
+
+from pathlib import PurePosixPath, PureWindowsPath
+
+import pytest
+
+from labkit.site.manual_links import with_site_links
+
+REPOSITORY = "https://github.com/owner/lab"
+PAGE = PurePosixPath("docs/setup/brokers.md")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "[a](systems.md) [b](../learning/lessons.md#hints) [c](#ports) ![d](../images/class.png)",
+        "[a](../../notebooks/on_call.ipynb) [b](../../api/labkit.rst)",
+        "[a](../../SECURITY.md) [b](../../labkit/bench/README.md#workers)",
+        "[a](https://www.rabbitmq.com/docs)",
+        "`[a](../../compose.yaml)`\n```\n[a](../../compose.yaml)\n```",
+    ],
+)
+def test_code_and_links_that_already_work_are_left_alone(text):
+    assert with_site_links(text, PAGE, REPOSITORY) == text
+
+
+def test_the_readme_is_the_home_page():
+    assert with_site_links("[a](../../README.md#limits)", PAGE, "") == "[a](../../index.md#limits)"
+
+
+@pytest.mark.parametrize(
+    ("page", "link", "target"),
+    [
+        (PAGE, "../../labkit/errors.py", "labkit/errors.py"),
+        (PAGE, "../../notebooks/production/", "notebooks/production"),
+        (PureWindowsPath(PAGE), "../../tests/wine/README.md#limits", "tests/wine/README.md#limits"),
+        (PurePosixPath("labkit/bench/README.md"), "costs.py", "labkit/bench/costs.py"),
+        (PurePosixPath("SECURITY.md"), "compose.yaml", "compose.yaml"),
+    ],
+)
+def test_a_link_to_any_other_file_leads_to_the_repository_or_becomes_text(page, link, target):
+    text = f"[the\n`file`]({link})"
+    assert with_site_links(text, page, REPOSITORY) == f"[the\n`file`]({REPOSITORY}/blob/HEAD/{target})"
+    assert with_site_links(text, page, "") == "the\n`file`"
