@@ -49,8 +49,10 @@ else:
             "Run": "labkit.results:Run",
             "Strategy": "labkit.compare:Strategy",
             "Task": "labkit.tasks:Task",
+            "compare": "labkit.compare:",
             "survival": "labkit.lab.survival:",
             "tables": "labkit.results.tables:",
+            "tap": "labkit.tap:",
             "watch_queue": "labkit.watch.notebook_view:watch_queue",
         },
     )

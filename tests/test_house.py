@@ -22,11 +22,13 @@ HEAVY = {"matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate
 ANYTHING = (
     *(
         "setup/",
+        *("base/file_lock.py", "base/streams.py"),  # modules that only one system has
         "commands/",
         "classroom/management_proxy.py",
         "classroom/teacher_page.py",
         "pytest_plugin.py",
     ),
+    *("lab/lab.py", "lab/open_taps.py"),  # comparisons and taps, which most scripts don't use
     "bench/browser.py",  # Playwright is installed only for the tests
     "playground/__init__.py",  # its controls: ipywidgets
     "panels/showing.py",  # likewise

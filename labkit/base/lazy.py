@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pkgutil
+import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -16,7 +17,12 @@ _WHEN_INSTALLED = (
 
 
 def lazy_attributes(package: str, targets: Mapping[str, str]) -> Callable[[str], Any]:
-    """Return a ``__getattr__`` for the package that imports each name from its target, "module:attribute"."""
+    """Return a ``__getattr__`` for the package that imports each name from its target, "module:attribute".
+
+    The package also gets a ``__dir__``, so that tab completion offers those names.
+    """
+    namespace = vars(sys.modules[package])
+    namespace["__dir__"] = lambda: sorted({*namespace, *targets})
 
     def import_attribute(name: str) -> Any:
         if name not in targets:

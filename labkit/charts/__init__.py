@@ -8,21 +8,49 @@ Each chart function returns a ``Chart``, whose title states the finding. A noteb
 script, call its ``savefig`` method to write a file, or pass it to ``to_bytes``.
 """
 
-from labkit.charts.amounts_chart import amounts
-from labkit.charts.backlog_chart import backlog
-from labkit.charts.chart import Chart, to_bytes
-from labkit.charts.comparison_chart import comparison
-from labkit.charts.comparison_set import comparison_charts
-from labkit.charts.curves_chart import curves
-from labkit.charts.detection_chart import detection
-from labkit.charts.effects_chart import effects
-from labkit.charts.failover_chart import failover
-from labkit.charts.limits_chart import limits
-from labkit.charts.loads_chart import loads
-from labkit.charts.plan_chart import plan
-from labkit.charts.survival_chart import survival
-from labkit.charts.sweep_chart import sweep
-from labkit.charts.timeline_chart import timeline
+from typing import TYPE_CHECKING
+
+from labkit.base.lazy import lazy_attributes
+
+if TYPE_CHECKING:
+    from labkit.charts.amounts_chart import amounts
+    from labkit.charts.backlog_chart import backlog
+    from labkit.charts.chart import Chart, to_bytes
+    from labkit.charts.comparison_chart import comparison
+    from labkit.charts.comparison_set import comparison_charts
+    from labkit.charts.curves_chart import curves
+    from labkit.charts.detection_chart import detection
+    from labkit.charts.effects_chart import effects
+    from labkit.charts.failover_chart import failover
+    from labkit.charts.limits_chart import limits
+    from labkit.charts.loads_chart import loads
+    from labkit.charts.plan_chart import plan
+    from labkit.charts.survival_chart import survival
+    from labkit.charts.sweep_chart import sweep
+    from labkit.charts.timeline_chart import timeline
+else:
+    # Each chart is imported on first use, and matplotlib with the first one.
+    __getattr__ = lazy_attributes(
+        __name__,
+        {
+            "Chart": "labkit.charts.chart:Chart",
+            "amounts": "labkit.charts.amounts_chart:amounts",
+            "backlog": "labkit.charts.backlog_chart:backlog",
+            "comparison": "labkit.charts.comparison_chart:comparison",
+            "comparison_charts": "labkit.charts.comparison_set:comparison_charts",
+            "curves": "labkit.charts.curves_chart:curves",
+            "detection": "labkit.charts.detection_chart:detection",
+            "effects": "labkit.charts.effects_chart:effects",
+            "failover": "labkit.charts.failover_chart:failover",
+            "limits": "labkit.charts.limits_chart:limits",
+            "loads": "labkit.charts.loads_chart:loads",
+            "plan": "labkit.charts.plan_chart:plan",
+            "survival": "labkit.charts.survival_chart:survival",
+            "sweep": "labkit.charts.sweep_chart:sweep",
+            "timeline": "labkit.charts.timeline_chart:timeline",
+            "to_bytes": "labkit.charts.chart:to_bytes",
+        },
+    )
 
 __all__ = [
     "Chart",

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 
 from labkit.base.words import brief, listed
-from labkit.compare.faults import Fault
 from labkit.errors import UsageError
 from labkit.faults import FAULTS, find_fault
+from labkit.lab.fault_schedule import Fault
 
 NO_FAULTS = "none"
 TIME = re.compile(r"(?P<number>\d+(?:[.,]\d*)?|\.\d+)\s*(?P<unit>ms|s)?")

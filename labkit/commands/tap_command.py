@@ -81,7 +81,7 @@ def run(args: argparse.Namespace) -> int:
     bootstrap.ensure_environment(args.argv)
     from labkit.brokers import connect
     from labkit.commands.tap_table import TapTable
-    from labkit.lab.lab_tap import port_taken
+    from labkit.lab.open_taps import port_taken
     from labkit.ledger import Ledger
     from labkit.management.topology import Topology
     from labkit.tap import Tap

@@ -16,7 +16,6 @@ import labkit.compare.catalog  # noqa: F401 (it fills STRATEGIES, which the scen
 from labkit.base.lazy import lazy_attributes
 from labkit.compare.compare import compare
 from labkit.compare.course_file import load_course
-from labkit.compare.faults import Fault
 from labkit.compare.lane import Lane
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ComparisonPlan, plan_comparison
@@ -25,6 +24,7 @@ from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import SCENARIOS, Scenario
 from labkit.compare.simulation import simulate
 from labkit.compare.strategy import STRATEGIES, TYPES, Strategy
+from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison, Result
 
 if TYPE_CHECKING:

@@ -6,8 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 
 from labkit.base import checks
 from labkit.compare.fault_clock import check_broker_fault
-from labkit.compare.faults import Fault
-from labkit.compare.labs import HasLanes, HasWorkers
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.measurement import measure
 from labkit.compare.planning import ANNOUNCED_FROM, ComparisonPlan, plan_comparison
@@ -17,15 +15,17 @@ from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
 from labkit.errors import UsageError
+from labkit.lab import Lab
+from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison, Result
 from labkit.tasks import Task
 
-__all__ = ["HasWorkers", "compare", "file_names", "measure", "save"]
+__all__ = ["compare", "file_names", "measure", "save"]
 
 
 @checks.known_settings()
 def compare(
-    lab: HasLanes | WorkerPool,
+    lab: Lab | WorkerPool,
     strategies: Iterable[Strategy | str] | None = None,
     workload: Iterable[Task | float] | None = None,
     workers: int | Sequence[float] | None = None,

@@ -9,10 +9,10 @@ from functools import partial
 from labkit.base import checks
 from labkit.base.log import logger
 from labkit.compare.fault_targets import FaultInjector, FaultTarget, Outcome
-from labkit.compare.faults import Fault
-from labkit.compare.labs import HasLanes
 from labkit.errors import LabError, NotOurBrokerError, UsageError
 from labkit.faults import FaultKind, fault_named
+from labkit.lab import Lab
+from labkit.lab.fault_schedule import Fault
 
 START_POLL_INTERVAL = 0.002  # seconds
 
@@ -24,7 +24,7 @@ def nothing_running() -> UsageError:
     )
 
 
-def check_broker_fault(lab: HasLanes, kind: FaultKind) -> None:
+def check_broker_fault(lab: Lab, kind: FaultKind) -> None:
     """Raise NotOurBrokerError if this fault hits a broker that the lab doesn't control."""
     if kind.target == "broker" and not lab.broker.can_restart:
         raise NotOurBrokerError(
@@ -36,7 +36,7 @@ def check_broker_fault(lab: HasLanes, kind: FaultKind) -> None:
 class FaultClock:
     """Injects faults into ``runs``, counting from the first task in any of them. Close it when the runs are over."""
 
-    def __init__(self, lab: HasLanes, runs: Sequence[FaultInjector]) -> None:
+    def __init__(self, lab: Lab, runs: Sequence[FaultInjector]) -> None:
         self._lab = lab
         self._runs = runs
         self._over = threading.Event()

@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from labkit.clients.worker import State, Worker
-from labkit.compare.faults import Fault
-from labkit.compare.labs import HasLanes
 from labkit.errors import LabError, UsageError
 from labkit.faults import BANDWIDTH, DELAY, FAULTS, JOIN, FaultKind
+from labkit.lab import Lab
+from labkit.lab.fault_schedule import Fault
 from labkit.programs.program import Program
 from labkit.tap import Tap
 
@@ -120,7 +120,7 @@ class FaultInjector:
         faults: The faults that have been injected.
     """
 
-    def __init__(self, lab: HasLanes) -> None:
+    def __init__(self, lab: Lab) -> None:
         self.faults = lab.injected_faults
         self._lab = lab
         self._ledger = lab.ledger

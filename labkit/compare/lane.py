@@ -11,12 +11,12 @@ from typing import Any
 from labkit.base.machine_load import LoadWatch
 from labkit.clients.producer import Route
 from labkit.compare import timers
-from labkit.compare.faults import Fault
 from labkit.compare.lane_faults import LaneInjector
 from labkit.compare.layout import DEFAULT_QUEUE, Layout
 from labkit.compare.load_routing import LoadRouter
 from labkit.compare.planning import ComparisonPlan, Entry
 from labkit.compare.worker_pool import WorkerPool
+from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
 from labkit.results.phrases import quoted
 from labkit.results.run import Run
@@ -69,7 +69,7 @@ class Lane:
     @contextlib.contextmanager
     def _opened(self, pool: WorkerPool) -> Iterator[LaneInjector]:
         """Open a lab for this lane alone, and yield what injects faults into it."""
-        lab = pool.lab._open_lane(None, tapped=pool.kind != "threads")
+        lab = pool.lab.lane(tapped=pool.kind != "threads")
         with contextlib.closing(lab):
             self._pool = pool.in_lab(lab)
             self._injector = LaneInjector(lab, self._names, self._add_worker, self.has_work_left)
@@ -181,7 +181,9 @@ class Lane:
         queue_type = self.strategy.queue_type
         for short, arguments in layout.queues.items():
             if short == DEFAULT_QUEUE and self._pool.kind == "command":
-                name = self.lab._declare(COMMAND_QUEUE, {"x-queue-type": queue_type, **arguments})
+                name = self.lab.queue(
+                    COMMAND_QUEUE, type=queue_type, arguments=dict(arguments), prefixed=False
+                )
             else:
                 name = self.lab.queue(short, type=queue_type, arguments=dict(arguments))
             self._queues[short] = name

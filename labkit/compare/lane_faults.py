@@ -11,10 +11,10 @@ from functools import partial
 import pika
 
 from labkit.compare.fault_targets import THREAD_ACTIONS, FaultInjector, FaultTarget, Outcome, new_worker_name
-from labkit.compare.faults import DROP_ACK, Fault
-from labkit.compare.labs import HasLanes
 from labkit.errors import LabError
 from labkit.faults import JOIN
+from labkit.lab import Lab
+from labkit.lab.fault_schedule import DROP_ACK, Fault
 from labkit.ledger import Kind, Ledger
 from labkit.tap import Tap
 
@@ -27,7 +27,7 @@ class LaneInjector(FaultInjector):
 
     def __init__(
         self,
-        lab: HasLanes,
+        lab: Lab,
         names: list[str],
         add_worker: Callable[[str], object],
         has_work_left: Callable[[], bool],

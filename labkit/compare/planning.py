@@ -13,7 +13,6 @@ from labkit.base.log import ignoring
 from labkit.base.words import duration, plural, some
 from labkit.compare import task_attributes, timers
 from labkit.compare.description import describe
-from labkit.compare.faults import JOIN, Fault, checked_schedule
 from labkit.compare.feasibility import checked_layout
 from labkit.compare.layout import MAX_QUEUES, MAX_SIMULATED_QUEUES, BrokerFeatures, Layout
 from labkit.compare.model import refusals
@@ -23,6 +22,7 @@ from labkit.compare.strategy import Strategy, checked_strategies
 from labkit.compare.turns import reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
+from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
 from labkit.tasks import Task
 from labkit.tasks.patterns import pattern_of
 from labkit.tasks.poisson_arrivals import POISSON, draw

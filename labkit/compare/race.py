@@ -10,11 +10,11 @@ from dataclasses import replace
 
 from labkit.base.progress import waiting
 from labkit.compare.fault_clock import FaultClock, nothing_running
-from labkit.compare.labs import HasLanes
 from labkit.compare.lane import Lane
 from labkit.compare.planning import ComparisonPlan
 from labkit.compare.worker_pool import WorkerPool
 from labkit.errors import CancelledError
+from labkit.lab import Lab
 from labkit.results.strategy_result import Result
 
 POLL_INTERVAL = 0.05  # seconds
@@ -48,7 +48,7 @@ class Race:
 
     def __init__(
         self,
-        lab: HasLanes | WorkerPool,
+        lab: Lab | WorkerPool,
         plan: ComparisonPlan,
         observers: Sequence[RaceObserver],
         *,

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from labkit.base import checks
-from labkit.compare.faults import Fault
 from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
+from labkit.lab.fault_schedule import Fault
 from labkit.results.comparison import Comparison
 from labkit.tasks import Task
 

@@ -7,7 +7,7 @@ import functools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
 from random import Random
-from typing import Any, ClassVar, Literal, get_args
+from typing import Any, ClassVar, get_args
 
 from labkit.base import checks
 from labkit.base.words import plural, prefetch_limit
@@ -15,9 +15,9 @@ from labkit.clients.worker_settings import TeamSettings, boolean, setting
 from labkit.compare import pika_lines
 from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, Layout, queue_per_worker
 from labkit.errors import UsageError
+from labkit.management.api_objects import QueueType as QueueType
 from labkit.tasks import Task
 
-QueueType = Literal["classic", "quorum"]
 #: The queue types that a strategy can use.
 TYPES: tuple[QueueType, ...] = get_args(QueueType)
 #: The available strategies, by name. Add your own with ``Strategy.register``.

@@ -10,10 +10,10 @@ from labkit.base.words import split_words
 from labkit.clients.worker_settings import options as worker_options
 from labkit.clients.worker_settings import takes_settings
 from labkit.compare.fault_targets import PROCESS_ACTIONS
-from labkit.compare.labs import HasLanes
 from labkit.compare.planning import ComparisonPlan
 from labkit.errors import UsageError
 from labkit.faults import FaultKind
+from labkit.lab import Lab
 from labkit.results.run import Run
 
 WorkerKind = Literal["threads", "processes", "command"]
@@ -39,7 +39,7 @@ class WorkerPool:
     """
 
     def __init__(
-        self, lab: HasLanes, kind: str, command: str = "", on_ready: Callable[[], object] = lambda: None
+        self, lab: Lab, kind: str, command: str = "", on_ready: Callable[[], object] = lambda: None
     ) -> None:
         check_kind(kind, command)
         self.lab = lab
@@ -49,7 +49,7 @@ class WorkerPool:
         self._command = command
         self._on_ready = on_ready
 
-    def in_lab(self, lab: HasLanes) -> WorkerPool:
+    def in_lab(self, lab: Lab) -> WorkerPool:
         """Return a pool that starts the same kind of worker in another lab, such as a lane."""
         pool = copy.copy(self)
         pool.lab = lab

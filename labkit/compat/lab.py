@@ -6,8 +6,17 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit.compat.aliases import replaces
-from labkit.compat.comparison import with_distance
 from labkit.lab.lab import Lab
+
+
+def with_distance(
+    function: Callable[..., Any], /, *args: Any, distance: object = None, **options: Any
+) -> Any:
+    """Call the function, passing ``distance`` as ``latency`` unless it is None."""
+    if distance is not None:
+        options["latency"] = distance
+    return function(*args, **options)
+
 
 replaces(Lab, "compare", "distance")(with_distance)
 

@@ -10,6 +10,8 @@ MODULES = {
     "labkit.clients.reconnecting_client": "labkit.clients.link",
     "labkit.commands.loads_screen": "labkit.watch.screen",
     "labkit.commands.metrics_findings": "labkit.watch.metrics_findings",
+    "labkit.compare.faults": "labkit.lab.fault_schedule",
+    "labkit.compare.labs": "labkit.compare.compare",
     "labkit.exercises.answers_00": "labkit.exercises.lesson_00.answers",
     "labkit.exercises.answers_01": "labkit.exercises.lesson_01.answers",
     "labkit.exercises.answers_02": "labkit.exercises.lesson_02.answers",
@@ -106,6 +108,12 @@ NAMES = {
         "lesson_versions": "labkit.compat.program_versions:lesson_versions",
     },
     "labkit.clients": {"Program": "labkit.programs.program:Program"},
+    "labkit.compare.compare": {"HasLanes": "Lab", "HasWorkers": "labkit.compat.runner:HasWorkers"},
+    "labkit.lab.lab_tap": {
+        "OpenTaps": "labkit.lab.open_taps:OpenTaps",
+        "bindings_of": "labkit.compat.tap:bindings_of",
+        "port_taken": "labkit.lab.open_taps:port_taken",
+    },
     "labkit.exercises": {"attempt": "call_function"},
     "labkit.exercises.lesson_08.staged_failures": {"Figures": "labkit.compat.lesson_08:Figures"},
     "labkit.exercises.lesson_01": {
@@ -150,7 +158,6 @@ NAMES = {
         "PATIENCE": "labkit.lab.broker_faults:REMOTE_RESTART_TIMEOUT",
         "limits": "labkit.lab.delivery_limits:",
     },
-    "labkit.lab.lab_tap": {"bindings_of": "labkit.compat.tap:bindings_of"},
     "labkit.lab.survival": {"Fate": "SurvivalResult", "Matrix": "SurvivalMatrix"},
     "labkit.ledger": {"Account": "TaskStates", "Seat": "WorkerRecord"},
     "labkit.lesson": {
@@ -338,5 +345,6 @@ EXTENSIONS = {
     "labkit.lab.survival": "labkit.compat.survival",
     "labkit.ledger.ledger": "labkit.compat.ledger",
     "labkit.live.picture": "labkit.compat.live",
+    "labkit.results.comparison": "labkit.compat.comparison",
     "labkit.tap.tap": "labkit.compat.tap",
 }

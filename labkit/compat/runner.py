@@ -4,17 +4,37 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Protocol
 
-import labkit.compat.comparison  # it extends the same module
 from labkit.base.log import ignoring
-from labkit.compare.faults import Fault
 from labkit.compare.lane import Lane
 from labkit.compare.layout import DEFAULT_QUEUE
 from labkit.compare.worker_pool import WorkerPool
 from labkit.compat.aliases import adds_to, replaces
+from labkit.compat.lab import with_distance
 from labkit.errors import UsageError
+from labkit.lab import Lab
+from labkit.lab.fault_schedule import Fault
 from labkit.ledger import Ledger
+from labkit.management.api_objects import QueueType
+from labkit.results.run import Run
+
+# In the package, the function `compare` hides the module of the same name.
+replaces(importlib.import_module("labkit.compare.compare"), "compare", "distance")(with_distance)
+
+
+class HasWorkers(Protocol):
+    """What it takes to run an experiment."""
+
+    seconds_per_dot: float
+
+    def queue(self, name: str, *, type: QueueType, arguments: dict[str, Any] | None = None) -> str: ...
+
+    def workers(self, *arguments: Any, **settings: Any) -> Any: ...
+
+    def publish(self, *arguments: Any, **settings: Any) -> object: ...
+
+    def finish(self, *, name: str, timeout: float) -> Run: ...
 
 
 @adds_to(Lane)
@@ -60,7 +80,7 @@ class _StandIn:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._original, name)
 
-    def _open_lane(self, name: str | None, *, tapped: bool) -> _StandIn:
+    def lane(self, *, tapped: bool) -> _StandIn:
         return self
 
     def queue(self, name: str, *, type: str, arguments: dict[str, Any]) -> Any:
@@ -79,8 +99,7 @@ class _StandIn:
 @replaces(importlib.import_module("labkit.compare.compare"), "compare", "distance")
 def _with_stand_in(compare: Callable[..., Any], /, lab: Any, *args: Any, **options: Any) -> Any:
     """Call ``compare``, with an adapter if ``lab`` is the user's own stand-in for a lab."""
-    # `labkit.lab` imports this module, so `Lab` has to be looked up now.
-    if isinstance(lab, labkit.Lab | WorkerPool):
+    if isinstance(lab, Lab | WorkerPool):
         return compare(lab, *args, **options)
     if options.get("faults"):
         raise UsageError(

@@ -12,9 +12,9 @@ from labkit.base.log import ignoring
 from labkit.base.progress import waiting
 from labkit.base.waiting import POLL_INTERVAL
 from labkit.base.words import plural
-from labkit.compare.faults import faults_that_hit
 from labkit.errors import BrokerError, QueueMissingError, WaitTimeoutError
 from labkit.lab.experiment import Experiment
+from labkit.lab.fault_schedule import faults_that_hit
 from labkit.lab.lab_session import LabSession
 from labkit.lab.missing_tasks import METRICS_POLL_INTERVAL
 from labkit.lab.stalls import Stall, describe_holders, describe_loop

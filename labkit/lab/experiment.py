@@ -11,6 +11,7 @@ from typing import Any
 
 import pika
 
+import labkit.tap
 from labkit.base import checks
 from labkit.base.log import ignoring
 from labkit.base.waiting import POLL_INTERVAL
@@ -19,20 +20,19 @@ from labkit.brokers.connection import check_parameters, every_node
 from labkit.clients.intake import queue_names
 from labkit.clients.producer import Producer
 from labkit.clients.worker import State, Worker
-from labkit.compare.faults import Fault
 from labkit.errors import CancelledError, WaitTimeoutError
 from labkit.lab import retry_queues
+from labkit.lab.fault_schedule import Fault
 from labkit.lab.final_depths import FinalDepths
 from labkit.lab.lab_session import LabSession, valid_queue_name
-from labkit.lab.lab_tap import OpenTaps
 from labkit.lab.missing_tasks import MissingTasks
+from labkit.lab.open_taps import OpenTaps
 from labkit.lab.stalls import describe_holders
 from labkit.ledger import Ledger
 from labkit.loads import LoadSampler
 from labkit.management.api_objects import POLLED_QUEUE
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import Programs
-from labkit.tap.tcp_proxy import TcpProxy
 from labkit.tasks import Task
 
 STOP_TIMEOUT = 1.0  # seconds in which workers may finish their task when the experiment ends
@@ -60,7 +60,9 @@ class Experiment:
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
-        self._latency_proxies: dict[tuple[float, int], TcpProxy] = {}  # by latency in seconds, and port
+        self._latency_proxies: dict[
+            tuple[float, int], labkit.tap.TcpProxy
+        ] = {}  # by latency in seconds, and port
         taps.record_in(self.ledger)
         self.measure_taps()
 
@@ -178,7 +180,7 @@ class Experiment:
             return parameters
         key = (latency, 0 if given is None else given.port)
         if key not in self._latency_proxies:
-            self._latency_proxies[key] = TcpProxy(parameters, latency)
+            self._latency_proxies[key] = labkit.tap.TcpProxy(parameters, latency)
         return self._latency_proxies[key].parameters_to(parameters)
 
     def _start_workers(self, workers: list[Worker], queue: str, timeout: float) -> None:

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from ssl import SSLContext
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pika
 from pika.adapters.blocking_connection import BlockingChannel
@@ -30,28 +30,31 @@ from labkit.clients.retries import Retries
 from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
-from labkit.compare import Comparison, Fault, Race, RaceObserver, Scenario, Strategy, compare
-from labkit.compare.scenarios import Focus
-from labkit.compare.strategy import QueueType
-from labkit.compare.worker_pool import WorkerKind
 from labkit.errors import LabError, UsageError
 from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
 from labkit.lab.experiment import Experiment
-from labkit.lab.lab_session import LabSession, check_lesson_name
-from labkit.lab.lab_tap import LabTap, OpenTaps
+from labkit.lab.fault_schedule import Fault
+from labkit.lab.lab_session import LabSession, check_lesson_name, valid_queue_name
 from labkit.lab.lanes import SEPARATOR, Lanes
 from labkit.lab.open_labs import abandon_if_interrupted, sigint_masked
+from labkit.lab.open_taps import OpenTaps
 from labkit.lab.restoring import restore_at_exit, start_found_nodes
 from labkit.lab.worker_roles import roles
 from labkit.ledger import Ledger
 from labkit.loads import Sample
-from labkit.management.api_objects import Queue
+from labkit.management.api_objects import Queue, QueueType
 from labkit.programs.program import Program
 from labkit.programs.program_launcher import CONSUMERS_TIMEOUT
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.results.run import Run
 from labkit.tasks import Task
 from labkit.tasks.handlers import HANDLERS, Handler
+
+if TYPE_CHECKING:
+    from labkit.compare import Comparison, Race, RaceObserver, Scenario, Strategy
+    from labkit.compare.scenarios import Focus
+    from labkit.compare.worker_pool import WorkerKind
+    from labkit.lab.lab_tap import LabTap
 
 WORKERS_TIMEOUT = 15.0  # seconds until the broker must show new workers
 NO_RESOURCE = "^$"  # a permission that matches no name
@@ -144,25 +147,26 @@ class Lab:
 
     # --- lanes ------------------------------------------------------------------------------
 
-    def lane(self, name: str) -> Lab:
+    def lane(self, name: str | None = None, *, tapped: bool = False) -> Lab:
         """Open a lane, which is a separate lab in the same virtual host that another thread can use.
 
         The names of the lane's queues, exchanges and connections start with ``name`` and a slash. Use the lane as a
         context manager: closing it stops its experiment and deletes only its own queues. Calling ``cancel``, ``begin``
         or ``close`` on this lab also stops its lanes, and so does an interrupt.
 
+        Args:
+            name: The lane's name. By default, it gets one that no lane has had yet. A lane can open only such unnamed
+                lanes, which become its siblings.
+            tapped: Whether to record the lane's programs with a tap. It borrows this lab's tap if that one is idle.
+
         Raises:
-            UsageError: A lane with this name is already open, or this lab is itself a lane.
+            UsageError: A lane with this name is already open, or a lane was asked for a named lane.
         """
-        if self.lane_name:
+        if self.lane_name and name is not None:
             raise UsageError(
                 f"Lane {self.lane_name!r} can't have lanes.",
                 do="Open the new lane on the parent lab instead.",
             )
-        return self._open_lane(checks.text("The lane name", name))
-
-    def _open_lane(self, name: str | None, *, tapped: bool = False) -> Lab:
-        """Open a lane, by default with a new name. If it is ``tapped``, a tap records the work of its programs."""
         self._session.raise_if_cancelled()
 
         def create(session: LabSession) -> Lab:
@@ -173,8 +177,6 @@ class Lab:
 
         if name is None:
             name = self._lanes.unused_name(self.lane_name or "lane")
-        elif self.lane_name:
-            name = f"{self.lane_name}-{name}"
         lane = self._lanes.open(name, create)
         if tapped and not lane._taps.borrow_from(self._taps):
             lane.tap()
@@ -267,6 +269,7 @@ class Lab:
         durable: bool = True,
         type: QueueType = "classic",
         arguments: dict[str, Any] | None = None,
+        prefixed: bool = True,
     ) -> str:
         """Declare an empty `queue <https://www.rabbitmq.com/docs/queues>`__, and return its name.
 
@@ -278,6 +281,7 @@ class Lab:
             durable: Whether the queue survives a restart of the broker.
             type: ``"classic"`` or ``"quorum"``.
             arguments: Optional queue arguments, such as ``{"x-max-priority": 5}``.
+            prefixed: Pass False to keep the name as it is in a lane, for a program whose queue name is fixed.
 
         Raises:
             ForeignQueueError: Another program has declared a queue with this name.
@@ -287,7 +291,8 @@ class Lab:
         if arguments is not None:
             checks.mapping("arguments", arguments)
         arguments = {"x-queue-type": type, **(arguments or {})}  # a virtual host may have another default
-        return self._declare(self._session.full_name(name), arguments, durable=durable)
+        full_name = self._session.full_name(name) if prefixed else valid_queue_name(name)
+        return self._declare(full_name, arguments, durable=durable)
 
     def _declare(self, name: str, arguments: dict[str, Any], *, durable: bool = True) -> str:
         self._session.raise_if_cancelled()
@@ -926,6 +931,8 @@ class Lab:
             >>> [(result.name, result.done) for result in comparison]
             [('round-robin', 4), ('prefetch 1', 4)]
         """
+        from labkit.compare import compare  # that package builds on this one; this method is only a shortcut
+
         return compare(
             self,
             strategies,

@@ -1,21 +1,11 @@
-"""The taps of a lab, which record in the ledger of the running experiment, and what to do if a port is taken."""
+"""A tap that belongs to a lab, and knows which connections are a program's."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from concurrent import futures
-from functools import partial
-from typing import Any
-
-import pika
 
 from labkit.base.log import logger
-from labkit.brokers import Broker
-from labkit.brokers.node_config import free_port
-from labkit.errors import PortTakenError
-from labkit.lab.lab_session import LabSession
-from labkit.ledger import Ledger
-from labkit.management.topology import Topology
 from labkit.programs.program import Program
 from labkit.tap import Tap, TapParameters, TappedConnection
 
@@ -53,88 +43,3 @@ class LabTap(Tap):
         super().close()
         on_close, self.on_close = self.on_close, lambda _: None
         on_close(self)
-
-
-class OpenTaps(list[LabTap]):
-    """The open taps of a lab, the oldest first."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._ledger = Ledger()
-        self._borrowed: list[tuple[LabTap, OpenTaps]] = []  # each with its lender
-
-    def open(
-        self, session: LabSession, ledger: Ledger, *, port: int, loads: bool | None, **settings: Any
-    ) -> LabTap:
-        """Open a tap in front of the broker; see ``Lab.tap``. It leaves the list when it is closed."""
-        try:
-            tap = LabTap(
-                session.parameters("tap"),
-                ledger,
-                port=port,
-                topology=partial(Topology.of, session.broker),
-                vhosts=session.vhosts_for(session.broker.vhost),
-                **settings,
-            )
-        except PortTakenError as error:
-            raise port_taken(port, session.broker) from error
-        tap.on_close = self.remove
-        # A fixed port is for programs that are started outside the lab, which nothing else would measure.
-        tap.loads = bool(port) if loads is None else loads
-        self.append(tap)
-        return tap
-
-    def borrow_from(self, lender: OpenTaps) -> bool:
-        """Use the lender's newest tap, which may have a port that programs rely on; False if none is free."""
-        if not lender or lender[-1].open:
-            return False
-        tap = lender[-1]
-        tap.follow(self._ledger)
-        self.append(tap)
-        self._borrowed.append((tap, lender))
-        return True
-
-    def give_back(self) -> None:
-        """Make the borrowed taps record for their lenders again."""
-        borrowed = self._borrowed
-        self._borrowed = []
-        for tap, lender in borrowed:
-            self.remove(tap)
-            tap.follow(lender._ledger)
-
-    def record_in(self, ledger: Ledger) -> None:
-        self._ledger = ledger
-        for tap in self:
-            tap.follow(ledger)
-
-    def client_name(self, consumer_tags: Collection[str]) -> str | None:
-        """Return the name of the client with one of these tags: the broker only sees the tap's connection."""
-        return next((name for tap in self if (name := tap.worker(consumer_tags))), None)
-
-    @property
-    def latest_parameters(self) -> pika.ConnectionParameters | None:
-        """How to connect through the tap that was opened last; None if none is open."""
-        return self[-1].parameters if self else None
-
-    @property
-    def has_users_tap(self) -> bool:
-        """True if a tap is open that the user asked for."""
-        return not all(tap.is_automatic for tap in self)
-
-    def measured_queues(self) -> set[str]:
-        """Return the queues whose consumers are to be measured."""
-        return {queue for tap in self if tap.loads for client in tap.open for queue in client.consumers}
-
-
-def port_taken(port: int, broker: Broker) -> PortTakenError:
-    """Return the error for a port that a tap cannot listen on; the lab's own broker may be using it."""
-    if broker.can_restart and broker.address().endswith(f":{port}"):
-        return PortTakenError(
-            f"Port {port} is in use by the lab's own broker.",
-            do=f"To move the broker, run `LABKIT_AMQP_PORT={free_port('amqp', but={port})} python3 -m labkit broker"
-            " restart` in a terminal. Then restart the kernels of any open notebooks.",
-        )
-    return PortTakenError(
-        f"Port {port} is in use by another program.",
-        do="Stop that program, or leave out the port and point your program at the tap's address.",
-    )

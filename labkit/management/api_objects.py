@@ -9,9 +9,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from labkit.base.words import as_text
+
+QueueType = Literal["classic", "quorum"]
 
 FRESH_AGE = 1.6  # seconds: the age of the statistics with the lab's own configuration
 DEFAULT_AGE = 6.5  # seconds: with RabbitMQ's defaults, which collect every 5 s

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from labkit.compare.strategy import QueueType
 from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
+from labkit.management.api_objects import QueueType
 from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, emails
 
 WORKLOAD = emails([4] * 6)

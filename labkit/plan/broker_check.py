@@ -6,16 +6,16 @@ import math
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol, overload
+from typing import Any, overload
 
 import numpy as np
 
 from labkit.base import checks
 from labkit.base.words import duration, plural
-from labkit.compare.labs import HasLanes, HasWorkers
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.topology import Topology
 from labkit.errors import UsageError
+from labkit.lab import Lab
 from labkit.ledger import Kind
 from labkit.ledger.events import Span
 from labkit.plan.plan import Plan
@@ -33,12 +33,6 @@ MAX_WORKERS = 50  # threads in this process
 MAX_LONGER = 0.5  # the share by which tasks may take longer than planned: beyond that the run says nothing
 NOTICEABLY_LONGER = 0.1  # from here on it is mentioned
 QUEUE = "plan"
-
-
-class HasExperiments(HasWorkers, Protocol):
-    """The methods of ``Lab`` that are used here."""
-
-    def begin(self) -> None: ...
 
 
 @dataclass(frozen=True)
@@ -119,11 +113,11 @@ class Checked:
 
 
 @overload
-def check(plan: Plan, lab: HasExperiments, *, seconds: float | None = None) -> Checked: ...
+def check(plan: Plan, lab: Lab, *, seconds: float | None = None) -> Checked: ...
 
 
 @overload
-def check(plan: StrategyPlan, lab: HasLanes, *, seconds: float | None = None) -> StrategyCheck: ...
+def check(plan: StrategyPlan, lab: Lab, *, seconds: float | None = None) -> StrategyCheck: ...
 
 
 def check(plan: Plan | StrategyPlan, lab: Any, *, seconds: float | None = None) -> Checked | StrategyCheck:
@@ -150,7 +144,7 @@ def check(plan: Plan | StrategyPlan, lab: Any, *, seconds: float | None = None) 
     return _check_prefetch(plan, lab, seconds or PREFETCH_SECONDS)
 
 
-def _check_prefetch(plan: Plan, lab: HasExperiments, seconds: float) -> Checked:
+def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
     best = plan.best
     if best.workers > MAX_WORKERS:
         raise UsageError(

@@ -11,10 +11,10 @@ from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, listed, plural
 from labkit.compare.compare import compare
-from labkit.compare.labs import HasLanes
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.simulation import predicted
 from labkit.errors import UsageError
+from labkit.lab import Lab
 from labkit.plan.findings import Findings
 from labkit.plan.strategy_tables import TEXT_WIDTH
 from labkit.plan.stretch import Stretch, busiest_stretch
@@ -261,7 +261,7 @@ class StrategyCheck:
         return f"{table}<p>{html.escape(self.text)}</p>"
 
 
-def check_strategies(plan: Findings, lab: HasLanes, seconds: float) -> StrategyCheck:
+def check_strategies(plan: Findings, lab: Lab, seconds: float) -> StrategyCheck:
     """Race the recommended strategy and the runner-up for about this many seconds."""
     options = [option for option in (plan.recommended, plan.runner_up) if option is not None]
     broker = BrokerFeatures(lab.version, lab.has_hash_exchange)

@@ -10,7 +10,6 @@ from typing import Any
 from labkit.base import checks
 from labkit.compare import ComparisonPlan, Fault, Strategy, plan_comparison
 from labkit.compare.catalog import RoundRobin
-from labkit.compare.faults import never_ends
 from labkit.compare.layout import BrokerFeatures
 from labkit.compare.planning import MAX_LATENCY
 from labkit.compare.rough_plan import RoughPlan, rough_plan
@@ -18,6 +17,7 @@ from labkit.compare.scenarios import SCENARIOS, Scenario, scenario_of
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, USE_THREADS, check_kind, check_plan, fault_refusal
 from labkit.errors import SavedRunError, UsageError
 from labkit.faults import JOIN
+from labkit.lab.fault_schedule import never_ends
 from labkit.playground.limits import (
     MAX_REPLAYED_TASKS,
     MAX_RUN_SECONDS,

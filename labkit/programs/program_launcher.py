@@ -13,8 +13,10 @@ from urllib.parse import quote
 
 import pika
 
+import labkit.tap
 from labkit.base import checks, paths
 from labkit.base.ca_file import for_any_client
+from labkit.base.location import SERVES
 from labkit.base.log import ignoring
 from labkit.base.waiting import becomes_true
 from labkit.base.words import plural
@@ -40,10 +42,8 @@ from labkit.programs.program_probes import GRACE_TIME, ProgramProbes, is_learner
 from labkit.programs.programs_by_name import ProgramsByName
 from labkit.programs.surroundings import BrokerSession, Taps
 from labkit.programs.suspicions import Suspicions
-from labkit.setup import bootstrap
-from labkit.tap import TapParameters, TcpProxy
+from labkit.tap.amqp_events import MOST_KEPT
 from labkit.tap.names import PROGRAM_AT_ONCE, PROGRAM_NAME
-from labkit.tap.traffic_recorder import MOST_KEPT
 
 MAX_PROGRAMS = 50  # at a time: each is a process, and has another one that guards it
 CONSUMERS_TIMEOUT = 30.0  # seconds until the broker must show their consumers
@@ -74,7 +74,7 @@ class Programs:
         self.by_name = ProgramsByName({}, workers)  # the dead ones, too
         self.launched: list[Program] = []  # including those that are still starting
         self.probes = ProgramProbes(ledger, lambda queue: session.depth(queue)[0])
-        self._relays: list[TcpProxy] = []
+        self._relays: list[labkit.tap.TcpProxy] = []
 
     # --- starting ----------------------------------------------------------------------------
 
@@ -100,7 +100,7 @@ class Programs:
             "LABKIT_AMQP_URL": environment.get("AMQP_URLS", url),  # of every node, for when one is gone
             "LABKIT_MANAGEMENT_URL": self._management_url(),
             "PYTHONPATH": os.pathsep.join(filter(None, path)),
-            bootstrap.SERVES: console_python(),
+            SERVES: console_python(),
         }
         return self._start(command, self._names(n, names, "process"), environment, queue, timeout)
 
@@ -129,7 +129,7 @@ class Programs:
             n = len(names) if isinstance(names, list | tuple) and names else 1
         called = self._names(n, names, stem)
         environment = self._environment(parameters, use_tap=use_tap)[1]
-        tapped = isinstance(parameters, TapParameters) or (parameters is None and use_tap)
+        tapped = isinstance(parameters, labkit.tap.TapParameters) or (parameters is None and use_tap)
         for tap in self._taps:
             tap._watch_work(self.probes.work)
         if works_one_by_one(words):
@@ -187,10 +187,10 @@ class Programs:
             url = program_environment.url_with_password(parameters)
         url, trust = for_any_client(url)
         # A tap relays by itself. Nothing can change what a program asks for over TLS.
-        needless = isinstance(parameters, TapParameters) or parameters.virtual_host == "/"
+        needless = isinstance(parameters, labkit.tap.TapParameters) or parameters.virtual_host == "/"
         if relay and not (needless or parameters.ssl_options):
             vhosts = self._session.vhosts_for(parameters.virtual_host)
-            self._relays.append(TcpProxy(parameters, vhosts=vhosts))
+            self._relays.append(labkit.tap.TcpProxy(parameters, vhosts=vhosts))
             parameters = self._relays[-1].parameters_to(parameters)
         return url, program_environment.environment(url, parameters) | trust | more
 

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import pika
 
 from labkit.brokers import Broker
 from labkit.programs.program import Program
-from labkit.tap import TappedConnection
-from labkit.tap.traffic_recorder import WorkWatcher
+
+if TYPE_CHECKING:
+    from labkit.tap import TappedConnection
+    from labkit.tap.traffic_recorder import WorkWatcher
 
 
 class BrokerSession(Protocol):

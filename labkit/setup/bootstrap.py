@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from labkit.base import file_lock, run_command
+from labkit.base.location import SERVES, base_python
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import INSTALLED, ROOT, backup_path, require_trusted_owner, state_path
 from labkit.base.progress import say as say
@@ -41,8 +42,6 @@ TEST_REQUIREMENTS = "tests/requirements.txt"
 CLASS_REQUIREMENTS = "labkit/classroom/requirements.txt"
 SITE_REQUIREMENTS = "labkit/site/requirements.txt"
 ROOM_NEEDED = 1_000_000_000  # bytes: .venv takes 0.4 GB, and RabbitMQ blocks publishers on a full disk
-
-SERVES = "LABKIT_PYTHON_SERVES"  # has the interpreter of a running lab: its programs need no further check
 
 
 def missing(files: Iterable[str]) -> list[str]:
@@ -156,14 +155,6 @@ def _install_more(files: Sequence[str]) -> None:
 
 
 # ---- the clone's .venv ------------------------------------------------------------------------------
-
-
-def base_python() -> str:
-    """Return the Python that ``.venv`` is made from, also if this process runs in ``.venv``."""
-    base = getattr(sys, "_base_executable", None) or sys.executable
-    if base == sys.executable and sys.prefix != sys.base_prefix:
-        return str(Path(base).resolve())  # Python 3.10 does not set it, but .venv links to it
-    return base
 
 
 def inside_venv() -> bool:

@@ -19,10 +19,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from labkit.base import file_lock
+from labkit.base.location import base_python
 from labkit.base.paths import ROOT, require_trusted_owner, state_directory
 from labkit.base.run_command import run
 from labkit.errors import SetupError
-from labkit.setup import bootstrap, python_packages
+from labkit.setup import python_packages
 from labkit.setup.downloads import downloaded
 
 REQUIREMENTS = "labkit/setup/requirements.txt"
@@ -96,7 +97,7 @@ def install(
 
 def _download(arguments: Sequence[str], attempt: Path, title: str) -> Path:
     """Run the installer with these arguments, and return the folder in ``attempt`` that it has filled."""
-    python = bootstrap.base_python()  # .venv may be in the middle of being rebuilt
+    python = base_python()  # .venv may be in the middle of being rebuilt
     libraries = attempt / "python"
     programs = attempt / "programs"
     uv = python_packages.configured_uv()

@@ -12,6 +12,8 @@ from labkit.base.words import as_text as text
 from labkit.clients.messages import death_history, fingerprint_of, id_of
 from labkit.management.api_objects import Binding, Exchange, Queue
 
+MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with large messages
+
 RETRY_HEADER = re.compile(r"(?i)attempt|retr|error|exception|fail")  # in the name of a header
 
 

@@ -25,11 +25,11 @@ from labkit.ledger.session import Session
 from labkit.management.api_objects import Queue
 from labkit.management.topology import ANY_QUEUE, Topology
 from labkit.tap import amqp_events
+from labkit.tap.amqp_events import MOST_KEPT
 from labkit.tap.retries import Client, Original, RetryMatcher, Tag
 from labkit.tap.task_queues import TaskQueues
 from labkit.tasks.handlers import parse
 
-MOST_KEPT = 1000  # bytes of a body: a tap may run for days beside programs with large messages
 MAX_RECENT_CONSUMERS = 100
 UNIQUE_CONSUMER_TAG = re.compile(r"ctag\d+\..+|amq\.ctag-.+")  # random, so no other client will reuse it
 

@@ -15,11 +15,11 @@ from typing import Any
 
 from labkit.base.words import brief, listed
 from labkit.clients.worker_settings import WorkerSettings
-from labkit.compare.faults import Fault
 from labkit.compare.layout import Layout, queue_type_of
 from labkit.compare.strategy import TYPES, Strategy
 from labkit.compare.turns import COMPUTING_KINDS
 from labkit.errors import UsageError
+from labkit.lab.fault_schedule import Fault
 from labkit.tasks import Task
 
 MAX_TASKS = 1_000_000

@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from labkit.compare.compare import compare
-from labkit.compare.labs import HasLanes
 from labkit.compare.planning import MIN_SPED_UP, ComparisonPlan, plan_comparison
 from labkit.compare.simulation import predicted
 from labkit.compare.studies.design import Design, Setup
@@ -19,6 +18,7 @@ from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
 from labkit.compare.turns import MAX_WORKERS
 from labkit.errors import UsageError, WaitTimeoutError
+from labkit.lab import Lab
 from labkit.results.curves.curves import AVERAGE_WAIT, TOTAL_TIME, WORK, Curves, Dot
 
 SECONDS = 30.0  # for all races together
@@ -48,7 +48,7 @@ class ShortRace(NamedTuple):
 
 
 def checked(
-    design: Design, curves: Curves, lab: HasLanes, options: Mapping[str, Any], progress: Progress
+    design: Design, curves: Curves, lab: Lab, options: Mapping[str, Any], progress: Progress
 ) -> Curves:
     """Return the curves with the dots of the races. ``options`` are further arguments of ``compare``."""
     races = short_races(design, curves, options)

@@ -13,7 +13,6 @@ from labkit.base import checks
 from labkit.base.words import duration, listed, plural
 from labkit.compare import planning
 from labkit.compare.description import describe
-from labkit.compare.faults import Fault
 from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario
 from labkit.compare.strategy import Strategy, checked_strategies
@@ -21,6 +20,7 @@ from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import deciding_quantity
 from labkit.compare.utilization import at_utilization, capacity_note, dots_per_second
 from labkit.errors import UsageError
+from labkit.lab.fault_schedule import Fault
 from labkit.results.curves.curves import AVERAGE_WAIT, Axis, Quantity
 from labkit.tasks import Task, poisson_arrivals
 from labkit.tasks.patterns import Pattern, pattern_of

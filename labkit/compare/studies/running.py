@@ -15,10 +15,10 @@ import numpy as np
 
 from labkit.base.log import logger
 from labkit.compare.compare import compare
-from labkit.compare.labs import HasLanes
 from labkit.compare.planning import plan_comparison
 from labkit.compare.studies.design import Design
 from labkit.compare.studies.sampling import Sample, samples_of, simulated_samples, with_loads
+from labkit.lab import Lab
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
 
@@ -69,7 +69,7 @@ def racing_seconds(design: Design, options: Mapping[str, Any]) -> float:
     return seconds * design.seeds
 
 
-def race_points(design: Design, lab: HasLanes, options: Mapping[str, Any], progress: Progress) -> Curves:
+def race_points(design: Design, lab: Lab, options: Mapping[str, Any], progress: Progress) -> Curves:
     """Race every point on the broker, and return the curves."""
     notes: dict[str, None] = {}
 
