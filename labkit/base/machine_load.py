@@ -25,7 +25,7 @@ MIN_OWN_SHARE = (
 
 
 @dataclass(frozen=True)
-class Sample:
+class MachineSample:
     """The clock and the system's counters at one moment, all in seconds. A counter that can't be read is 0."""
 
     clock: float
@@ -35,7 +35,7 @@ class Sample:
     own: float = 0.0
 
     @classmethod
-    def take(cls) -> Sample:
+    def take(cls) -> MachineSample:
         """Read the clock and the counters."""
         processors = 0.0
         idle = 0.0
@@ -48,7 +48,7 @@ class Sample:
             writing = getattr(psutil.disk_io_counters(), "write_time", 0) / 1000
         return cls(time.monotonic(), processors, idle, writing, time.process_time())
 
-    def is_strained_since(self, earlier: Sample) -> bool:
+    def is_strained_since(self, earlier: MachineSample) -> bool:
         """Return True if the processors or the disk had no capacity to spare, or if this sample came late."""
         seconds = self.clock - earlier.clock
         return (
@@ -85,7 +85,7 @@ class LoadWatch:
         if self._thread.is_alive():
             self._thread.join()
 
-    def add(self, earlier: Sample, later: Sample) -> None:
+    def add(self, earlier: MachineSample, later: MachineSample) -> None:
         """Count the time between two consecutive samples."""
         seconds = later.clock - earlier.clock
         self.seconds += seconds
@@ -106,9 +106,9 @@ class LoadWatch:
         return self._foreign_seconds > MAX_STRAINED_SHARE * self.seconds
 
     def _sample(self) -> None:
-        earlier = Sample.take()
+        earlier = MachineSample.take()
         while not self._stopped.wait(INTERVAL):
-            later = Sample.take()
+            later = MachineSample.take()
             self.add(earlier, later)
             earlier = later
 

@@ -13,7 +13,7 @@ import numpy as np
 
 from labkit.bench.results import Measure, Section, Timing, speed_ratio
 from labkit.compare.model.dispatch import dispatch
-from labkit.compare.model.topology import Topology
+from labkit.compare.model.topology import ModelTopology
 from labkit.lab import Lab
 from labkit.plan import plan
 from labkit.tasks.reading.recorded import RecordedWorkload, Seconds
@@ -85,7 +85,7 @@ def _timing(replayer: Callable[[Seconds, Seconds], Seconds], arrivals: Seconds, 
 
 def replay(arrivals: Seconds, seconds: Seconds) -> Seconds:
     """Return when each task starts, according to the lab's model."""
-    return dispatch(Topology.one_queue([1.0] * WORKERS, 1), arrivals, seconds, latency=0.0).started
+    return dispatch(ModelTopology.one_queue([1.0] * WORKERS, 1), arrivals, seconds, latency=0.0).started
 
 
 def replay_with_simpy(arrivals: Seconds, seconds: Seconds) -> Seconds:

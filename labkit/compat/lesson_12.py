@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 from labkit.base.words import plural
 from labkit.exercises.shared.exercise import Function, expect
-from labkit.exercises.shared.harness import SETTLING_TIME, Trial
+from labkit.exercises.shared.harness import SETTLING_TIME, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
@@ -29,7 +29,7 @@ def in_memory(lab: Lab, queue: str) -> set[str]:
 @texts.exercise
 def on_message(answer: Function) -> str:
     acks = 0
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         queue, channel = trial.queue(), trial.channel()
         trial.publish(queue, [f"task {number}".encode() for number in range(_MESSAGES)])
         acknowledge = channel.basic_ack

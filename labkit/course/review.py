@@ -35,7 +35,7 @@ HEADING = re.compile(r"^#+ +(.+)$", re.MULTILINE)
 
 
 @dataclass(frozen=True)
-class Finding:
+class CellFinding:
     """What to tell the teacher about a cell, counted from 1, below a ``heading``. Only a problem has ``advice``."""
 
     cell: int
@@ -67,7 +67,7 @@ def write_trial(path: Path, folder: Path) -> Path:
     return folder / path.name
 
 
-def findings_in(trial: ExecutedNotebook, course: Path) -> list[Finding]:
+def findings_in(trial: ExecutedNotebook, course: Path) -> list[CellFinding]:
     """Return the problems in a trial that has run, and the right answer to each prediction that isn't the lab's."""
     cells = trial.notebook.cells
     # A solution is checked under the number of its exercise, whose own error comes first.
@@ -77,7 +77,7 @@ def findings_in(trial: ExecutedNotebook, course: Path) -> list[Finding]:
     if not errors:
         found += _unjudged(cells)
     found.sort(key=lambda entry: entry[0])
-    return [Finding(number, _heading_above(number, cells), *message) for number, message in found]
+    return [CellFinding(number, _heading_above(number, cells), *message) for number, message in found]
 
 
 Entry = tuple[int, tuple[str, str]]  # a cell's number, and a finding's text and advice

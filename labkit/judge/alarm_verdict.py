@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from labkit.base.words import duration, plural
 from labkit.judge.blocked_connections import BlockedConnections
-from labkit.judge.task_log import REQUEUED, TaskDelivery, TriedTask
+from labkit.judge.task_log import TAKEN_BACK, TaskDelivery, TriedTask
 from labkit.judge.trial_runner import TrialRunner
 from labkit.judge.unfinished import why_unfinished
 from labkit.judge.verdicts import TrialResult, Verdict, left_out, not_shown, passed, warning
@@ -21,7 +21,7 @@ HOW_TO_PUBLISH = (
 def crashed_on(failing: TriedTask) -> bool:
     """Return True if the worker exited while it held the failing task, without publishing anything in that time."""
     return any(
-        delivery.wire.ended and delivery.answer in ("", REQUEUED) and not delivery.publishes
+        delivery.wire.ended and delivery.answer in ("", TAKEN_BACK) and not delivery.publishes
         for delivery in failing.deliveries[:1]
     )
 
@@ -120,7 +120,7 @@ def _returned_deliveries(history: TriedTask) -> list[TaskDelivery]:
             continue
         earlier = [before for before in deliveries[:position] if before not in returned]
         # If no delivery was given back, RabbitMQ never read the last acknowledgement.
-        given_back = [before for before in earlier if before.answer in (REQUEUED, "requeue")]
+        given_back = [before for before in earlier if before.answer in (TAKEN_BACK, "requeue")]
         returned.append((given_back or earlier)[-1])
     if not history.task.fails:
         return returned

@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Sequence
 
 from labkit.base.words import plural
-from labkit.judge.task_log import REQUEUED, WHOLE_WORK, TaskDelivery, TriedTask
+from labkit.judge.task_log import TAKEN_BACK, WHOLE_WORK, TaskDelivery, TriedTask
 
 MEASURABLE = 0.3  # seconds that a task must take at least to say that its acknowledgement came too early
 
@@ -59,7 +59,7 @@ def sentence_on_duplicates(tasks: Sequence[TriedTask]) -> str:
 
 
 def _interrupted(history: TriedTask) -> list[TaskDelivery]:
-    return [delivery for delivery in history.deliveries[:-1] if delivery.answer in (REQUEUED, "requeue")]
+    return [delivery for delivery in history.deliveries[:-1] if delivery.answer in (TAKEN_BACK, "requeue")]
 
 
 def acknowledged_undone(tasks: Sequence[TriedTask]) -> list[TriedTask]:

@@ -7,7 +7,7 @@ from typing import Any
 from labkit.base.words import duration
 from labkit.judge.evidence import possible_duplicates
 from labkit.judge.tapped_program import TappedProgram
-from labkit.judge.task_log import REQUEUED
+from labkit.judge.task_log import TAKEN_BACK
 from labkit.judge.trial_runner import AWAY_TIMEOUT, NotConsumingError, NothingTriedError, TrialRunner
 from labkit.judge.unfinished import expect_done, expect_held_task, too_quick, why_unfinished
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
@@ -101,7 +101,7 @@ def long_task(runner: TrialRunner) -> TrialResult:
         return not_shown(what, runner.source.how_to_add(max(LONG_TASK, 4 * heartbeat)))
 
     def missed() -> int:
-        return sum(delivery.answer == REQUEUED for delivery in history.deliveries)
+        return sum(delivery.answer == TAKEN_BACK for delivery in history.deliveries)
 
     def decided() -> bool:
         return history.finished or missed() >= MISSES or (program.ended and not runner.supervised)
@@ -152,7 +152,7 @@ def expect_done_after_fault(
 ) -> None:
     """Wait until every task is done; ``missed`` says that the fault came between two tasks of the program."""
     expect_done(runner, topic=topic)
-    if not any(delivery.answer == REQUEUED for delivery in runner.log.deliveries(program.wire)):
+    if not any(delivery.answer == TAKEN_BACK for delivery in runner.log.deliveries(program.wire)):
         raise NothingTriedError(missed)
 
 

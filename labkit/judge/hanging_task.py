@@ -15,7 +15,7 @@ import time
 from dataclasses import replace
 
 from labkit.base.words import duration
-from labkit.judge.task_log import REQUEUED, TriedTask
+from labkit.judge.task_log import TAKEN_BACK, TriedTask
 from labkit.judge.trial_runner import STUCK_AFTER, TrialRunner
 from labkit.judge.verdicts import TrialResult, failed, left_out, not_shown, passed, warning
 
@@ -124,7 +124,7 @@ def _after_giving_up(runner: TrialRunner, hung: TriedTask, good: list[TriedTask]
 
 def _how_it_gave_up(hung: TriedTask) -> str:
     delivery = hung.deliveries[0]
-    if delivery.answer == REQUEUED:
+    if delivery.answer == TAKEN_BACK:
         return (
             "the worker exited and was restarted"
             if delivery.wire.ended

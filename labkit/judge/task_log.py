@@ -13,7 +13,7 @@ from labkit.judge.sample_tasks import SampleTask
 from labkit.tap import amqp_events
 from labkit.tap.trial.wire_log import Listener, WireLog
 
-REQUEUED = "requeued"  # an answer by RabbitMQ itself: the channel or the connection of the delivery is gone
+TAKEN_BACK = "taken back"  # by RabbitMQ, because the delivery's channel or connection is gone
 WHOLE_WORK = 0.8  # share of a task's time: a program that ends or answers sooner has not done all of the work
 ENDLESS = 25  # deliveries of one task: RabbitMQ's own limit is 20, and frameworks try less often by default
 ENDLESS_SECONDS = 5.0  # from the first delivery to the last
@@ -25,7 +25,7 @@ DeliveryId = tuple[int, int, int]  # connection, channel, delivery tag
 class TaskDelivery:
     """One delivery of a task to the program with this ``wire``; times are seconds of ``time.perf_counter()``.
 
-    ``answer`` is "ack", "reject", "requeue" (by the program), ``REQUEUED`` (by RabbitMQ), or "" before that.
+    ``answer`` is "ack", "reject", "requeue" (by the program), ``TAKEN_BACK`` (by RabbitMQ), or "" before that.
     """
 
     wire: WireLog
@@ -99,8 +99,10 @@ class TriedTask:
     @property
     def attempts(self) -> int:
         """Return how often a program has given the task back, or published it again."""
-        answered = sum(each.answer in ("ack", "reject", "requeue") for each in self.deliveries)
-        return answered - (self.finished and answered > 0)
+        answers = sum(delivery.answer in ("ack", "reject", "requeue") for delivery in self.deliveries)
+        if answers and self.finished:
+            return answers - 1  # the last answer ended the task instead of giving it back
+        return answers
 
     def may_be_done(self, seconds: float) -> bool:
         """Return False if no program had the time to do this acknowledged task, which takes so many ``seconds``.
@@ -109,7 +111,7 @@ class TriedTask:
         """
 
         def had_time(delivery: TaskDelivery) -> bool:
-            if delivery.answer != REQUEUED:
+            if delivery.answer != TAKEN_BACK:
                 return delivery.seconds >= seconds / 2
             if delivery.wire.ended:
                 return delivery.wire.ended - delivery.time >= WHOLE_WORK * seconds
@@ -190,12 +192,12 @@ class TaskLog:
     def _answered(
         self, _: WireLog, connection: int, event: amqp_events.Answered | amqp_events.Requeued
     ) -> None:
-        answer = event.verdict if isinstance(event, amqp_events.Answered) else REQUEUED
+        answer = event.verdict if isinstance(event, amqp_events.Answered) else TAKEN_BACK
         self._answer((connection, event.channel, event.delivery_tag), answer)
 
     def _disconnected(self, _: WireLog, connection: int, event: amqp_events.Disconnected) -> None:
         for delivery_id in [each for each in self._held if each[0] == connection]:
-            self._answer(delivery_id, REQUEUED)
+            self._answer(delivery_id, TAKEN_BACK)
 
     def _answer(self, delivery_id: DeliveryId, answer: str) -> None:
         if delivery_id not in self._held:
@@ -249,9 +251,15 @@ def _is_delay_queue(wire: WireLog, name: str, message: amqp_events.Message) -> b
 
 def _next_in_line(candidates: list[TriedTask], redelivered: bool) -> TriedTask:
     """Return which one of several tasks with the same body is delivered now."""
-    new = [history for history in candidates if not history.deliveries]
-    waiting = [each for each in candidates if each.deliveries and not each.finished and not each.held]
-    return next(iter([*waiting, *new] if redelivered else [*new, *waiting]), candidates[-1])
+    undelivered = [task for task in candidates if not task.deliveries]
+    back_in_queue = [task for task in candidates if task.deliveries and not task.finished and not task.held]
+    if redelivered and back_in_queue:
+        return back_in_queue[0]
+    if undelivered:
+        return undelivered[0]
+    if back_in_queue:  # a republished copy doesn't have the redelivered flag
+        return back_in_queue[0]
+    return candidates[-1]  # none is in the queue, so this is a duplicate
 
 
 _HANDLERS: dict[type, Callable[[TaskLog, WireLog, int, Any], None]] = {

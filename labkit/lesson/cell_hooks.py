@@ -116,7 +116,7 @@ class CellHooks:
         if self._execution is not None:
             self._execution.load.stop()
         self._execution = None
-        changes.current = changes.Outcome()
+        changes.current = changes.CellOutcome()
 
     def _find_lesson(self, request: Request) -> LessonFile | None:
         return find_lesson(self._shell.user_ns, request.source, trust_name=bool(request.handle))
@@ -155,7 +155,7 @@ class CellHooks:
             steps = [self._history.latest(step) for step in lesson.experiment_of(cell)]
             inputs = [self._shell.user_ns.get(name) for name in sorted(names_in(source).inputs)]
             executions = [*filter(None, steps), self._execution]
-            changes.current = changes.Outcome(
+            changes.current = changes.CellOutcome(
                 changes=self._history.changes_behind(executions),
                 loads=self._history.loads_behind(executions),
                 runs=changes.runs_among(inputs),

@@ -26,7 +26,7 @@ NO_SUMMARY = "The lab can't summarize this version of the experiment. Its output
 
 
 @dataclass
-class Outcome:
+class CellOutcome:
     """What the running cell knows about the experiment behind it; ``reported`` once its result has been shown.
 
     ``changes`` are the learner's. ``adapted`` means that the teacher has changed the experiment, so that the lab's
@@ -41,7 +41,7 @@ class Outcome:
     wording: Mapping[str, list[str]] = field(default_factory=dict)
 
 
-current = Outcome()  # replaced before each cell of a lesson
+current = CellOutcome()  # replaced before each cell of a lesson
 
 
 def changes_in(lesson: LessonFile, cell: Cell | None, source: str) -> list[str]:

@@ -10,24 +10,24 @@ from labkit.results.run import Run
 from labkit.results.strategy_result import Result
 
 
-class Finding(NamedTuple):
+class LaneFinding(NamedTuple):
     """A phrase such as "short tasks waited 0.55 s" (the median). ``is_flaw`` is True if the run missed its goal."""
 
     text: str = ""
     is_flaw: bool = False
 
 
-def finding(run: Run) -> Finding:
+def finding(run: Run) -> LaneFinding:
     """Return how a run did that finished every task. The text is empty if its race is about time or safety."""
     result = Result.from_run(run)
     focus = focus_of([result])
     if focus == "order" and result.out_of_order:
-        return Finding(f"{result.out_of_order:,} out of order", is_flaw=True)
+        return LaneFinding(f"{result.out_of_order:,} out of order", is_flaw=True)
     if focus == "order":
-        return Finding("all in order")
+        return LaneFinding("all in order")
     groups = groups_of([result], focus)
     if not groups or not groups[0].waits(result).count:
-        return Finding()
+        return LaneFinding()
     median = group_measure("median", [result], groups[0])
     verb = "waited" if median.quantity == "wait" else "finished after"
-    return Finding(f"{groups[0].name.removeprefix('the ')} {verb} {median.text(result)}")
+    return LaneFinding(f"{groups[0].name.removeprefix('the ')} {verb} {median.text(result)}")

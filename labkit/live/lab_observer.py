@@ -9,7 +9,7 @@ from labkit.base.log import ignoring
 from labkit.errors import LabError, QueueMissingError
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
-from labkit.live.observations import QueueSettings, Report, observations_of
+from labkit.live.observations import DeclaredQueue, Report, observations_of
 from labkit.management.topology import Topology
 
 REPORT = re.compile(r"^(started|redelivered|sent) (.+?) *$", re.MULTILINE)
@@ -69,7 +69,7 @@ class LabObserver:
             self._tasks_read = len(routing.queue_of)
             queues += dict.fromkeys(list(routing.queue_of.values()))
         for queue in filter(None, queues):
-            self._seen.queues.setdefault(queue, QueueSettings())
+            self._seen.queues.setdefault(queue, DeclaredQueue())
 
     def ask_broker(self, *, broker_down: bool, restarts: int) -> None:
         """Start asking for the settings of new queues, and for what has survived a restart."""
@@ -96,7 +96,7 @@ class LabObserver:
         for name in list(self._seen.queues):
             if (queue := topology.queues.get(name)) is not None:
                 targets = frozenset(topology.dead_letter_queues(name, [name]) - {name, ""})
-                self._seen.queues[name] = QueueSettings(queue.durable, targets, queue.delays)
+                self._seen.queues[name] = DeclaredQueue(queue.durable, targets, queue.delays)
         self.answers += 1
 
     def _check_survivors(self) -> None:

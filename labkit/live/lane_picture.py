@@ -10,7 +10,7 @@ from labkit.ledger import WorkerRecord
 from labkit.ledger import task_states as states
 from labkit.live.consumer_labels import prefetch_by_queue, priority_label
 from labkit.live.dispatch import Workload
-from labkit.live.findings import Finding, finding
+from labkit.live.findings import LaneFinding, finding
 from labkit.live.picture import Pace, Picture
 from labkit.live.run_state import RunState
 from labkit.live.scene import LaneQueue, LaneWorker, Scene, Token
@@ -109,10 +109,10 @@ class LanePicture(Picture):
             "workers": workers[: self.max_workers],
         }
 
-    def _finding(self) -> Finding:
+    def _finding(self) -> LaneFinding:
         """Return how the run did, as soon as its last task is done."""
         if not (self._over and self._done == self._total and self._workload.has_groups):
-            return Finding()
+            return LaneFinding()
         if self._run is not None:
             return finding(self._run)
         # A live lane gets its run only after the broker's statistics have settled, which takes seconds.

@@ -19,7 +19,7 @@ class Report(NamedTuple):
     body: str = ""
 
 
-class QueueSettings(NamedTuple):
+class DeclaredQueue(NamedTuple):
     """How a queue was declared."""
 
     durable: bool | None = None  # None: unknown
@@ -33,7 +33,7 @@ class Observations:
 
     seconds_per_dot: float = 0.0  # 0: unknown
     dispatch: Dispatch | None = None  # None unless the experiment is a strategy's run
-    queues: dict[str, QueueSettings] = field(default_factory=dict)  # in the order of their first use
+    queues: dict[str, DeclaredQueue] = field(default_factory=dict)  # in the order of their first use
     programs: set[str] = field(default_factory=set)  # the names of those that the lab started
     reports: list[Report] = field(default_factory=list)
     printed: dict[str, str] = field(default_factory=dict)  # the output that was read, by program

@@ -6,7 +6,7 @@ from labkit.errors import UsageError
 from labkit.ledger import Delivery, WorkerRecord
 from labkit.ledger.routing import Subscription
 from labkit.live.dispatch import Dispatch
-from labkit.live.observations import QueueSettings, observations_of
+from labkit.live.observations import DeclaredQueue, observations_of
 from labkit.live.picture import Picture
 from labkit.live.run_state import RunState
 from labkit.results.run import Run
@@ -102,7 +102,7 @@ def _read_settings(run: Run) -> None:
             names.sort(key=lambda name: queues.index(name) if name in queues else len(queues))
         if not names and isinstance(queues, list) and len(queues) == 1:
             names = [str(queues[0])]
-        seen.queues.update(dict.fromkeys(names, QueueSettings()))
+        seen.queues.update(dict.fromkeys(names, DeclaredQueue()))
     workers = run.about.get("workers")
     for worker in workers if isinstance(workers, list) else ():
         if isinstance(worker, dict) and isinstance(prefetch := worker.get("prefetch") or 0, int):

@@ -5,7 +5,15 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.lab import Lab
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
+from labkit.panels.experiment import (
+    NAMES,
+    QUEUE,
+    Control,
+    Measurement,
+    PanelExperiment,
+    count_setting,
+    emails,
+)
 from labkit.results.run import Run
 
 TASK_DOTS = 10
@@ -46,12 +54,12 @@ def _summary(run: Run) -> str:
     return ", ".join(f"{count} {fate}" for fate, count in fates.items() if count) or "all processed once"
 
 
-LOST_MESSAGES = Experiment(
+LOST_MESSAGES = PanelExperiment(
     settings=(
-        Setting(
+        Control(
             "ack", "Acknowledgements", {"automatic": "automatic", "manual": "manual"}, "automatic", "{} acks"
         ),
-        Setting(
+        Control(
             "crash_in",
             "Task that crashes Ada",
             {**ORDINALS, None: "none"},
@@ -69,23 +77,23 @@ LOST_MESSAGES = Experiment(
     perform=lost_messages,
 )
 
-ACKNOWLEDGEMENTS = Experiment(
+ACKNOWLEDGEMENTS = PanelExperiment(
     settings=(
-        Setting(
+        Control(
             "ack_when",
             "Workers acknowledge",
             {"before": "before work", "after": "after work", "never": "never"},
             "after",
             "ack {}",
         ),
-        Setting(
+        Control(
             "crash_when",
             "Ada crashes",
             {"middle": "mid-task", "after": "right after work", "never": "never"},
             "middle",
             "crash {}",
         ),
-        Setting("crash_in", "On which of her tasks", ORDINALS, 2, "{} task"),
+        Control("crash_in", "On which of her tasks", ORDINALS, 2, "{} task"),
     ),
     questions=(
         "Which settings cause a task to be lost? Which cause a task to be processed twice?",

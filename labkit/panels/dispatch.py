@@ -5,7 +5,15 @@ from __future__ import annotations
 from itertools import cycle, islice
 
 from labkit.lab import Lab
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
+from labkit.panels.experiment import (
+    NAMES,
+    QUEUE,
+    Control,
+    Measurement,
+    PanelExperiment,
+    count_setting,
+    emails,
+)
 from labkit.results.run import Run
 
 COSTS = {"equal": (9,), "alternating": (15, 3)}  # in dots; both average 9, so their times can be compared
@@ -14,7 +22,7 @@ FAIR_DISPATCH_TASKS = 20  # keeps every run long enough for the management API's
 PUBLISH_RATE = 12  # tasks per second: slow enough to see whose turn it is
 SLOW_SPEED = 0.5
 
-MIX = Setting("mix", "Tasks", {"equal": "equal", "alternating": "long and short"}, "alternating", "{} tasks")
+MIX = Control("mix", "Tasks", {"equal": "equal", "alternating": "long and short"}, "alternating", "{} tasks")
 
 
 def _costs(mix: str, count: int) -> list[int]:
@@ -53,11 +61,11 @@ def _shares(run: Run) -> Measurement:
     return Measurement.of(run, f"{time}, split {split}")
 
 
-ROUND_ROBIN = Experiment(
+ROUND_ROBIN = PanelExperiment(
     settings=(
         count_setting("workers", range(1, 5), default=2),
         MIX,
-        Setting(
+        Control(
             "start_first",
             "Workers start",
             {True: "before publishing", False: "after publishing"},
@@ -73,9 +81,9 @@ ROUND_ROBIN = Experiment(
     perform=round_robin,
 )
 
-FAIR_DISPATCH = Experiment(
+FAIR_DISPATCH = PanelExperiment(
     settings=(
-        Setting(
+        Control(
             "prefetch",
             "Prefetch",
             {0: "0 (no limit)", 1: "1", 2: "2", 3: "3", 4: "4", 6: "6", 10: "10"},
@@ -85,7 +93,7 @@ FAIR_DISPATCH = Experiment(
         ),
         count_setting("workers", range(2, 4), default=2),
         MIX,
-        Setting("slow_worker", "Ben works at", {False: "full speed", True: "half speed"}, False, "Ben at {}"),
+        Control("slow_worker", "Ben works at", {False: "full speed", True: "half speed"}, False, "Ben at {}"),
     ),
     questions=(
         "How high can the prefetch count go before it's no better than having no limit?",

@@ -16,7 +16,7 @@ Values = Mapping[str, Any]  # the chosen value of each setting, by the setting's
 
 
 @dataclass(frozen=True)
-class Setting:
+class Control:
     """One control. ``options`` maps each value to its text; ``phrase`` puts that text into a list of settings."""
 
     name: str
@@ -42,10 +42,10 @@ class Measurement:
 
 
 @dataclass(frozen=True)
-class Experiment:
+class PanelExperiment:
     """``perform(lab, **values)`` runs it. ``shows_load`` adds the management API's load chart to the timeline."""
 
-    settings: Sequence[Setting]
+    settings: Sequence[Control]
     questions: Sequence[str]
     perform: Callable[..., Measurement]
     shows_load: bool = False
@@ -61,10 +61,10 @@ class Experiment:
         return " · ".join(phrases)
 
 
-def count_setting(name: str, counts: Sequence[int], default: int) -> Setting:
+def count_setting(name: str, counts: Sequence[int], default: int) -> Control:
     """Return a slider for a number of things, such as "workers"."""
     options = {count: str(count) for count in counts}
-    return Setting(name, name.capitalize(), options, default, f"{name}: {{}}", slider=True)
+    return Control(name, name.capitalize(), options, default, f"{name}: {{}}", slider=True)
 
 
 def emails(costs: Sequence[int]) -> list[tasks.Task]:

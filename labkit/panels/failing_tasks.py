@@ -13,7 +13,15 @@ from labkit.clients.worker import Worker
 from labkit.lab import Lab
 from labkit.ledger import Kind, Outcome
 from labkit.ledger.lab_actions import Action
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, count_setting, emails
+from labkit.panels.experiment import (
+    NAMES,
+    QUEUE,
+    Control,
+    Measurement,
+    PanelExperiment,
+    count_setting,
+    emails,
+)
 from labkit.results.run import outcome_text
 from labkit.tasks import Task
 
@@ -156,15 +164,15 @@ def _record_if_dropped(lab: Lab, dead_letter: bool) -> None:
         ledger.record(Kind.LOST, BAD_TASK)
 
 
-REJECTIONS = Experiment(
+REJECTIONS = PanelExperiment(
     settings=(
-        Setting(
+        Control(
             "answer",
             "When task 2 fails, call",
             {"ack": "basic_ack", "nack": "basic_nack", "reject": "basic_reject"},
             "reject",
         ),
-        Setting("requeue", "Requeue (not for ack)", {False: "False", True: "True"}, False, "requeue={}"),
+        Control("requeue", "Requeue (not for ack)", {False: "False", True: "True"}, False, "requeue={}"),
         count_setting("workers", range(1, 4), default=2),
     ),
     questions=(
@@ -175,9 +183,9 @@ REJECTIONS = Experiment(
     perform=rejections,
 )
 
-RETRIES = Experiment(
+RETRIES = PanelExperiment(
     settings=(
-        Setting(
+        Control(
             "limit",
             "Delivery limit",
             {1: "1", 2: "2", 3: "3", 4: "4", 5: "5", None: "not set"},
@@ -185,8 +193,8 @@ RETRIES = Experiment(
             "limit {}",
             slider=True,
         ),
-        Setting("dead_letter", "Dead-letter queue", {True: "on", False: "off"}, True, "dead-letter queue {}"),
-        Setting(
+        Control("dead_letter", "Dead-letter queue", {True: "on", False: "off"}, True, "dead-letter queue {}"),
+        Control(
             "failure",
             "Task 2",
             {"always": "always fails", "twice": "fails twice", "crash": "crashes Ada"},

@@ -35,7 +35,7 @@ from labkit.live.endless_picture import Detail, EndlessPicture, EndlessView
 from labkit.live.film import Film
 from labkit.live.live_loads import LiveLoads
 from labkit.live.live_view import FPS
-from labkit.live.observations import QueueSettings
+from labkit.live.observations import DeclaredQueue
 from labkit.live.race_follower import MAX_INTERVAL
 from labkit.live.run_state import RunState
 from labkit.live.scene import Scene
@@ -243,7 +243,7 @@ class HandsOnPanel:
         state = RunState(ledger)
         state.highest_cost = LONG
         state.observations.seconds_per_dot = self.seconds_per_dot
-        state.observations.queues[QUEUE if self.workbench is None else self.workbench.queue] = QueueSettings()
+        state.observations.queues[QUEUE if self.workbench is None else self.workbench.queue] = DeclaredQueue()
         self.view.ledger = ledger
         return state
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from labkit.clients.worker_settings import Ack
 from labkit.lab import Lab
-from labkit.panels.experiment import NAMES, Experiment, Measurement, Setting, emails
+from labkit.panels.experiment import NAMES, Control, Measurement, PanelExperiment, emails
 
 QUEUE = "hands-on"
 SECONDS_PER_DOT = 0.5
@@ -29,10 +29,10 @@ class Setup:
 
 
 SWITCHES = (
-    Setting("prefetch", "Prefetch", {1: "1", 3: "3", None: "no limit"}, Setup.prefetch),
-    Setting("ack", "Acks", {"manual": "manual", "automatic": "auto-ack"}, Setup.ack),
-    Setting("durable", "Queue", {True: "durable", False: "non-durable"}, Setup.durable),
-    Setting("persistent", "Messages", {True: "persistent", False: "transient"}, Setup.persistent),
+    Control("prefetch", "Prefetch", {1: "1", 3: "3", None: "no limit"}, Setup.prefetch),
+    Control("ack", "Acks", {"manual": "manual", "automatic": "auto-ack"}, Setup.ack),
+    Control("durable", "Queue", {True: "durable", False: "non-durable"}, Setup.durable),
+    Control("persistent", "Messages", {True: "persistent", False: "transient"}, Setup.persistent),
 )
 
 
@@ -53,9 +53,9 @@ class Edition:
     questions: tuple[str, ...]
 
     @property
-    def demonstration(self) -> Experiment:
+    def demonstration(self) -> PanelExperiment:
         """A click on Burst as an experiment, which can be recorded for readers without a kernel."""
-        return Experiment((), self.questions, self._burst, shows_load=True)
+        return PanelExperiment((), self.questions, self._burst, shows_load=True)
 
     def _burst(self, lab: Lab) -> Measurement:
         names = self.names[: self.first_workers]

@@ -9,7 +9,7 @@ from dataclasses import replace
 from labkit import charts
 from labkit.base.log import logger
 from labkit.lesson.cards import with_code
-from labkit.panels.experiment import Experiment, Measurement, Values
+from labkit.panels.experiment import Measurement, PanelExperiment, Values
 from labkit.results.run import Run
 
 TIMELINE = "Timeline"
@@ -17,12 +17,14 @@ LOAD = "Load chart"
 MAX_COMPARED = 6  # runs
 
 
-def questions(experiment: Experiment) -> str:
+def questions(experiment: PanelExperiment) -> str:
     items = "".join(f"<li>{html.escape(question)}</li>" for question in experiment.questions)
     return f"<b>Questions to try</b><ol>{items}</ol>"
 
 
-def result(experiment: Experiment, values: Values, measured: Measurement, *, outdated: bool = False) -> str:
+def result(
+    experiment: PanelExperiment, values: Values, measured: Measurement, *, outdated: bool = False
+) -> str:
     """Return the result with the settings that produced it; ``outdated`` means that they have changed since."""
     label = "<mark>Previous settings:</mark>" if outdated else "Settings:"
     settings = f"{label} {html.escape(experiment.describe(values))}" if experiment.settings else ""
@@ -30,7 +32,7 @@ def result(experiment: Experiment, values: Values, measured: Measurement, *, out
     return f'<p role="status"><b>{with_code(outcome + period)}</b>{with_code(causes)} <small>{settings}</small></p>'
 
 
-def comparison(experiment: Experiment, results: Sequence[tuple[Values, Measurement]]) -> str:
+def comparison(experiment: PanelExperiment, results: Sequence[tuple[Values, Measurement]]) -> str:
     """Return the latest results, newest first, with the settings that differ between them."""
     latest = results[-MAX_COMPARED:]
     varied = [
@@ -44,7 +46,7 @@ def comparison(experiment: Experiment, results: Sequence[tuple[Values, Measureme
     return f"<b>Your runs, newest first</b><ul>{items}</ul>"
 
 
-def chart_names(experiment: Experiment) -> list[str]:
+def chart_names(experiment: PanelExperiment) -> list[str]:
     return [LOAD, TIMELINE] if experiment.shows_load else [TIMELINE]
 
 

@@ -14,7 +14,7 @@ from labkit.base.notebook import heard_at_once
 from labkit.lab import Lab
 from labkit.live import display
 from labkit.panels import markup
-from labkit.panels.experiment import Experiment, Measurement, Setting, Values
+from labkit.panels.experiment import Control, Measurement, PanelExperiment, Values
 from labkit.panels.runner import Runner
 
 STYLE = Path(__file__).with_name("panel.css")
@@ -32,7 +32,9 @@ class Panel:
     ``cell_running`` tells whether the kernel is busy with a cell, since a button also works during one.
     """
 
-    def __init__(self, lab: Lab, experiment: Experiment, cell_running: Callable[[], bool] = bool) -> None:
+    def __init__(
+        self, lab: Lab, experiment: PanelExperiment, cell_running: Callable[[], bool] = bool
+    ) -> None:
         self.runner: Runner | None = None  # while a run is in progress
         self.results: list[tuple[Values, Measurement]] = []  # oldest first
         self._lab = lab
@@ -138,7 +140,7 @@ class Panel:
         return f'<p role="status">{html.escape(self._notice)}</p>' if self._notice else ""
 
 
-def _control(setting: Setting) -> Any:
+def _control(setting: Control) -> Any:
     kind = ipywidgets.SelectionSlider if setting.slider else ipywidgets.ToggleButtons
     control = kind(
         options=list(setting.options.values()),

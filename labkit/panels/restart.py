@@ -6,7 +6,7 @@ from labkit.errors import BrokerError, FeatureRefusedError, QueueMissingError
 from labkit.lab import Lab, survival
 from labkit.ledger import Kind
 from labkit.management.api_objects import QueueType
-from labkit.panels.experiment import NAMES, QUEUE, Experiment, Measurement, Setting, emails
+from labkit.panels.experiment import NAMES, QUEUE, Control, Measurement, PanelExperiment, emails
 
 WORKLOAD = emails([4] * 6)
 PUBLISH_RATE = 8  # tasks per second: slow enough to see the queue fill
@@ -73,11 +73,11 @@ def _recorded(queue_type: str, durable: bool, persistent: bool) -> Measurement:
     return Measurement(sentence, f"{summary} (recorded)")
 
 
-DURABILITY = Experiment(
+DURABILITY = PanelExperiment(
     settings=(
-        Setting("queue_type", "Queue type", {"classic": "classic", "quorum": "quorum"}, "classic"),
-        Setting("durable", "Queue", {True: "durable", False: "non-durable"}, True),
-        Setting("persistent", "Messages", {True: "persistent", False: "transient"}, False),
+        Control("queue_type", "Queue type", {"classic": "classic", "quorum": "quorum"}, "classic"),
+        Control("durable", "Queue", {True: "durable", False: "non-durable"}, True),
+        Control("persistent", "Messages", {True: "persistent", False: "transient"}, False),
     ),
     questions=(
         "Does a durable queue keep transient messages? Does a non-durable queue keep persistent ones?",

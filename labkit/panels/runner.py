@@ -14,7 +14,7 @@ from labkit.base.log import logger
 from labkit.errors import CancelledError, LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.live import Watch, display
-from labkit.panels.experiment import Experiment, Measurement, Values
+from labkit.panels.experiment import Measurement, PanelExperiment, Values
 
 STOP_TIMEOUT = 120.0  # seconds; a broker that is restarting has to come back first
 STOPPED = "The run was stopped before it finished."
@@ -29,7 +29,7 @@ class Runner(threading.Thread):
     def __init__(
         self,
         lesson_lab: Lab,
-        experiment: Experiment,
+        experiment: PanelExperiment,
         values: Values,
         screen: display.EmbeddedView | None = None,
         on_end: Callable[[Runner], object] = lambda _: None,

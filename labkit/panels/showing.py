@@ -17,7 +17,7 @@ from labkit.lab import Lab, open_labs
 from labkit.ledger import Ledger
 from labkit.live import display, html_player
 from labkit.panels import markup
-from labkit.panels.experiment import Experiment
+from labkit.panels.experiment import PanelExperiment
 from labkit.panels.hands_on_setup import Edition
 from labkit.panels.runner import STOP_TIMEOUT, Runner
 
@@ -30,7 +30,7 @@ NEEDS_LAB = "To use the controls, start the lab with python3 -m labkit, open thi
 _hands_on: dict[str, HandsOnPanel] = {}  # the latest panel of each lesson
 
 
-def show(lab: Lab, experiment: Experiment) -> None:
+def show(lab: Lab, experiment: PanelExperiment) -> None:
     """Show the experiment's panel and return immediately. Raises UsageError if ``lab`` is not a Lab.
 
     When the notebook is run for a report, run the default settings instead, and show the recording.
@@ -49,7 +49,7 @@ def show_hands_on(lab: Lab, edition: Edition) -> None:
     _show(lab, edition.demonstration, lambda: open_hands_on(lab, edition, _cell_running().is_set).widget)
 
 
-def _show(lab: Lab, experiment: Experiment, create_widget: Callable[[], Any]) -> None:
+def _show(lab: Lab, experiment: PanelExperiment, create_widget: Callable[[], Any]) -> None:
     if not isinstance(lab, Lab):
         raise UsageError(f"Expected a Lab, got {lab!r}.", do="Pass the lab that the setup cell created.")
     text = "\n".join(
@@ -88,7 +88,7 @@ def open_hands_on(lab: Lab, edition: Edition, cell_running: Callable[[], bool] =
     return panel
 
 
-def recording(lab: Lab, experiment: Experiment) -> str:
+def recording(lab: Lab, experiment: PanelExperiment) -> str:
     """Run the default settings, and return HTML with the playable picture, the result and the chart."""
     runner = Runner(lab, experiment, experiment.defaults)
     runner.start()

@@ -14,7 +14,7 @@ from labkit.plan import report
 from labkit.plan.findings import Findings
 from labkit.plan.recommendation import NEGLIGIBLE, SMALL_SAVING, Basis, contenders
 from labkit.plan.strategy_option import StrategyOption
-from labkit.plan.strategy_trials import Trial
+from labkit.plan.strategy_trials import StrategyTrial
 from labkit.results import timing_causes
 from labkit.results.focus import class_groups, key_groups
 from labkit.results.measures import LONGEST_WAIT, TOTAL_TIME, WAIT_95, Measure, task_measure
@@ -35,7 +35,7 @@ CRITERIA: dict[Basis, str] = {
 }
 
 
-def team_text(trial: Trial) -> str:
+def team_text(trial: StrategyTrial) -> str:
     """Return "4 workers", or "4 workers (64 slots)" if they have pools."""
     workers = plural(trial.workers, "worker")
     return workers if trial.slots == trial.workers else f"{workers} ({trial.slots:,} slots)"

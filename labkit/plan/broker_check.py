@@ -13,7 +13,7 @@ import numpy as np
 from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.compare.model.dispatch import dispatch
-from labkit.compare.model.topology import Topology
+from labkit.compare.model.topology import ModelTopology
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -158,7 +158,7 @@ def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
     lab.publish(queue, list(part.tasks(lab.seconds_per_dot)), confirms=False, wait=False)
     run = lab.finish(name="plan", timeout=60 + 4 * seconds)
     arrivals, took, ways = as_measured(run, {one.name: one.speed for one in workers})
-    topology = Topology.one_queue(speeds, best.prefetch)
+    topology = ModelTopology.one_queue(speeds, best.prefetch)
     planned = dispatch(topology, part.arrivals, part.seconds, latency=0.0).started - part.arrivals
     # A message can't overtake an earlier one.
     delivered = np.maximum.accumulate(arrivals + ways)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from labkit.plan.recommendation import Choice
 from labkit.plan.strategy_option import StrategyOption
-from labkit.plan.strategy_trials import Trial
+from labkit.plan.strategy_trials import StrategyTrial
 from labkit.plan.target import Target
 from labkit.results.comparison import Comparison
 from labkit.results.simulated import SimulatedWorkload
@@ -46,7 +46,7 @@ class Findings:
         return self.choice.best
 
     @property
-    def team(self) -> Trial:
+    def team(self) -> StrategyTrial:
         """The recommended team: the one that was given if that is enough, or else the smallest that is."""
         best = self.recommended
         if self.has_team and best.compared.on_time:

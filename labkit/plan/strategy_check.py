@@ -33,7 +33,7 @@ MEDIAN_WAIT = task_measure("median", "wait")
 HEADS = ("Strategy", "Measure", "Simulated", "Measured", "Agree")
 
 
-class Reading(NamedTuple):
+class CheckedMeasure(NamedTuple):
     """One measure of one strategy, according to the model and on the broker."""
 
     measure: Measure
@@ -101,7 +101,7 @@ class StrategyCheck:
         return bool(different)
 
     @property
-    def readings(self) -> list[Reading]:
+    def readings(self) -> list[CheckedMeasure]:
         """Each measure of each strategy that finished its tasks."""
         if self.predicted is None or self.measured is None:
             return []
@@ -110,7 +110,7 @@ class StrategyCheck:
             for measure in (self._deciding, MEDIAN_WAIT, WAIT_95, LONGEST_WAIT, TOTAL_TIME)
         }
         return [
-            Reading(measure, model, broker)
+            CheckedMeasure(measure, model, broker)
             for model, broker in zip(self.predicted, self.measured, strict=True)
             for measure in measures.values()
             if broker.complete

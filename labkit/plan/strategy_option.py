@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from labkit.compare.layout import BrokerFeatures, Layout
 from labkit.compare.strategy import Strategy
 from labkit.compare.timers import StrategyTimers
-from labkit.plan.strategy_trials import Trial
+from labkit.plan.strategy_trials import StrategyTrial
 from labkit.results.phrases import quoted
 from labkit.results.simulated import Replayed
 from labkit.results.strategy_result import Result
@@ -32,9 +32,9 @@ class StrategyOption:
 
     strategy: Strategy
     result: Result = field(repr=False)
-    compared: Trial
-    fewest: Trial | None
-    trials: tuple[Trial, ...] = field(repr=False)
+    compared: StrategyTrial
+    fewest: StrategyTrial | None
+    trials: tuple[StrategyTrial, ...] = field(repr=False)
     largest_tried: int
     layout: Layout = field(repr=False)
     replayed: Replayed = field(repr=False)

@@ -28,7 +28,7 @@ HOPELESS = 3  # times as many late tasks as the target allows
 
 
 @dataclass(frozen=True)
-class Trial:
+class StrategyTrial:
     """The simulated result of one strategy with one number of workers. Times are in seconds.
 
     Attributes:
@@ -76,7 +76,7 @@ class StrategyTrials:
         on_trial: Callable[[Strategy, int], object],
     ) -> None:
         self.strategy = strategy
-        self.trials: dict[int, Trial] = {}
+        self.trials: dict[int, StrategyTrial] = {}
         self.errors: dict[int, UsageError] = {}
         self._workload = workload
         self._speeds = strategy.speeds or speeds
@@ -113,7 +113,7 @@ class StrategyTrials:
         self.trials[workers] = self._measure(layout, replayed)
         return layout, replayed
 
-    def trial(self, workers: int) -> Trial | None:
+    def trial(self, workers: int) -> StrategyTrial | None:
         """Return the result with this many workers, or None if the strategy is impossible with them."""
         if workers not in self.trials and workers not in self.errors:
             self.simulate(workers)
@@ -137,7 +137,7 @@ class StrategyTrials:
             continue
 
     @property
-    def fewest(self) -> Trial | None:
+    def fewest(self) -> StrategyTrial | None:
         """The smallest team tried that meets the target, or None if there is no such team or no target."""
         enough = [workers for workers, trial in self.trials.items() if trial.on_time]
         return self.trials[min(enough)] if enough and self._target else None
@@ -176,11 +176,11 @@ class StrategyTrials:
         allowed = 1 - self._target.share if self._target else 1.0
         return trial is None or 1 - trial.share_on_time > HOPELESS * max(allowed, 0.01)
 
-    def _measure(self, layout: Layout, replayed: Replayed) -> Trial:
+    def _measure(self, layout: Layout, replayed: Replayed) -> StrategyTrial:
         waits = np.maximum(replayed.started - self._workload.arrivals, 0.0)
         slots = sum(settings["concurrency"] for settings in layout.worker_settings)
         total_time = float(replayed.finished.max())
-        trial = Trial(
+        trial = StrategyTrial(
             workers=len(layout.subscriptions),
             slots=slots,
             waited_median=float(np.median(waits)),

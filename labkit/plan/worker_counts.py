@@ -12,7 +12,7 @@ import numpy.typing as npt
 
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.refusals import MAX_WORKERS
-from labkit.compare.model.topology import Topology
+from labkit.compare.model.topology import ModelTopology
 from labkit.compare.timers import DEFAULT_CONSUMER_TIMEOUT
 from labkit.plan.search import smallest
 from labkit.plan.target import Target
@@ -158,7 +158,7 @@ class TriedSettings:
     def replay(self, workers: int, prefetch: int | None) -> Replayed:
         """Simulate one setting, and return when each task ``started`` and ``finished``, in seconds."""
         work = self.workload
-        topology = Topology.one_queue(self.speeds_of(workers), prefetch)
+        topology = ModelTopology.one_queue(self.speeds_of(workers), prefetch)
         return dispatch(topology, work.arrivals, work.seconds, latency=0.0, redelivered=self.redelivered)
 
     def setting(self, workers: int, prefetch: int | None) -> Setting:

@@ -23,7 +23,7 @@ from labkit.live import Playback, Watch
 from labkit.playground import saved_comparison
 from labkit.playground.saved_comparison import SavedComparison
 from labkit.playground.scheduled_fault import ScheduledFault
-from labkit.playground.session import Session
+from labkit.playground.session import RaceSession
 from labkit.playground.settings import Settings
 
 WAIT_INTERVAL = 0.05  # seconds
@@ -71,7 +71,7 @@ class Playground:
         self.injected_faults: tuple[ScheduledFault, ...] = ()
         self.problem: LabError | None = None
         self._broker = broker
-        self._session: Session | None = None
+        self._session: RaceSession | None = None
         self._view: Watch | None = None
         self._results_lock = threading.Lock()
         self._stopping = threading.Event()
@@ -179,7 +179,7 @@ class Playground:
             self._compare(lab, settings)
 
     def _compare(self, lab: Lab, settings: Settings) -> None:
-        session = Session(lab, settings, self._follow_session)
+        session = RaceSession(lab, settings, self._follow_session)
         self._session = session
         if self._stopping.is_set():
             raise CancelledError(STOPPED)

@@ -16,7 +16,7 @@ RUN_TIMEOUT = 2 * MAX_RUN_SECONDS  # generous, because a worker may be paused by
 FIRST_TASK_DELAY = 0.1  # seconds in which the first tasks reach the workers
 
 
-class Session(RaceObserver):
+class RaceSession(RaceObserver):
     """One press of Run. ``changed`` is called, from any thread, when a strategy begins or ends."""
 
     def __init__(self, lab: Lab, settings: Settings, changed: Callable[[], object]) -> None:

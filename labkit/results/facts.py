@@ -20,7 +20,7 @@ from labkit.ledger.interventions import Intervention
 from labkit.ledger.worker_record import done_or_acknowledged
 from labkit.results.conditions import Conditions
 from labkit.results.fault_records import DISCONNECTION, FaultRecord, faults_of
-from labkit.results.overhead import COMPLETED, Plan, without_overhead
+from labkit.results.overhead import COMPLETED, PlannedTimes, without_overhead
 from labkit.results.task_measures import TaskTimes, Waits, grouped, overtakers
 from labkit.tasks import Task
 from labkit.tasks.schedule import bursts, jain
@@ -422,12 +422,12 @@ class RunFacts:
         return [time for time in times if time > 0]
 
     @cached_property
-    def plan(self) -> Plan:
+    def plan(self) -> PlannedTimes:
         """How long everything would have taken if the computer and the broker needed no time of their own."""
         conditions = self.conditions
         changed_speed = {fault.worker for fault in self.faults if speed_factor(fault.kind) != 1}
         follows_schedule = conditions.seconds_per_dot and not (self.outages or self.lost_broker)
-        return Plan(
+        return PlannedTimes(
             arrivals=self.arrivals if follows_schedule else self.times.ready,
             # The handlers of other kinds of tasks take time of their own.
             work={

@@ -18,7 +18,7 @@ COMPLETED = ("finished", "acknowledged")  # how an attempt ends if it finishes i
 
 
 @dataclass(frozen=True)
-class Plan:
+class PlannedTimes:
     """The times that a run was meant to have, in seconds.
 
     Attributes:
@@ -51,7 +51,7 @@ class Plan:
         return position < len(self.disruptions) and self.disruptions[position] <= end
 
 
-def without_overhead(times: TaskTimes, attempts: Sequence[Span], plan: Plan) -> TaskTimes:
+def without_overhead(times: TaskTimes, attempts: Sequence[Span], plan: PlannedTimes) -> TaskTimes:
     """Return the times of a replay in which each worker makes the same attempts in the same order, as planned."""
     ready = {task_id: min(time, plan.arrivals[task_id]) for task_id, time in times.ready.items()}
     started: dict[str, float] = {}

@@ -214,7 +214,9 @@ def _result(delivery: Delivery, done_before: bool) -> str:
     if delivery.result == Kind.FINISHED and not delivery.end:
         return "unacked"
     if delivery.result == Kind.FINISHED and (delivery.acked_early or delivery.end not in DISCONNECTS):
-        return "done twice" if done_before else "redone" if delivery.redelivered else "done"
+        if done_before:
+            return "done twice"
+        return "redone" if delivery.redelivered else "done"
     if delivery.end in DISCONNECTS:
         if delivery.acked_early:
             return "lost"
@@ -228,7 +230,9 @@ def _result(delivery: Delivery, done_before: bool) -> str:
     if delivery.end == Kind.HANDED_OVER:
         return "handed over"
     if _only_acked(delivery):
-        return "acked twice" if done_before else "reacked" if delivery.redelivered else "acked"
+        if done_before:
+            return "acked twice"
+        return "reacked" if delivery.redelivered else "acked"
     if delivery.end in (Kind.REJECTED, Kind.DEAD_LETTERED):
         return "rejected"
     return "held" if delivery.mode.evidence is Evidence.ANSWERS else "open"

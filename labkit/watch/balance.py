@@ -20,7 +20,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from labkit.management import Queue
-from labkit.watch.readings import MAX_LAG, Reading
+from labkit.watch.readings import MAX_LAG, QueueReading
 
 MIN_LIKELY = 3  # messages; a smaller remainder can persist by chance
 LIKELY_SHARE = 0.2  # of the margin, for the same reason
@@ -126,9 +126,9 @@ def deliveries(queue: Queue) -> int:
     return queue.delivered + queue.fetched
 
 
-def opening(readings: Sequence[Reading]) -> list[Reading]:
+def opening(readings: Sequence[QueueReading]) -> list[QueueReading]:
     """Return the first readings with the queue's numbers, as many as ``balance`` needs."""
-    edge: list[Reading] = []
+    edge: list[QueueReading] = []
     for reading in readings:
         if len(edge) >= MIN_EDGE and abs(reading.time - edge[0].time) > MAX_LAG:
             break
@@ -137,12 +137,12 @@ def opening(readings: Sequence[Reading]) -> list[Reading]:
     return edge
 
 
-def closing(readings: Sequence[Reading]) -> list[Reading]:
+def closing(readings: Sequence[QueueReading]) -> list[QueueReading]:
     """Return the last readings with the queue's numbers, as many as ``balance`` needs."""
     return opening(readings[::-1])[::-1]
 
 
-def balance(head: Sequence[Reading], readings: Sequence[Reading]) -> MessageBalance | None:
+def balance(head: Sequence[QueueReading], readings: Sequence[QueueReading]) -> MessageBalance | None:
     """Return the balance from the ``opening`` readings until the last of ``readings``, or None if there is none."""
     if not head or not readings or readings[-1].ready is None:
         return None
@@ -221,7 +221,7 @@ class _Edges:
         return Remainder(value, max(spread, flow + lingering) + self.uncounted, least - self.uncounted)
 
 
-def _queues(readings: Sequence[Reading]) -> list[Queue]:
+def _queues(readings: Sequence[QueueReading]) -> list[Queue]:
     return [reading.queue for reading in readings if reading.queue]
 
 
@@ -231,7 +231,7 @@ def _step(queues: Sequence[Queue], count: Count) -> int:
     )
 
 
-def _most_held(reading: Reading) -> int:
+def _most_held(reading: QueueReading) -> int:
     """Return the most messages that the consumers may hold together, or 0 if there is no such limit."""
     limits = [consumer.prefetch for consumer in reading.subscriptions]
     return sum(limits) if all(limits) else 0

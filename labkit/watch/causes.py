@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from labkit.base.words import duration
-from labkit.watch.evidence import Evidence, whole_seconds
+from labkit.watch.evidence import QueueEvidence, whole_seconds
 from labkit.watch.findings import MAX_CAUSES, Cause
 from labkit.watch.readings import MAX_LAG
 from labkit.watch.windows import climbs
@@ -163,22 +163,22 @@ def best(*candidates: Cause | bool | None) -> Causes:
     return tuple(dict.fromkeys(cause for cause in candidates if isinstance(cause, Cause)))[:MAX_CAUSES]
 
 
-def with_setting(fix: str, settings: Mapping[str, str], evidence: Evidence) -> str:
+def with_setting(fix: str, settings: Mapping[str, str], evidence: QueueEvidence) -> str:
     """Return the fix, followed by the exact setting for each of the workers' client libraries."""
     return " ".join([fix, *(f"In {client}: {settings[client]}." for client in sorted(evidence.clients))])
 
 
-def holds_delayed(evidence: Evidence) -> bool:
+def holds_delayed(evidence: QueueEvidence) -> bool:
     """Return True if the workers' framework keeps delayed tasks unacknowledged by design."""
     return "Celery" in evidence.clients or _is_dramatiq_delay(evidence)
 
 
-def has_short_timeout(evidence: Evidence) -> bool:
+def has_short_timeout(evidence: QueueEvidence) -> bool:
     """Return True if the consumer timeout is short enough to be a prime suspect."""
     return evidence.consumer_timeout is not None and evidence.consumer_timeout <= SHORT_TIMEOUT
 
 
-def standstill(evidence: Evidence, *, keeps_receiving: bool) -> Causes:
+def standstill(evidence: QueueEvidence, *, keeps_receiving: bool) -> Causes:
     """Return why workers may hold messages without acknowledging any."""
     if _is_dramatiq_delay(evidence):
         return (_delayed(evidence),)
@@ -205,7 +205,7 @@ def standstill(evidence: Evidence, *, keeps_receiving: bool) -> Causes:
     )
 
 
-def piling_up(evidence: Evidence, *, arrived: int, finished: int) -> Causes:
+def piling_up(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     """Return why workers may hold more and more messages, although they acknowledge some."""
     if _is_dramatiq_delay(evidence):
         return (_delayed(evidence),)
@@ -228,7 +228,7 @@ def piling_up(evidence: Evidence, *, arrived: int, finished: int) -> Causes:
     )
 
 
-def long_held(evidence: Evidence) -> Causes:
+def long_held(evidence: QueueEvidence) -> Causes:
     """Return why workers may keep holding some messages while they finish others quickly."""
     return best(
         evidence.has_consumers_sharing_a_channel and LEAKED_CONSUMERS,
@@ -238,7 +238,7 @@ def long_held(evidence: Evidence) -> Causes:
     )
 
 
-def too_slow(evidence: Evidence, *, arrived: int, finished: int) -> Causes:
+def too_slow(evidence: QueueEvidence, *, arrived: int, finished: int) -> Causes:
     """Return why messages may be waiting in the queue, although the workers acknowledge some."""
     active = evidence.active
     held = sum(worker.load.unacknowledged for worker in active)
@@ -286,7 +286,7 @@ def too_slow(evidence: Evidence, *, arrived: int, finished: int) -> Causes:
     )
 
 
-def hoarding(evidence: Evidence, *, is_moving: bool) -> Causes:
+def hoarding(evidence: QueueEvidence, *, is_moving: bool) -> Causes:
     """Return why one worker may hold many messages while another has none."""
     prefetch = Cause(
         "Its prefetch count is too high or unlimited, so messages wait in its buffer, out of the others' reach.",
@@ -299,7 +299,7 @@ def hoarding(evidence: Evidence, *, is_moving: bool) -> Causes:
     return best(eta, IN_PROGRESS, prefetch, SKIPPED_ACK)
 
 
-def requeueing(evidence: Evidence, *, may_never_succeed: bool) -> Causes:
+def requeueing(evidence: QueueEvidence, *, may_never_succeed: bool) -> Causes:
     """Return why workers that stay connected may keep returning messages."""
     fix = (
         f"Fix the error. Until then, {ADD_DEAD_LETTERS}, and only then stop requeueing after a few attempts."
@@ -326,7 +326,7 @@ def requeueing(evidence: Evidence, *, may_never_succeed: bool) -> Causes:
     return best(SOME_RETRIES, poison, outage)
 
 
-def leaving(evidence: Evidence, *, finished: int, is_keeping_up: bool) -> Causes:
+def leaving(evidence: QueueEvidence, *, finished: int, is_keeping_up: bool) -> Causes:
     """Return why workers may leave with messages that they haven't acknowledged."""
     timeout = evidence.consumer_timeout
     missed_heartbeats = _missed_heartbeats(evidence)
@@ -352,7 +352,7 @@ def leaving(evidence: Evidence, *, finished: int, is_keeping_up: bool) -> Causes
     )
 
 
-def no_workers(evidence: Evidence, *, is_parking: bool, may_delay: bool, has_let_any_go: bool) -> Causes:
+def no_workers(evidence: QueueEvidence, *, is_parking: bool, may_delay: bool, has_let_any_go: bool) -> Causes:
     """Return why nothing may be consuming from a queue."""
     left_messages = evidence.counts[-1].delivered > evidence.finished[-1]
     timeout = evidence.consumer_timeout
@@ -374,7 +374,7 @@ def no_workers(evidence: Evidence, *, is_parking: bool, may_delay: bool, has_let
     )
 
 
-def _workers_needed(evidence: Evidence, arrived: int, finished: int) -> str:
+def _workers_needed(evidence: QueueEvidence, arrived: int, finished: int) -> str:
     count = len(evidence.active)
     if not count or not arrived > finished > 0 or evidence.now.unlisted:
         return ""
@@ -382,7 +382,7 @@ def _workers_needed(evidence: Evidence, arrived: int, finished: int) -> str:
     return f" At these rates, it would take roughly {needed:,} workers instead of {count:,} to keep up."
 
 
-def _delayed(evidence: Evidence) -> Cause:
+def _delayed(evidence: QueueEvidence) -> Cause:
     timeout = evidence.consumer_timeout
     risk = (
         f" Any that are held for over {whole_seconds(timeout)} hit the consumer timeout." if timeout else ""
@@ -401,21 +401,21 @@ def _delayed(evidence: Evidence) -> Cause:
     )
 
 
-def _is_dramatiq_delay(evidence: Evidence) -> bool:
+def _is_dramatiq_delay(evidence: QueueEvidence) -> bool:
     return evidence.queue is not None and evidence.queue.name.endswith(".DQ")
 
 
-def _heartbeat(evidence: Evidence) -> int:
+def _heartbeat(evidence: QueueEvidence) -> int:
     return min((worker.heartbeat for worker in evidence.workers.values() if worker.heartbeat), default=0)
 
 
-def _outlasts_heartbeats(evidence: Evidence) -> bool:
+def _outlasts_heartbeats(evidence: QueueEvidence) -> bool:
     """Return True if the workers have been silent for long enough to miss their heartbeats."""
     heartbeat = _heartbeat(evidence)
     return 0 < heartbeat <= max(MAX_LAG, *evidence.pauses)
 
 
-def _missed_heartbeats(evidence: Evidence) -> Cause:
+def _missed_heartbeats(evidence: QueueEvidence) -> Cause:
     heartbeat = _heartbeat(evidence)
     return Cause(
         "A long task blocks the client's event loop, so it misses its heartbeats and RabbitMQ disconnects it."
@@ -425,7 +425,7 @@ def _missed_heartbeats(evidence: Evidence) -> Cause:
     )
 
 
-def _timed_out(evidence: Evidence, timeout: float) -> Cause:
+def _timed_out(evidence: QueueEvidence, timeout: float) -> Cause:
     effect = "cancels the consumer" if evidence.now.broker.version >= (4, 3) else "closes its channel"
     return Cause(
         f"A worker holds a message for longer than the consumer timeout of {whole_seconds(timeout)}, so RabbitMQ"

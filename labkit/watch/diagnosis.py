@@ -16,9 +16,9 @@ from typing import Literal, NamedTuple
 
 from labkit.base.words import duration, plural
 from labkit.watch import flow_symptoms, loss_symptoms, setting_symptoms, worker_symptoms
-from labkit.watch.evidence import Evidence
-from labkit.watch.findings import Finding
-from labkit.watch.readings import MAX_LAG, Reading
+from labkit.watch.evidence import QueueEvidence
+from labkit.watch.findings import QueueFinding
+from labkit.watch.readings import MAX_LAG, QueueReading
 from labkit.watch.windows import TREND, WINDOW, backlog, last_window, queue_counts, throughout
 
 Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"]
@@ -26,14 +26,14 @@ Health = Literal["warning", "unsure", "unchecked", "healthy", "delaying", "idle"
 MIN_WATCH = 2 * MAX_LAG + 4  # seconds; the first and the last readings of a balance must not overlap
 
 
-class Verdict(NamedTuple):
+class QueueVerdict(NamedTuple):
     """How a queue is doing, as one word and as a sentence."""
 
     health: Health
     sentence: str
 
 
-def diagnose(readings: Sequence[Reading], longest_task: float | None = None) -> list[Finding]:
+def diagnose(readings: Sequence[QueueReading], longest_task: float | None = None) -> list[QueueFinding]:
     """Return what applies as of the last of these readings, which must have no gap between them.
 
     Args:
@@ -42,7 +42,7 @@ def diagnose(readings: Sequence[Reading], longest_task: float | None = None) -> 
     """
     if not readings:
         return []
-    evidence = Evidence(readings, longest_task)
+    evidence = QueueEvidence(readings, longest_task)
     findings = [
         setting_symptoms.alarm(evidence),
         setting_symptoms.unroutable(evidence),
@@ -61,7 +61,7 @@ def diagnose(readings: Sequence[Reading], longest_task: float | None = None) -> 
     return [finding for finding in findings if finding]
 
 
-def _message_findings(evidence: Evidence) -> list[Finding | None]:
+def _message_findings(evidence: QueueEvidence) -> list[QueueFinding | None]:
     """Return what is happening to the messages. A symptom that only follows from another one is left out."""
     dropped = loss_symptoms.dropped(evidence)
     rejected = loss_symptoms.rejected(evidence)
@@ -86,7 +86,7 @@ def _message_findings(evidence: Evidence) -> list[Finding | None]:
     return findings if any(findings) else [worker_symptoms.long_held(evidence)]
 
 
-def _is_circulating(evidence: Evidence) -> bool:
+def _is_circulating(evidence: QueueEvidence) -> bool:
     """Return True if workers have lately been getting messages without holding more, so they're letting some go."""
     recent = evidence.since(max(MAX_LAG, evidence.pauses[-1] / 2))
     earlier = queue_counts(recent[0])
@@ -94,28 +94,28 @@ def _is_circulating(evidence: Evidence) -> bool:
     return now.delivered - earlier.delivered > 2 * max(0, now.unacknowledged - earlier.unacknowledged)
 
 
-def verdict_without_findings(readings: Sequence[Reading]) -> Verdict:
+def verdict_without_findings(readings: Sequence[QueueReading]) -> QueueVerdict:
     """Return how a queue is doing if none of its findings needs attention."""
-    evidence = Evidence(readings)
+    evidence = QueueEvidence(readings)
     queue = evidence.queue
     balance = evidence.balance
     if queue is None:
-        return Verdict(
+        return QueueVerdict(
             "unchecked", "This user can't see the queue itself, so its messages couldn't be counted."
         )
     if queue.type == "stream":
-        return Verdict(
+        return QueueVerdict(
             "unchecked", "This is a stream. Its consumers don't share the work, so it isn't checked."
         )
     if balance is None:
-        return Verdict("unchecked", "The queue hasn't reported its messages yet.")
+        return QueueVerdict("unchecked", "The queue hasn't reported its messages yet.")
     if balance.seconds < MIN_WATCH:
-        return Verdict(
+        return QueueVerdict(
             "unchecked",
             f"A verdict takes {MIN_WATCH:g} s of samples in a row, and there are only {evidence.span}.",
         )
     if loss_symptoms.is_delay_queue(evidence):
-        return Verdict(
+        return QueueVerdict(
             "delaying",
             "It has no workers, and is set up to pass its messages on when they expire. If it's meant to have workers,"
             " start one. RabbitMQ doesn't count the dead letters that pass through it.",
@@ -126,16 +126,16 @@ def verdict_without_findings(readings: Sequence[Reading]) -> Verdict:
             sentence += (
                 " If you expected messages, check that the publisher is running, and where it publishes to."
             )
-        return Verdict("idle", sentence)
+        return QueueVerdict("idle", sentence)
     if not balance.finished:
-        return Verdict("unsure", f"No message was acknowledged in {evidence.span}. Watch for longer.")
+        return QueueVerdict("unsure", f"No message was acknowledged in {evidence.span}. Watch for longer.")
     now = evidence.backlogs[-1]
     if now and evidence.pauses[-1] >= max(MIN_WATCH, evidence.usual_pause + MAX_LAG):
-        return Verdict("unsure", "The latest messages haven't been acknowledged yet. Watch for longer.")
+        return QueueVerdict("unsure", "The latest messages haven't been acknowledged yet. Watch for longer.")
     if now - max(evidence.backlogs[: len(evidence.backlogs) // 2]) > max(
         balance.missing.margin, flow_symptoms.MIN_GROWTH
     ):
-        return Verdict(
+        return QueueVerdict(
             "unsure", "The backlog is larger than it was earlier. Watch for longer to see if it clears."
         )
     how = "delivered" if balance.automatic > balance.acknowledged else "acknowledged"
@@ -144,10 +144,10 @@ def verdict_without_findings(readings: Sequence[Reading]) -> Verdict:
     if balance.ready and (cleared := balance.start - now) > balance.missing.margin:
         remaining = duration(math.ceil(now * balance.seconds / cleared))
         sentence += f" At this rate, the backlog will be gone in about {remaining}."
-    return Verdict("healthy", sentence)
+    return QueueVerdict("healthy", sentence)
 
 
-def needs_more_time(readings: Sequence[Reading]) -> bool:
+def needs_more_time(readings: Sequence[QueueReading]) -> bool:
     """Return True if there's a sign of a problem that takes longer to confirm than these readings cover."""
     if not readings:
         return False

@@ -11,7 +11,7 @@ from labkit.base.words import duration
 from labkit.loads.load import Load
 from labkit.management import Consumer
 from labkit.watch.balance import MessageBalance, balance, opening
-from labkit.watch.readings import MAX_LAG, Reading, WorkerReading
+from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 from labkit.watch.windows import WINDOW, backlog, count_rises, last_window, queue_counts, span_text
 
 # The first word of the product that a client reports to the broker. Celery connects through py-amqp.
@@ -31,7 +31,7 @@ def whole_seconds(seconds: float) -> str:
     return duration(math.floor(seconds)).replace(".0 ", " ")
 
 
-class Evidence:
+class QueueEvidence:
     """The measures of some readings, which are oldest first and have no gap between them.
 
     Attributes:
@@ -41,7 +41,7 @@ class Evidence:
         longest_task: The most seconds that a healthy worker needs for one task, if the user has said so.
     """
 
-    def __init__(self, readings: Sequence[Reading], longest_task: float | None = None) -> None:
+    def __init__(self, readings: Sequence[QueueReading], longest_task: float | None = None) -> None:
         self.now = readings[-1]
         self.queue = self.now.queue
         self.readings = [reading for reading in readings if reading.ready is not None] or list(readings)
@@ -58,7 +58,7 @@ class Evidence:
         return span_text(self.readings)
 
     @cached_property
-    def window(self) -> Sequence[Reading]:
+    def window(self) -> Sequence[QueueReading]:
         """The latest readings that outlast the API's lag, or none if all of them don't."""
         return last_window(self.readings, WINDOW)
 
@@ -96,12 +96,12 @@ class Evidence:
         """The longest period without an acknowledgement that these workers have been seen to come out of."""
         return max(self.pauses[:-1], default=0.0)
 
-    def since(self, seconds: float) -> list[Reading]:
+    def since(self, seconds: float) -> list[QueueReading]:
         """Return the readings of the last ``seconds``."""
         return [reading for reading in self.readings if self.now.time - reading.time <= seconds]
 
     @cached_property
-    def settled(self) -> list[Reading]:
+    def settled(self) -> list[QueueReading]:
         """The readings without the first few, in which a new queue may still report that it's empty."""
         return self.since(max(WINDOW, self.seconds - MAX_LAG))
 
@@ -112,7 +112,7 @@ class Evidence:
         return max(steps, default=0)
 
     @cached_property
-    def departures(self) -> list[tuple[Reading, Consumer]]:
+    def departures(self) -> list[tuple[QueueReading, Consumer]]:
         """Each consumer that left, with the last reading that had it."""
         departed = []
         for earlier, later in itertools.pairwise(self.readings):

@@ -80,7 +80,7 @@ class Cause:
 
 
 @dataclass(frozen=True)
-class Finding:
+class QueueFinding:
     """A symptom that the management API shows, and what may cause it.
 
     Attributes:
@@ -124,7 +124,7 @@ class Finding:
         return LESSONS[self.problem]
 
 
-def importance(finding: Finding) -> tuple[bool, bool, bool, int]:
+def importance(finding: QueueFinding) -> tuple[bool, bool, bool, int]:
     """Return a sort key that puts the finding that needs the most attention first."""
     return finding.is_over, not finding.warning, finding.last_seen is not None, RANKS[finding.problem]
 
@@ -133,17 +133,17 @@ class FindingLog:
     """The latest finding about each problem. None disappears, and a warning stays one for as long as it applies."""
 
     def __init__(self) -> None:
-        self._findings: dict[Problem, Finding] = {}
+        self._findings: dict[Problem, QueueFinding] = {}
         self._seen_at: dict[Problem, float] = {}
         # These came back after they were over, so they may do so again. A leak only levels off at a limit.
         self._recurring: set[Problem] = {"leak"}
 
     @property
-    def findings(self) -> list[Finding]:
+    def findings(self) -> list[QueueFinding]:
         """All findings, the most important first."""
         return sorted(self._findings.values(), key=importance)
 
-    def update(self, time: float, current: Iterable[Finding], *, watched_since: float) -> None:
+    def update(self, time: float, current: Iterable[QueueFinding], *, watched_since: float) -> None:
         """Record what applies at this time. ``watched_since`` is when the latest unbroken run of readings began."""
         for finding in current:
             earlier = self._findings.get(finding.problem)

@@ -23,10 +23,10 @@ from collections.abc import Sequence
 
 from labkit.base.words import duration, plural
 from labkit.watch import causes
-from labkit.watch.evidence import Evidence, whole_seconds
-from labkit.watch.findings import Cause, Finding
+from labkit.watch.evidence import QueueEvidence, whole_seconds
+from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.loss_symptoms import DELAY_NAME, LOOP_SHARE, destination, is_delay_queue
-from labkit.watch.readings import MAX_LAG, Reading
+from labkit.watch.readings import MAX_LAG, QueueReading
 from labkit.watch.windows import (
     SUSTAINED,
     TREND,
@@ -59,7 +59,7 @@ PARKING_NAME = re.compile(
 )
 
 
-def redelivered(evidence: Evidence) -> Finding | None:
+def redelivered(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages keep coming back, because workers return them or leave with them."""
     first = evidence.counts[0]
     last = evidence.counts[-1]
@@ -96,7 +96,7 @@ def redelivered(evidence: Evidence) -> Finding | None:
                 f" A message that is returned more than {plural(evidence.delivery_limit, 'time')} reaches the queue's"
                 f" delivery limit, even if it was only prefetched. {destination(evidence)}"
             )
-        return Finding(
+        return QueueFinding(
             "redelivery-loop",
             f"{title}, after workers left with unacknowledged messages",
             f"{turnover} {facts}",
@@ -115,7 +115,7 @@ def redelivered(evidence: Evidence) -> Finding | None:
     is_lossless = evidence.balance is not None and not evidence.balance.released.is_likely
     if not always_waiting and is_lossless:
         facts += " The queue was empty at times, so no message stays in it forever."
-    return Finding(
+    return QueueFinding(
         "redelivery-loop",
         title,
         f"{facts}{'' if evidence.departures else ' No worker disconnected.'}",
@@ -125,7 +125,7 @@ def redelivered(evidence: Evidence) -> Finding | None:
     )
 
 
-def no_workers(evidence: Evidence) -> Finding | None:
+def no_workers(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages are waiting, and nothing has been subscribed or has fetched any for a while."""
     now = evidence.now
     queue = evidence.queue
@@ -140,7 +140,7 @@ def no_workers(evidence: Evidence) -> Finding | None:
     if queue is None:
         facts = "This user can't see whether the queue exists or has messages."
         title = f"Nothing has been subscribed for {whole_seconds(seconds)}"
-        return Finding("no-workers", title, facts, (causes.WORKER_DOWN,), warning=False, size=seconds)
+        return QueueFinding("no-workers", title, facts, (causes.WORKER_DOWN,), warning=False, size=seconds)
     if evidence.has_turnover and seconds <= PAUSE_FACTOR * evidence.usual_pause:
         return None
     may_delay = is_delay_queue(evidence)
@@ -170,7 +170,7 @@ def no_workers(evidence: Evidence) -> Finding | None:
     )
     patience = NEVER_CONSUMED if not delivered else SUSTAINED if has_left_work else LONGEST_BATCH
     is_unread = not delivered and queue.published == 1
-    return Finding(
+    return QueueFinding(
         "no-workers",
         f"{plural(queue.ready, 'message is', 'messages are')} waiting, and the queue has had no worker for"
         f" {whole_seconds(seconds)}",
@@ -187,7 +187,7 @@ def no_workers(evidence: Evidence) -> Finding | None:
     )
 
 
-def standstill(evidence: Evidence) -> Finding | None:
+def standstill(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages are held or waiting for subscribed workers, and none is being acknowledged."""
     quiet = evidence.since(evidence.pauses[-1])
     busy = list(itertools.takewhile(lambda reading: reading.queue and backlog(reading), reversed(quiet)))[
@@ -224,7 +224,7 @@ def standstill(evidence: Evidence) -> Finding | None:
         )
     if longest is not None:
         sentences.append(f"Your longest task takes {duration(longest)}.")
-    return Finding(
+    return QueueFinding(
         "not-acknowledging",
         f"No message has been acknowledged for {whole_seconds(seconds)}, and {backlog_change(busy)}",
         " ".join(sentences),
@@ -235,7 +235,7 @@ def standstill(evidence: Evidence) -> Finding | None:
     )
 
 
-def stopped_arriving(evidence: Evidence) -> Finding | None:
+def stopped_arriving(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages were being published steadily, and no longer are."""
     pairs = itertools.pairwise(evidence.readings)
     times = [later.time for earlier, later in pairs if _published(later) > _published(earlier)]
@@ -251,7 +251,7 @@ def stopped_arriving(evidence: Evidence) -> Finding | None:
         "Look for errors in its log, and for closed connections in the broker's.",
         "Restart it, and make it reuse one channel and reconnect after an error.",
     )
-    return Finding(
+    return QueueFinding(
         "stopped-arriving",
         f"No message has been published to the queue for {whole_seconds(seconds)}",
         f"Before that, {count:,} were published in {whole_seconds(times[-1] - evidence.readings[0].time)}.",
@@ -263,7 +263,7 @@ def stopped_arriving(evidence: Evidence) -> Finding | None:
     )
 
 
-def falling_behind(evidence: Evidence) -> Finding | None:
+def falling_behind(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the backlog keeps growing or is very long, although messages are being acknowledged."""
     if evidence.now.ready is None:
         return None
@@ -276,7 +276,7 @@ def falling_behind(evidence: Evidence) -> Finding | None:
     return _long_backlog(evidence)
 
 
-def _growing(evidence: Evidence, window: Sequence[Reading]) -> Finding | None:
+def _growing(evidence: QueueEvidence, window: Sequence[QueueReading]) -> QueueFinding | None:
     backlogs = evidence.backlogs[-len(window) :]
     growth = backlogs[-1] - backlogs[0]
     finished = evidence.finished[-len(window) :]
@@ -315,10 +315,10 @@ def _growing(evidence: Evidence, window: Sequence[Reading]) -> Finding | None:
         possible = causes.too_slow(evidence, arrived=arrived, finished=count)
     subject = "The backlog of unacknowledged messages" if is_held and not window[-1].ready else "The backlog"
     title = f"{subject} grew from {backlogs[0]:,} to {backlogs[-1]:,} in {span_text(window)}"
-    return Finding("too-few-workers", title, facts, possible, warning=is_serious, size=growth)
+    return QueueFinding("too-few-workers", title, facts, possible, warning=is_serious, size=growth)
 
 
-def _long_backlog(evidence: Evidence) -> Finding | None:
+def _long_backlog(evidence: QueueEvidence) -> QueueFinding | None:
     finished = evidence.finished[-1] - evidence.finished[0]
     if (
         evidence.seconds < TREND
@@ -338,7 +338,7 @@ def _long_backlog(evidence: Evidence) -> Finding | None:
         "Decide whether that's soon enough.",
         "None is needed if it is.",
     )
-    return Finding(
+    return QueueFinding(
         "too-few-workers",
         f"The backlog of {plural(last, 'message')} is about {duration(round(wait))} of work at the current rate",
         f"In {evidence.span}, RabbitMQ reported {acks_text(finished)}, and {backlog_change(evidence.readings)}."
@@ -352,17 +352,17 @@ def _long_backlog(evidence: Evidence) -> Finding | None:
     )
 
 
-def _published(reading: Reading) -> int:
+def _published(reading: QueueReading) -> int:
     return reading.queue.published if reading.queue else 0
 
 
-def _has_let_any_go(evidence: Evidence) -> bool:
+def _has_let_any_go(evidence: QueueEvidence) -> bool:
     """Return True if messages have been seen to leave a delay queue."""
     has_shrunk = any(later < earlier for earlier, later in itertools.pairwise(evidence.backlogs))
     return has_shrunk or (evidence.balance is not None and evidence.balance.dropped.is_likely)
 
 
-def _returned_by_leaving(evidence: Evidence) -> float:
+def _returned_by_leaving(evidence: QueueEvidence) -> float:
     """Return the most messages that the consumers that left can have returned."""
     # While pika cancels a consumer, it rejects the prefetched messages, and may get them once more.
     return sum(3 * consumer.prefetch or math.inf for _, consumer in evidence.departures)

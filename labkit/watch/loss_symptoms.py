@@ -15,8 +15,8 @@ import re
 from labkit.base.words import duration, plural, some
 from labkit.watch.balance import Remainder
 from labkit.watch.causes import ADD_DEAD_LETTERS, KEEP_UP, RING_BUFFER, SOME_RETRIES, Causes, best
-from labkit.watch.evidence import Evidence
-from labkit.watch.findings import Cause, Finding
+from labkit.watch.evidence import QueueEvidence
+from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import one_line
 from labkit.watch.windows import acks_text, backlog_change
 
@@ -65,7 +65,7 @@ UNKNOWN_TASK = Cause(
 )
 
 
-def is_delay_queue(evidence: Evidence) -> bool:
+def is_delay_queue(evidence: QueueEvidence) -> bool:
     """Return True if the queue has never had a worker, and its messages are meant to expire into another queue."""
     queue = evidence.queue
     if queue is None or queue.dead_letter_exchange is None or evidence.now.consumers or queue.delivered:
@@ -77,7 +77,7 @@ def is_delay_queue(evidence: Evidence) -> bool:
     return not is_limited and evidence.balance is not None and evidence.balance.dropped.is_likely
 
 
-def dropped(evidence: Evidence) -> Finding | None:
+def dropped(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages leave the queue without being delivered."""
     queue = evidence.queue
     balance = evidence.balance
@@ -98,7 +98,7 @@ def dropped(evidence: Evidence) -> Finding | None:
     is_kept = queue.dead_letter_exchange is not None and not goes_nowhere
     how = "acknowledged automatically" if balance.automatic > balance.acknowledged else "acknowledged"
     is_much = lost.value >= MIN_LOST and (not is_kept or lost.value >= LOSS_SHARE * balance.published)
-    return Finding(
+    return QueueFinding(
         "dropped",
         f"{_about(lost)} {_may_have(lost)}left the queue without being {step} in {evidence.span}",
         f"Meanwhile, {balance.published:,} were published and {balance.finished:,} {how}, and"
@@ -109,7 +109,7 @@ def dropped(evidence: Evidence) -> Finding | None:
     )
 
 
-def rejected(evidence: Evidence) -> Finding | None:
+def rejected(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if deliveries end without an acknowledgement, and aren't redelivered."""
     queue = evidence.queue
     balance = evidence.balance
@@ -149,7 +149,7 @@ def rejected(evidence: Evidence) -> Finding | None:
     else:
         sentences.append("The API's lag leaves open whether they were discarded or returned to the queue.")
         is_serious = False
-    return Finding(
+    return QueueFinding(
         "rejected",
         f"{_about(count, 'delivery', 'deliveries')} {_may_have(count)}ended without an acknowledgement in"
         f" {evidence.span}",
@@ -161,7 +161,7 @@ def rejected(evidence: Evidence) -> Finding | None:
     )
 
 
-def destination(evidence: Evidence) -> str:
+def destination(evidence: QueueEvidence) -> str:
     """Return a sentence on what happens to messages that leave the queue unacknowledged."""
     exchange = evidence.queue and evidence.queue.dead_letter_exchange
     targets = evidence.now.dead_letter_targets
@@ -174,7 +174,7 @@ def destination(evidence: Evidence) -> str:
     return f"The queue dead-letters to the {name}{onward}."
 
 
-def _rejecting_workers(evidence: Evidence) -> list[tuple[str, int, int]]:
+def _rejecting_workers(evidence: QueueEvidence) -> list[tuple[str, int, int]]:
     """Return the name, deliveries and acknowledgements of each worker that let go of messages, the worst first."""
     released = []
     for name, rows in evidence.histories().items():
@@ -196,12 +196,12 @@ def _may_have(count: Remainder) -> str:
     return "" if count.is_certain else "may have "
 
 
-def _fate(evidence: Evidence, count: Remainder) -> str:
+def _fate(evidence: QueueEvidence, count: Remainder) -> str:
     doubt = f"The API's lag could still explain up to {count.margin:,}, so watch for longer. "
     return ("" if count.is_certain else doubt) + destination(evidence)
 
 
-def _dropping_causes(evidence: Evidence) -> Causes:
+def _dropping_causes(evidence: QueueEvidence) -> Causes:
     """Return why messages may leave a queue without being delivered."""
     queue = evidence.queue
     first_step = KEEP_UP if evidence.now.consumers or evidence.is_polled else "Start a worker"
@@ -247,7 +247,7 @@ def _dropping_causes(evidence: Evidence) -> Causes:
     return best(is_sudden and PURGE, OWN_EXPIRATION, overflow, PURGE)
 
 
-def _rejecting_causes(evidence: Evidence, *, comes_back: bool, is_most: bool) -> Causes:
+def _rejecting_causes(evidence: QueueEvidence, *, comes_back: bool, is_most: bool) -> Causes:
     """Return why delivered messages may never be acknowledged."""
     if comes_back:
         return best(is_most and ENDLESS_RETRIES, SOME_RETRIES, ENDLESS_RETRIES)
@@ -268,7 +268,7 @@ def _rejecting_causes(evidence: Evidence, *, comes_back: bool, is_most: bool) ->
     )
 
 
-def _missing_route(evidence: Evidence) -> Cause | None:
+def _missing_route(evidence: QueueEvidence) -> Cause | None:
     """Return why messages that leave the queue unacknowledged are lost, if its dead-letter exchange is to blame."""
     if evidence.now.dead_letter_targets != ():
         return None
@@ -279,7 +279,7 @@ def _missing_route(evidence: Evidence) -> Cause | None:
     )
 
 
-def _may_reach_delivery_limit(evidence: Evidence) -> bool:
+def _may_reach_delivery_limit(evidence: QueueEvidence) -> bool:
     """Return True if messages are being redelivered from a queue that drops them after too many attempts."""
     return (
         evidence.delivery_limit is not None

@@ -12,7 +12,7 @@ from labkit.errors import LabError
 from labkit.management import Management, Queue
 from labkit.watch import rendering
 from labkit.watch.diagnosis import needs_more_time
-from labkit.watch.findings import SHARED_PROBLEMS, Finding
+from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding
 from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.sampler import QueueSampler
 from labkit.watch.screen import text_width
@@ -118,7 +118,7 @@ class QueueFindings:
         return min(max(pauses, default=MAX_PAUSE), MAX_PAUSE)
 
 
-def _is_new(finding: Finding, printed: set[str]) -> bool:
+def _is_new(finding: QueueFinding, printed: set[str]) -> bool:
     """Return False if it's about the whole broker and is already in ``printed``, to which it's added."""
     is_repeated = finding.problem in SHARED_PROBLEMS and finding.problem in printed
     printed.add(finding.problem)

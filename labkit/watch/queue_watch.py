@@ -10,9 +10,9 @@ from labkit.loads.load import Load
 from labkit.loads.loads import Depth, Loads, Sample
 from labkit.management import Queue
 from labkit.watch.balance import MessageBalance, balance, closing, deliveries, finished, opening
-from labkit.watch.diagnosis import Verdict, diagnose, verdict_without_findings
-from labkit.watch.findings import Finding, FindingLog
-from labkit.watch.readings import Reading, ReadingHistory
+from labkit.watch.diagnosis import QueueVerdict, diagnose, verdict_without_findings
+from labkit.watch.findings import FindingLog, QueueFinding
+from labkit.watch.readings import QueueReading, ReadingHistory
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
 
@@ -51,16 +51,16 @@ class QueueWatch:
         self._dropped: dict[str, Load] | None = None  # each worker's counts in the samples that were dropped
         self._shared: set[str] = set()
         self._log = FindingLog()
-        self._verdict: Verdict | None = None  # of the latest sample, once it has been asked for
-        self._opening: list[Reading] = []
-        self._closing: list[Reading] = []
+        self._verdict: QueueVerdict | None = None  # of the latest sample, once it has been asked for
+        self._opening: list[QueueReading] = []
+        self._closing: list[QueueReading] = []
 
     def __repr__(self) -> str:
         warnings = sum(finding.warning for finding in self.findings)
         return f"<QueueWatch {self.queue!r}: {duration(self.seconds)}, {plural(warnings, 'warning')}>"
 
     @property
-    def readings(self) -> list[Reading]:
+    def readings(self) -> list[QueueReading]:
         """The readings of the last few minutes since the latest gap, oldest first."""
         return self._history.readings
 
@@ -70,7 +70,7 @@ class QueueWatch:
         return self._history.loads
 
     @property
-    def findings(self) -> list[Finding]:
+    def findings(self) -> list[QueueFinding]:
         """Everything that has been found, the most important first. What has ended has its ``last_seen`` set."""
         return self._log.findings
 
@@ -80,27 +80,27 @@ class QueueWatch:
         return balance(self._opening, self._closing)
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> QueueVerdict:
         """How the queue is doing. It's only healthy if its balance closes and its work is getting done."""
         self._verdict = self._verdict or self._decide()
         return self._verdict
 
-    def _decide(self) -> Verdict:
+    def _decide(self) -> QueueVerdict:
         # Unroutable messages only say something about a queue that gets none, and a leak is about no queue.
         queue = self._closing[-1].queue if self._closing else None
         is_starved = queue is not None and not queue.private and not (self.balance and self.balance.published)
         for finding in self.findings:
             is_relevant = finding.problem != "leak" and (finding.problem != "unroutable" or is_starved)
             if is_relevant and not finding.is_over:
-                return Verdict("warning" if finding.warning else "unsure", finding.sentence)
+                return QueueVerdict("warning" if finding.warning else "unsure", finding.sentence)
         if not self.readings:
-            return Verdict("unchecked", self.problem or "There is no sample yet.")
+            return QueueVerdict("unchecked", self.problem or "There is no sample yet.")
         verdict = verdict_without_findings(self.readings)
         # The findings only cover the last few minutes since the latest gap, but the balance covers the whole watch.
         whole = self.balance
         if verdict.health in ("healthy", "idle") and whole and whole.missing.is_certain:
             missing = plural(whole.missing.value, "message")
-            return Verdict(
+            return QueueVerdict(
                 "unsure",
                 f"The balance doesn't close: about {missing} left without an acknowledgement. That happened too"
                 " slowly, too long ago or during a gap in the samples, so the cause is unknown.",
@@ -134,7 +134,7 @@ class QueueWatch:
         samples = [sample for sample in self._samples if sample.time >= self.seconds - seconds]
         return Loads(self.workers, samples, problem=self.problem, statistics_age=self._statistics_age)
 
-    def add(self, seconds: float, report: QueueReport) -> Reading:
+    def add(self, seconds: float, report: QueueReport) -> QueueReading:
         """Add the report that arrived this long after the watch began, and update the findings."""
         events = []
         last = self._closing[-1].queue if self._closing else None
@@ -173,7 +173,7 @@ class QueueWatch:
         self._log.update(seconds, [finding] if finding else [], watched_since=seconds)
         self._keep(Sample(seconds, (), 0, 0))
 
-    def _update_balance(self, reading: Reading) -> None:
+    def _update_balance(self, reading: QueueReading) -> None:
         """Keep the first and the latest readings with numbers. The counters continue across a gap, so these do too."""
         self._opening = opening([*self._opening, reading])
         self._closing = closing([*self._closing, reading])

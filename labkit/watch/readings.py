@@ -67,7 +67,7 @@ class WorkerReading:
 
 
 @dataclass(frozen=True)
-class Reading:
+class QueueReading:
     """A queue and its workers at one moment.
 
     Attributes:
@@ -136,7 +136,7 @@ class ReadingHistory:
     """
 
     def __init__(self) -> None:
-        self.readings: list[Reading] = []
+        self.readings: list[QueueReading] = []
         self.forgotten = 0
         self._forgotten_load = NO_LOAD
         self._totals: dict[str, _Totals] = {}  # by worker, those who disconnected first at the front
@@ -160,7 +160,7 @@ class ReadingHistory:
         self.readings = []
         self._resumed_at = time
 
-    def add(self, time: float, report: QueueReport) -> Reading:
+    def add(self, time: float, report: QueueReport) -> QueueReading:
         """Add the report that arrived ``time`` seconds after the watch began, and return its reading."""
         if self._first_report is None:
             self._first_report = time
@@ -174,7 +174,7 @@ class ReadingHistory:
             worker = _worker(self._totals[name].load, by_worker[name], top_priority)
             workers[name] = replace(worker, silence=self._silence(time, worker.load, earlier))
         unlisted = len(report.consumers) - sum(len(channel.consumers) for channel in report.channels)
-        reading = Reading(
+        reading = QueueReading(
             time,
             self._queue(time, report.queue),
             len(report.consumers),
@@ -189,7 +189,7 @@ class ReadingHistory:
         self.readings = [*(kept for kept in self.readings if kept.time >= time - HISTORY), reading]
         return reading
 
-    def before(self, time: float) -> Reading | None:
+    def before(self, time: float) -> QueueReading | None:
         """Return the last reading at or before this time, or None if there is none."""
         return next((reading for reading in reversed(self.readings) if reading.time <= time), None)
 
@@ -251,7 +251,7 @@ class ReadingHistory:
         totals.channels[name].update(counts)
         self._counts[name] = counts
 
-    def _silence(self, time: float, load: Load, earlier: Reading | None) -> Silence | None:
+    def _silence(self, time: float, load: Load, earlier: QueueReading | None) -> Silence | None:
         if load.late or not load.unacknowledged:
             return None
         previous = self.readings[-1].workers.get(load.worker) if self.readings else None

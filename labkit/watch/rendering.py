@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from labkit.base.words import called, plain
 from labkit.results.table_text import html_table
-from labkit.watch.findings import Finding
+from labkit.watch.findings import QueueFinding
 from labkit.watch.summary import Block, Heading, Table
 
 MIN_NAME_LENGTH = 12  # characters
@@ -18,7 +18,7 @@ WARNING_COLOR = "#d55e00"
 UNSURE_COLOR = "#888"
 
 
-def lesson(finding: Finding) -> str:
+def lesson(finding: QueueFinding) -> str:
     """Return the number and the topic of the lesson that explains a finding, as in "05 (fair dispatch)"."""
     number, _, topic = finding.lesson.removesuffix(".ipynb").partition("_")
     return f"{number} ({topic.replace('_', ' ')})"
@@ -30,10 +30,12 @@ def text_lines(blocks: Iterable[Block], width: int, *, brief: bool = False) -> l
     previous: Block | None = None
     for block in blocks:
         follows_closely = isinstance(previous, Heading) or (
-            isinstance(block, str) and not isinstance(previous, Finding)
+            isinstance(block, str) and not isinstance(previous, QueueFinding)
         )
         is_listed = (
-            isinstance(block, Finding) and isinstance(previous, Finding) and (brief or previous.is_over)
+            isinstance(block, QueueFinding)
+            and isinstance(previous, QueueFinding)
+            and (brief or previous.is_over)
         )
         if lines and not follows_closely and not is_listed:
             lines.append("")
@@ -41,7 +43,7 @@ def text_lines(blocks: Iterable[Block], width: int, *, brief: bool = False) -> l
             lines += wrapped(f"== {block.text} ==", width)
         elif isinstance(block, Table):
             lines += table_lines(block, width)
-        elif isinstance(block, Finding):
+        elif isinstance(block, QueueFinding):
             lines += _finding_lines(block, width, brief=brief)
         else:
             lines += wrapped(block, width)
@@ -80,7 +82,7 @@ def markup(blocks: Iterable[Block]) -> str:
             cells = [[html.escape(cell) for cell in row] for row in block.rows]
             styles = ("text-align:left", "text-align:right")
             parts.append(html_table(cells, block.heads, css="margin-left:0; font-size:14px", cell_css=styles))
-        elif isinstance(block, Finding):
+        elif isinstance(block, QueueFinding):
             parts.append(_finding_markup(block))
         else:
             parts.append(f"<p>{html.escape(block)}</p>")
@@ -88,12 +90,12 @@ def markup(blocks: Iterable[Block]) -> str:
     return f'<div class="mathjax_ignore tex2jax_ignore" style="max-width:60em">{"".join(parts)}</div>'
 
 
-def _causes_heading(finding: Finding) -> str:
+def _causes_heading(finding: QueueFinding) -> str:
     heading = "Possible cause:" if len(finding.causes) == 1 else "Possible causes, the most likely first:"
     return heading if finding.warning else f"A healthy system can look like this too. {heading}"
 
 
-def _finding_lines(finding: Finding, width: int, *, brief: bool) -> list[str]:
+def _finding_lines(finding: QueueFinding, width: int, *, brief: bool) -> list[str]:
     marker = " [-] " if finding.is_over else " [!] " if finding.warning else " [?] "
     lines = wrapped(finding.sentence, width, marker)
     if brief or finding.is_over:
@@ -106,7 +108,7 @@ def _finding_lines(finding: Finding, width: int, *, brief: bool) -> list[str]:
     return lines + wrapped(f"Lesson: {lesson(finding)}", width, INDENT)
 
 
-def _finding_markup(finding: Finding) -> str:
+def _finding_markup(finding: QueueFinding) -> str:
     if finding.is_over:
         return f'<p style="opacity:.8">{html.escape(finding.sentence)}</p>'
     label = "Warning" if finding.warning else "Inconclusive"

@@ -16,7 +16,7 @@ from pathlib import Path
 from labkit.errors import UsageError
 from labkit.watch import rendering, summary
 from labkit.watch.balance import MessageBalance
-from labkit.watch.findings import Finding
+from labkit.watch.findings import QueueFinding
 from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.sampler import QueueSampler
 
@@ -122,7 +122,7 @@ def _balance_fields(balance: MessageBalance) -> dict[str, object]:
     }
 
 
-def _finding_fields(finding: Finding) -> dict[str, object]:
+def _finding_fields(finding: QueueFinding) -> dict[str, object]:
     fields = asdict(finding) | {"lesson": finding.lesson}
     del fields["size"]
     return fields

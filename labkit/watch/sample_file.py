@@ -10,7 +10,7 @@ from pathlib import Path
 from labkit.base.words import csv_text
 from labkit.errors import UsageError
 from labkit.watch.balance import deliveries
-from labkit.watch.readings import Reading, WorkerReading
+from labkit.watch.readings import QueueReading, WorkerReading
 from labkit.watch.reports import QueueId
 
 SAMPLE_FILE = "samples.csv"
@@ -34,7 +34,7 @@ class SampleFile:
         self._path = path
         self._write([{column: column for column in COLUMNS}], mode="w")
 
-    def add(self, readings: Mapping[QueueId, Reading]) -> None:
+    def add(self, readings: Mapping[QueueId, QueueReading]) -> None:
         """Append a sample. A queue without workers gets one row."""
         self._write([row for queue, reading in readings.items() for row in _rows(queue, reading)])
 
@@ -58,7 +58,7 @@ def _times(seconds: float) -> dict[str, object]:
     return {"time": datetime.now(timezone.utc).isoformat(timespec="seconds"), "seconds": f"{seconds:.1f}"}
 
 
-def _rows(queue: QueueId, reading: Reading) -> list[dict[str, object]]:
+def _rows(queue: QueueId, reading: QueueReading) -> list[dict[str, object]]:
     common = _times(reading.time) | {"consumers": reading.consumers}
     common |= {"vhost": csv_text(queue.vhost), "queue": csv_text(queue.name)}
     if reading.queue is not None and reading.queue.reported:

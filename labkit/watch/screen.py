@@ -10,7 +10,7 @@ from dataclasses import replace
 from labkit.base.log import ignoring
 from labkit.base.progress import CLEAR, LINE_END, UP, say, say_if_possible
 from labkit.watch import rendering, summary
-from labkit.watch.findings import SHARED_PROBLEMS, Finding
+from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding
 from labkit.watch.sampler import QueueSampler
 
 MIN_WIDTH = 20  # characters
@@ -92,7 +92,7 @@ class LoadsScreen:
 
     def _lines(self, max_rows: int, *, brief: bool = False) -> list[str]:
         blocks = summary.blocks(self._sampler, max_rows)
-        if brief and any(isinstance(block, Finding) for block in blocks):
+        if brief and any(isinstance(block, QueueFinding) for block in blocks):
             blocks.insert(1, "Press Ctrl-C to see the causes and the fixes.")
         return rendering.text_lines(blocks, text_width(), brief=brief)
 

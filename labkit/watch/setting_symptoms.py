@@ -11,8 +11,8 @@ from labkit.base.words import listed, plural
 from labkit.management import Queue
 from labkit.watch import causes
 from labkit.watch.balance import waiting
-from labkit.watch.evidence import Evidence
-from labkit.watch.findings import Cause, Finding
+from labkit.watch.evidence import QueueEvidence
+from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.readings import MAX_LAG
 from labkit.watch.windows import TREND, climbs
 from labkit.watch.worker_symptoms import with_verb
@@ -59,7 +59,7 @@ SHARED_CONNECTION = Cause(
 )
 
 
-def unavailable(evidence: Evidence) -> Finding | None:
+def unavailable(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if RabbitMQ says that the queue isn't running."""
     if evidence.queue is None or evidence.queue.state not in DOWN_STATES:
         return None
@@ -69,17 +69,19 @@ def unavailable(evidence: Evidence) -> Finding | None:
         "Start the missing nodes. Don't delete the queue, because its messages are on them.",
     )
     title = f"RabbitMQ reports the queue's state as {evidence.queue.state!r}"
-    return Finding("unavailable", title, "It can't accept or deliver messages in that state.", (node_down,))
+    return QueueFinding(
+        "unavailable", title, "It can't accept or deliver messages in that state.", (node_down,)
+    )
 
 
-def alarm(evidence: Evidence) -> Finding | None:
+def alarm(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if a resource alarm is in effect."""
     alarms = evidence.now.broker.alarms
     if not alarms:
         return None
     resources = sorted({each.resource for each in alarms})
     nodes = sorted({each.node for each in alarms})
-    return Finding(
+    return QueueFinding(
         "alarm",
         f"A {listed(resources)} alarm is in effect on {listed(nodes)}",
         "Until it clears, RabbitMQ blocks every connection that publishes, on all nodes.",
@@ -87,13 +89,13 @@ def alarm(evidence: Evidence) -> Finding | None:
     )
 
 
-def blocked(evidence: Evidence) -> Finding | None:
+def blocked(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if RabbitMQ has stopped reading from a worker's connection."""
     names = [name for name, worker in evidence.now.workers.items() if worker.blocked]
     if not names:
         return None
     held = sum(map(evidence.now.held_by, names))
-    return Finding(
+    return QueueFinding(
         "blocked",
         f"{with_verb(names, 'is', 'are')} blocked by a resource alarm",
         f"{'It holds' if len(names) == 1 else 'They hold'} {plural(held, 'message')}, and can't acknowledge any"
@@ -104,7 +106,7 @@ def blocked(evidence: Evidence) -> Finding | None:
     )
 
 
-def unroutable(evidence: Evidence) -> Finding | None:
+def unroutable(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if messages in the queue's virtual host keep reaching no queue at all."""
     counts = [reading.broker.unroutable for reading in evidence.readings]
     if counts[-1] <= counts[0] or evidence.seconds < MAX_LAG:
@@ -120,7 +122,7 @@ def unroutable(evidence: Evidence) -> Finding | None:
         "Find out what that publisher sends.",
         causes.NO_FIX,
     )
-    return Finding(
+    return QueueFinding(
         "unroutable",
         f"In {evidence.span}, {plural(count, 'message')} published in the virtual host"
         f" {evidence.now.broker.vhost!r} reached no queue",
@@ -131,7 +133,7 @@ def unroutable(evidence: Evidence) -> Finding | None:
     )
 
 
-def leak(evidence: Evidence) -> Finding | None:
+def leak(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the broker has more and more connections, channels or queues."""
     if evidence.seconds < TREND:
         return None
@@ -142,7 +144,7 @@ def leak(evidence: Evidence) -> Finding | None:
             growth[kind] = f"the number of {kind} grew from {counts[0]:,} to {counts[-1]:,}"
     if not growth:
         return None
-    return Finding(
+    return QueueFinding(
         "leak",
         f"On the whole broker, {listed(list(growth.values()))} in {evidence.span}",
         "Each one takes memory, and a client that reaches a limit can't open more.",
@@ -151,7 +153,7 @@ def leak(evidence: Evidence) -> Finding | None:
     )
 
 
-def auto_ack(evidence: Evidence) -> Finding | None:
+def auto_ack(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if workers of a shared queue don't acknowledge. For replies and broadcasts, that's normal."""
     workers = evidence.now.workers
     names = [name for name, worker in workers.items() if worker.automatic]
@@ -182,7 +184,7 @@ def auto_ack(evidence: Evidence) -> Finding | None:
     title = f"{with_verb(names, 'uses', 'use')} automatic acknowledgement" if names else ""
     if keeps_leaving:
         title = "Workers with automatic acknowledgement keep disconnecting"
-    return Finding(
+    return QueueFinding(
         "auto-ack",
         (title or "Messages are being taken with automatic acknowledgement")
         + (", unlike the other workers" if is_mixed and not keeps_leaving else ""),
@@ -195,7 +197,7 @@ def auto_ack(evidence: Evidence) -> Finding | None:
     )
 
 
-def not_durable(evidence: Evidence) -> Finding | None:
+def not_durable(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if a queue that workers share can be deleted along with its messages."""
     queue = evidence.queue
     if queue is None or queue.exclusive:
@@ -223,10 +225,10 @@ def not_durable(evidence: Evidence) -> Finding | None:
         facts = "It isn't durable, so a restart deletes it along with its messages, even the persistent ones."
     else:
         return None
-    return Finding("not-durable", title, facts, (cause,), warning=False)
+    return QueueFinding("not-durable", title, facts, (cause,), warning=False)
 
 
-def deleted(queue: Queue) -> Finding | None:
+def deleted(queue: Queue) -> QueueFinding | None:
     """Return a finding about a queue that is gone, given its last reading, if it may have taken messages with it."""
     count = waiting(queue) + queue.unacknowledged
     # A queue for one reply or result is meant to go away.
@@ -248,7 +250,7 @@ def deleted(queue: Queue) -> Finding | None:
         "Look for a delete in startup code and deployment scripts.",
         "Remove that, declare the queue again, and make sure that the workers subscribe again.",
     )
-    return Finding(
+    return QueueFinding(
         "deleted",
         "The queue was deleted during the watch",
         f"It had {plural(count, 'message')} when it last reported.",

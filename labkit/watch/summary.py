@@ -23,8 +23,8 @@ from labkit.base.words import called, natural, plural, some
 from labkit.loads.load import Load
 from labkit.watch.balance import MessageBalance
 from labkit.watch.diagnosis import Health
-from labkit.watch.evidence import Evidence, whole_seconds
-from labkit.watch.findings import SHARED_PROBLEMS, Finding, importance
+from labkit.watch.evidence import QueueEvidence, whole_seconds
+from labkit.watch.findings import SHARED_PROBLEMS, QueueFinding, importance
 from labkit.watch.queue_watch import DELETED, QueueWatch
 from labkit.watch.readings import WorkerReading, one_line
 from labkit.watch.sampler import QueueSampler
@@ -61,7 +61,7 @@ class Table(NamedTuple):
     rows: Sequence[Sequence[str]]
 
 
-Block = Heading | Table | Finding | str
+Block = Heading | Table | QueueFinding | str
 
 
 def introduction(sampler: QueueSampler) -> str:
@@ -106,14 +106,14 @@ def by_urgency(sampler: QueueSampler) -> list[QueueWatch]:
     return sorted(watches, key=urgency)
 
 
-def own_findings(watch: QueueWatch) -> list[Finding]:
+def own_findings(watch: QueueWatch) -> list[QueueFinding]:
     """Return the findings that are about this queue, rather than its broker or its virtual host."""
     return [finding for finding in watch.findings if finding.problem not in SHARED_PROBLEMS]
 
 
-def shared_findings(sampler: QueueSampler) -> list[Finding]:
+def shared_findings(sampler: QueueSampler) -> list[QueueFinding]:
     """Return each finding about the broker or a virtual host once."""
-    findings: dict[tuple[str, str], Finding] = {}
+    findings: dict[tuple[str, str], QueueFinding] = {}
     for watch in sampler.watches.values():
         for finding in watch.findings:
             if finding.problem in SHARED_PROBLEMS:
@@ -187,7 +187,9 @@ def verdict_text(watch: QueueWatch) -> str:
     return f"{STATES[health].capitalize()}. {sentence}"
 
 
-def queue_blocks(watch: QueueWatch, findings: Sequence[Finding], max_rows: int = MAX_ROWS) -> list[Block]:
+def queue_blocks(
+    watch: QueueWatch, findings: Sequence[QueueFinding], max_rows: int = MAX_ROWS
+) -> list[Block]:
     """Return the verdict, the findings, the balance and the workers of one queue."""
     now = watch.readings[-1] if watch.readings else None
     report: list[Block] = [*findings]
@@ -198,7 +200,7 @@ def queue_blocks(watch: QueueWatch, findings: Sequence[Finding], max_rows: int =
     loads = list(watch.workers.values())
     if len(loads) > max_rows:
         loads.sort(key=lambda load: (load.stale, -load.unacknowledged, -load.delivered))
-    evidence = Evidence(watch.readings) if watch.readings else None
+    evidence = QueueEvidence(watch.readings) if watch.readings else None
     rows = [_worker_row(load, evidence) for load in loads[:max_rows]]
     if rows:
         report.append(Table(WORKER_HEADS, rows))
@@ -294,7 +296,7 @@ def _queue_row(watch: QueueWatch, sampler: QueueSampler) -> list[str]:
     return [label(watch, sampler), MARKERS.get(health, "") + STATES[health], workers, *cells]
 
 
-def _worker_row(load: Load, evidence: Evidence | None) -> list[str]:
+def _worker_row(load: Load, evidence: QueueEvidence | None) -> list[str]:
     name = called(load.worker, MAX_NAME_LENGTH)
     totals = [f"{load.delivered:,}", f"{load.acknowledged:,}", f"{load.redelivered:,}"]
     worker = evidence.now.workers.get(load.worker) if evidence else None
@@ -311,7 +313,7 @@ def _worker_row(load: Load, evidence: Evidence | None) -> list[str]:
     return [name, f"{load.unacknowledged:,}", _prefetch(worker, evidence), *totals]
 
 
-def _prefetch(worker: WorkerReading, evidence: Evidence) -> str:
+def _prefetch(worker: WorkerReading, evidence: QueueEvidence) -> str:
     if worker.load.prefetch or not worker.subscribed:
         return f"{worker.load.prefetch:,}" if worker.subscribed else ""
     return "none" if evidence.has_no_limit(worker) or worker.automatic else "unknown"

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from labkit.base.words import duration, plural
 from labkit.loads.load import Load, total
 from labkit.watch.balance import waiting
-from labkit.watch.readings import MAX_LAG, Reading, WorkerReading
+from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 
 MIN_READINGS = 3  # in a window
 WINDOW = MAX_LAG + 2  # seconds for which a comparison between workers must hold
@@ -17,14 +17,14 @@ TREND = 18.0  # seconds for a trend; a third of it is longer than one statistics
 SUSTAINED = 45.0  # seconds that a symptom must last for a warning, if a healthy system shows it briefly
 
 
-def backlog(reading: Reading) -> int:
+def backlog(reading: QueueReading) -> int:
     """Return the number of messages that are ready or unacknowledged, as far as the API shows them."""
     if reading.queue is None:
         return sum(map(reading.held_by, reading.workers))
     return waiting(reading.queue) + reading.queue.unacknowledged
 
 
-def last_window(readings: Sequence[Reading], seconds: float) -> Sequence[Reading]:
+def last_window(readings: Sequence[QueueReading], seconds: float) -> Sequence[QueueReading]:
     """Return the fewest latest readings that span this many seconds, or none if all of them don't."""
     for start in range(len(readings) - MIN_READINGS, -1, -1):
         if readings[-1].time - readings[start].time >= seconds:
@@ -32,12 +32,12 @@ def last_window(readings: Sequence[Reading], seconds: float) -> Sequence[Reading
     return ()
 
 
-def span_text(window: Sequence[Reading]) -> str:
+def span_text(window: Sequence[QueueReading]) -> str:
     """Return the length of a window in words, rounded down to whole seconds."""
     return duration(math.floor(window[-1].time - window[0].time))
 
 
-def throughout(window: Sequence[Reading]) -> dict[str, list[WorkerReading]]:
+def throughout(window: Sequence[QueueReading]) -> dict[str, list[WorkerReading]]:
     """Return the readings of each worker that has real numbers in the whole window."""
     return {
         name: [reading.workers[name] for reading in window]
@@ -59,7 +59,7 @@ def climbs(values: Sequence[int]) -> bool:
     return min(values[marks[2] :]) > max(values[: marks[1] + 1])
 
 
-def queue_counts(reading: Reading) -> Load:
+def queue_counts(reading: QueueReading) -> Load:
     """Return the queue's own counts, which include workers that crash, or else the sum over its workers."""
     queue = reading.queue
     if queue is None:
@@ -79,7 +79,7 @@ def acks_text(count: int) -> str:
     return plural(count, "acknowledgement") if count else "no acknowledgements"
 
 
-def backlog_change(readings: Sequence[Reading]) -> str:
+def backlog_change(readings: Sequence[QueueReading]) -> str:
     """Return a clause that says how the backlog changed in these readings."""
     backlogs = list(map(backlog, readings))
     if min(backlogs) == max(backlogs):

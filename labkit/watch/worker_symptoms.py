@@ -19,10 +19,10 @@ from collections.abc import Sequence
 
 from labkit.base.words import duration, plural, some
 from labkit.watch import causes
-from labkit.watch.evidence import Evidence, client_name, whole_seconds
-from labkit.watch.findings import Cause, Finding
+from labkit.watch.evidence import QueueEvidence, client_name, whole_seconds
+from labkit.watch.findings import Cause, QueueFinding
 from labkit.watch.flow_symptoms import LONGEST_BATCH, MIN_GROWTH, MIN_RISES, PAUSE_FACTOR
-from labkit.watch.readings import MAX_LAG, Reading, WorkerReading
+from labkit.watch.readings import MAX_LAG, QueueReading, WorkerReading
 from labkit.watch.windows import (
     SUSTAINED,
     TREND,
@@ -49,7 +49,7 @@ def with_verb(names: Sequence[str], singular: str, several: str) -> str:
     return f"{some(names, MAX_NAMED)} {singular if len(names) == 1 else several}"
 
 
-def hoarding(evidence: Evidence) -> Finding | None:
+def hoarding(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if one worker holds many messages while another has nothing to do."""
     window = evidence.window
     workers = throughout(window)
@@ -99,7 +99,7 @@ def hoarding(evidence: Evidence) -> Finding | None:
         facts += (
             " By default, Celery acknowledges a task as it starts, so a worker that holds none may be busy."
         )
-    return Finding(
+    return QueueFinding(
         "hoarding",
         f"For the last {span_text(window)}, {worst} held at least {plural(least[worst], 'message')}, while {others}",
         facts,
@@ -110,7 +110,7 @@ def hoarding(evidence: Evidence) -> Finding | None:
     )
 
 
-def prefetched_priorities(evidence: Evidence) -> Finding | None:
+def prefetched_priorities(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if a priority queue's messages wait at the workers, where their priority has no effect."""
     if not evidence.limit("max-priority") or not evidence.window:
         return None
@@ -128,7 +128,7 @@ def prefetched_priorities(evidence: Evidence) -> Finding | None:
             "Lower the prefetch count to what a worker can process at once.", causes.PREFETCH, evidence
         ),
     )
-    return Finding(
+    return QueueFinding(
         "priorities",
         f"For the last {span_text(evidence.window)}, {names[0]} held at least {least[names[0]]:,} messages of this"
         " priority queue",
@@ -139,7 +139,7 @@ def prefetched_priorities(evidence: Evidence) -> Finding | None:
     )
 
 
-def silent_workers(evidence: Evidence) -> Finding | None:
+def silent_workers(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if some workers hold messages without acknowledging any."""
     window = evidence.window
     longest = evidence.longest_task
@@ -179,7 +179,7 @@ def silent_workers(evidence: Evidence) -> Finding | None:
     if longest is not None:
         sentences.append(f"Your longest task takes {duration(longest)}.")
     is_piling_up = keeps_receiving and held[-1] >= MIN_PILE and silent[worst] >= LONGEST_BATCH
-    return Finding(
+    return QueueFinding(
         "not-acknowledging",
         f"{worst} has held messages for {whole_seconds(silent[worst])} without acknowledging any",
         " ".join(sentences),
@@ -190,7 +190,7 @@ def silent_workers(evidence: Evidence) -> Finding | None:
     )
 
 
-def long_held(evidence: Evidence) -> Finding | None:
+def long_held(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the workers always hold far more messages than their rate of work explains."""
     least = min(queue_counts(reading).unacknowledged for reading in evidence.settled)
     finished = evidence.finished[-1] - evidence.finished[0]
@@ -204,7 +204,7 @@ def long_held(evidence: Evidence) -> Finding | None:
     is_constant = least >= CONSTANT_SHARE * most and evidence.longest_task is None
     if is_draining or not (is_long or is_constant):
         return None
-    return Finding(
+    return QueueFinding(
         "not-acknowledging",
         f"The workers held at least {least:,} messages in every sample for {span_text(evidence.settled)}",
         f"They acknowledged {finished:,} in {evidence.span}. On average, a message is therefore"
@@ -214,7 +214,7 @@ def long_held(evidence: Evidence) -> Finding | None:
     )
 
 
-def stranded(evidence: Evidence) -> Finding | None:
+def stranded(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the queue has unacknowledged messages that none of its subscribed workers hold."""
     now = evidence.now
     # The queue and its workers report at different moments, so they disagree about messages that pass through.
@@ -247,7 +247,7 @@ def stranded(evidence: Evidence) -> Finding | None:
         is_serious = seconds > evidence.longest_task + MAX_LAG
     has_fetched = bool(now.queue and now.queue.fetched)
     is_uncommitted = any(worker.uncommitted for worker in now.workers.values())
-    return Finding(
+    return QueueFinding(
         "stranded",
         f"For {whole_seconds(seconds)}, the queue has counted at least"
         f" {plural(min(counts), 'more unacknowledged message')} than its subscribed workers hold",
@@ -260,7 +260,7 @@ def stranded(evidence: Evidence) -> Finding | None:
     )
 
 
-def consumer_leak(evidence: Evidence) -> Finding | None:
+def consumer_leak(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the number of consumers keeps growing."""
     counts = [reading.consumers for reading in evidence.readings]
     if evidence.seconds < TREND or counts[-1] - counts[0] < MIN_LONG_HELD or not climbs(counts):
@@ -272,7 +272,7 @@ def consumer_leak(evidence: Evidence) -> Finding | None:
     scaling = Cause(
         "Workers are being added on purpose.", "Look at your deployment or autoscaler.", causes.NO_FIX
     )
-    return Finding(
+    return QueueFinding(
         "consumer-leak",
         f"The number of consumers grew from {counts[0]:,} to {counts[-1]:,} in {evidence.span}",
         f"They belong to {plural(len(evidence.now.workers), 'connection')}.",
@@ -282,7 +282,7 @@ def consumer_leak(evidence: Evidence) -> Finding | None:
     )
 
 
-def republishing(evidence: Evidence) -> Finding | None:
+def republishing(evidence: QueueEvidence) -> QueueFinding | None:
     """Return a finding if the queue never empties, and its own workers publish most of what arrives."""
     balance = evidence.balance
     if balance is None or evidence.seconds < TREND or balance.published < MIN_GROWTH:
@@ -301,7 +301,7 @@ def republishing(evidence: Evidence) -> Finding | None:
     follow_ups = Cause(
         "Each task creates further tasks by design.", "The logs show new messages each time.", causes.NO_FIX
     )
-    return Finding(
+    return QueueFinding(
         "republishing",
         f"Most of the {balance.published:,} messages that arrived in {evidence.span} came from the queue's own workers",
         f"The workers published {own:,} messages, and all other clients in the virtual host about"
@@ -312,7 +312,7 @@ def republishing(evidence: Evidence) -> Finding | None:
     )
 
 
-def _unexplained(reading: Reading) -> int:
+def _unexplained(reading: QueueReading) -> int:
     """Return how many of the queue's unacknowledged messages no subscribed worker holds, or 0 if that's unknown."""
     if (
         reading.queue is None

@@ -11,14 +11,14 @@ from support.naive_dispatch import naive_dispatch
 from labkit import Strategy
 from labkit.compare import simulate
 from labkit.compare.model.dispatch import dispatch
-from labkit.compare.model.topology import Consumers, ModelQueue, ModelWorker, Topology
+from labkit.compare.model.topology import Consumers, ModelQueue, ModelTopology, ModelWorker
 from labkit.tasks import timed
 
 pytestmark = pytest.mark.quick
 
 
 def one_queue(arrivals, seconds, speeds, prefetch, **others):
-    topology = Topology.one_queue(speeds, prefetch)
+    topology = ModelTopology.one_queue(speeds, prefetch)
     return dispatch(topology, np.array(arrivals, float), np.array(seconds, float), latency=0.0, **others)
 
 
@@ -130,7 +130,7 @@ def test_slots_count_as_servers_in_the_erlang_c_formula(workers, slots):
     generator = np.random.default_rng(7)
     arrivals = np.cumsum(generator.exponential(1 / 3, 100_000))
     consumers = Consumers([(worker, slots) for worker in range(workers)])
-    topology = Topology([ModelQueue([consumers])], [ModelWorker(slots=slots)] * workers)
+    topology = ModelTopology([ModelQueue([consumers])], [ModelWorker(slots=slots)] * workers)
     started = dispatch(topology, arrivals, generator.exponential(1.0, len(arrivals))).started
     assert np.mean(started - arrivals) == pytest.approx(erlang_c(4, 3.0), rel=0.05)
 
@@ -152,7 +152,7 @@ def random_topology(generator, count):
             queues[queue].consumers.append(Consumers([(number, limit)], generator.choice([0, 0, 5])))
         workers.append(worker)
     routes = [generator.randrange(len(queues)) for _ in range(count)]
-    return Topology(queues, workers, routes, [generator.choice([0, 0, 3, 9]) for _ in range(count)])
+    return ModelTopology(queues, workers, routes, [generator.choice([0, 0, 3, 9]) for _ in range(count)])
 
 
 def test_the_shortcuts_change_nothing_compared_with_simulating_every_event():
@@ -179,7 +179,7 @@ def test_strict_turns_are_computed_like_a_limit_that_is_never_reached():
 
 
 def test_an_idle_month_of_polling_costs_nothing():
-    topology = Topology([ModelQueue()], [ModelWorker(polled_queues=(0,), poll_interval=0.5)] * 3)
+    topology = ModelTopology([ModelQueue()], [ModelWorker(polled_queues=(0,), poll_interval=0.5)] * 3)
     short, long = (
         steps(lambda pause=pause: dispatch(topology, np.array([0.0, pause]), np.ones(2)))
         for pause in (10, 2.6e6)

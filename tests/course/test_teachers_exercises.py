@@ -50,7 +50,7 @@ def test_every_check_in_a_cell_is_found():
 
 
 def test_the_teachers_explanation_and_option_replace_the_labs(monkeypatch, capsys):
-    monkeypatch.setattr(changes, "current", changes.Outcome(adapted=True))
+    monkeypatch.setattr(changes, "current", changes.CellOutcome(adapted=True))
     guess = lesson.predict("Wie viele?", options=["keine", "alle"], why="Darum.", outcomes={"none": "keine"})
     guess.answer = "keine"
     guess.reveal("none", "All eight were lost.")
@@ -62,14 +62,14 @@ def test_the_teachers_explanation_and_option_replace_the_labs(monkeypatch, capsy
 
 @pytest.mark.parametrize("holds", [True, False])
 def test_the_labs_checks_neither_fail_nor_vouch_for_a_teachers_experiment(holds, monkeypatch, capsys):
-    monkeypatch.setattr(changes, "current", changes.Outcome(adapted=True))
+    monkeypatch.setattr(changes, "current", changes.CellOutcome(adapted=True))
     lesson.claims(SimpleNamespace(version=(4, 2)), {"all eight tasks were done": holds})
     assert changes.NO_SUMMARY in capsys.readouterr().out
 
 
 def test_a_translated_table_is_judged_cell_by_cell(monkeypatch, capsys):
     wording = {"rows": ["durable", "transient"], "columns": ["queue"], "options": ["kept", "lost"]}
-    monkeypatch.setattr(changes, "current", changes.Outcome(wording=wording))
+    monkeypatch.setattr(changes, "current", changes.CellOutcome(wording=wording))
     guess = lesson.predict("Was bleibt?", grid=(["fest", "flüchtig"], ["Queue"]), options=["da", "weg"])
     guess.answer = {("fest", "Queue"): "da", ("flüchtig", "Queue"): "da"}
     guess.reveal({("durable", "queue"): "kept", ("transient", "queue"): "lost"})

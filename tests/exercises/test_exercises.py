@@ -11,7 +11,7 @@ from support.waiting import until
 from labkit import brokers, exercises, management
 from labkit.errors import BrokerDownError
 from labkit.exercises import Exercise, Mark, NotAttempted, Wrong, call_function, lesson_01
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 
 LESSONS = [
     importlib.import_module(f"labkit.exercises.{module.name}")
@@ -146,7 +146,7 @@ def test_an_interrupt_while_a_channel_opens_is_raised_unchanged(broker, monkeypa
     def pressed(*_):
         raise KeyboardInterrupt
 
-    with pytest.raises(KeyboardInterrupt), Trial(lambda channel: channel.start_consuming()) as trial:
+    with pytest.raises(KeyboardInterrupt), FunctionTrial(lambda channel: channel.start_consuming()) as trial:
         monkeypatch.setattr("pika.adapters.blocking_connection.BlockingChannel", pressed)
         trial.channel()
     monkeypatch.undo()

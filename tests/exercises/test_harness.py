@@ -10,7 +10,7 @@ from support.exercise_answers import accepted, refused, variant
 
 from labkit.exercises import Mark, Wrong, call_function, lesson_03, lesson_03b
 from labkit.exercises.shared.channels import is_for_blocking
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
@@ -125,7 +125,7 @@ def test_after_a_crash_only_the_acknowledgements_sent_before_it_count(broker):
     def hasty(channel, queue, work):
         channel.basic_consume(queue, lambda ch, method, properties, body: work(ch, method, body))
 
-    with Trial(hasty) as trial:
+    with FunctionTrial(hasty) as trial:
         queue = trial.queue()
         trial.publish(queue, [b"1", b"2", b"3"])
 
@@ -144,7 +144,7 @@ def test_after_a_crash_only_the_acknowledgements_sent_before_it_count(broker):
 
 
 def test_the_wire_log_has_rabbitmqs_reason_for_a_refusal(broker):
-    with Trial(lambda channel: channel.queue_declare("no such queue", passive=True)) as trial:
+    with FunctionTrial(lambda channel: channel.queue_declare("no such queue", passive=True)) as trial:
         with pytest.raises(Exception, match="404"):
             trial.call(trial.channel())
         assert trial.wire.refusal().startswith("404 NOT_FOUND")
@@ -161,7 +161,7 @@ def test_a_refusal_that_the_tap_records_late_still_counts(broker, monkeypatch):
 
     monkeypatch.setattr(WireLog, "record", record_late)
     publish = lambda channel: channel.basic_publish("no such exchange", "", b"")  # noqa: E731
-    with Trial(publish) as trial, pytest.raises(Wrong, match="404 NOT_FOUND"):
+    with FunctionTrial(publish) as trial, pytest.raises(Wrong, match="404 NOT_FOUND"):
         trial.call(trial.channel())
 
 

@@ -12,7 +12,7 @@ from labkit.errors import UsageError
 from labkit.judge.evidence import sentence_on_duplicates
 from labkit.judge.program_arguments import fill_placeholders, split_command
 from labkit.judge.sample_tasks import SampleTask
-from labkit.judge.task_log import REQUEUED, TaskLog
+from labkit.judge.task_log import TAKEN_BACK, TaskLog
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
 
@@ -100,7 +100,7 @@ def test_a_delivery_that_rabbitmq_requeues_was_not_acknowledged(event, log, list
     for each in (delivered(b"one"), event, ACK):
         listen(each)
     assert not task.finished
-    assert task.deliveries[0].answer == REQUEUED
+    assert task.deliveries[0].answer == TAKEN_BACK
 
 
 def test_redeliveries_are_not_counted_as_progress(log, listen):

@@ -27,7 +27,7 @@ GRID = {"grid": (["durable"], ["persistent"]), "options": ["kept", "lost"]}
 def cards(monkeypatch):
     """The cards that the test shows, in a cell whose experiment was changed."""
     shown = []
-    monkeypatch.setattr(changes, "current", changes.Outcome([changes.EDITED]))
+    monkeypatch.setattr(changes, "current", changes.CellOutcome([changes.EDITED]))
     monkeypatch.setattr(
         changed_card, "show", lambda text, markup: shown.append(SimpleNamespace(text=text, markup=markup))
     )

@@ -14,7 +14,7 @@ from support.machine_load import taken_for_busy, taken_for_calm
 from support.waiting import until
 
 from labkit.base import machine_load
-from labkit.base.machine_load import INTERVAL, TOO_BUSY, LoadWatch, Sample
+from labkit.base.machine_load import INTERVAL, TOO_BUSY, LoadWatch, MachineSample
 from labkit.exercises import Mark, lesson_05
 from labkit.lesson import ClaimError, changes, claims
 from labkit.lesson.cell_history import CellHistory
@@ -33,7 +33,7 @@ STRAINS = {
 def watch_of(intervals):
     watch = LoadWatch()
     for interval in intervals:
-        watch.add(Sample(0), Sample(*interval))
+        watch.add(MachineSample(0), MachineSample(*interval))
     return watch
 
 
@@ -67,7 +67,7 @@ def test_only_false_timing_checks_on_a_busy_computer_are_undecided(checks, busy)
     false = [timed for holds, timed in checks if not holds]
     watch = watch_of([STRAINS["disk"] if busy else CALM] * 4)
     with pytest.MonkeyPatch.context() as patch, redirect_stdout(io.StringIO()) as shown:
-        patch.setattr(changes, "current", changes.Outcome(loads=[LoadWatch(), watch]))
+        patch.setattr(changes, "current", changes.CellOutcome(loads=[LoadWatch(), watch]))
         if false and not (busy and all(false)):
             with pytest.raises(ClaimError):
                 claims(LAB, statements)
@@ -125,5 +125,7 @@ def test_an_experiment_that_strains_the_computer_itself_does_not_blame_other_pro
     watch = LoadWatch()
     for interval in range(8):
         idle = 0.0 if interval < strained_intervals else INTERVAL
-        watch.add(Sample(0.0), Sample(INTERVAL, processors=2 * INTERVAL, idle=idle, own=own_seconds))
+        watch.add(
+            MachineSample(0.0), MachineSample(INTERVAL, processors=2 * INTERVAL, idle=idle, own=own_seconds)
+        )
     assert watch.busy_with_other_programs is expected

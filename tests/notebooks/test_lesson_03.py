@@ -5,7 +5,7 @@ from support.exercise_answers import accepted, refused, variant
 
 from labkit import management
 from labkit.exercises import lesson_03
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 
 ACK = "channel.basic_ack(method.delivery_tag)"
 CONSUME = "channel.basic_consume(queue, work)"
@@ -44,14 +44,14 @@ def test_a_worker_that_loses_tasks_is_refused(changes, said, broker):
 
 
 def test_an_early_acknowledgement_is_noticed_on_a_slow_connection_too(monkeypatch, broker):
-    connect, delayed = Trial.connect, []
+    connect, delayed = FunctionTrial.connect, []
 
     def connect_with_latency(trial):
         connection = connect(trial)
         delayed.append(trial.tap.delay(0.05))
         return connection
 
-    monkeypatch.setattr(Trial, "connect", connect_with_latency)
+    monkeypatch.setattr(FunctionTrial, "connect", connect_with_latency)
     refused(lesson_03.keep, variant(lesson_03.keep, ACK_FIRST), "acknowledged too early")
     assert delayed == [1] * 4  # the worker runs twice on each kind of connection
 

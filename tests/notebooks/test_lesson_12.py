@@ -90,9 +90,11 @@ def test_messages_that_could_not_be_redelivered_do_not_count_as_acknowledged(las
 
 
 def test_a_stall_between_two_callbacks_does_not_end_the_check(broker, monkeypatch):
-    quiet = harness.Trial.quiet
+    quiet = harness.FunctionTrial.quiet
     # After a garbage collection or on a busy machine, a short silence has always passed.
-    monkeypatch.setattr(harness.Trial, "quiet", lambda trial, seconds: seconds < 0.5 or quiet(trial, seconds))
+    monkeypatch.setattr(
+        harness.FunctionTrial, "quiet", lambda trial, seconds: seconds < 0.5 or quiet(trial, seconds)
+    )
 
     def on_message(channel, method, properties, body):
         time.sleep(0.02)
@@ -162,7 +164,7 @@ def test_the_stub_is_not_attempted(exercise, names):
 def test_the_silence_before_a_function_starts_is_not_held_against_it(broker, monkeypatch):
     """On a busy computer, the checker is slow to prepare, and a subscription is slow to reach RabbitMQ."""
     monkeypatch.setattr(harness, "is_for_blocking", lambda answer: False)
-    with harness.Trial(lambda: None) as trial:
+    with harness.FunctionTrial(lambda: None) as trial:
         queue = trial.queue()
         channel = trial.channel()
         until(lambda: trial.quiet(harness.QUIET_TIMEOUT + harness.SETTLING_TIME), "a long silence")
@@ -190,7 +192,7 @@ def test_an_answer_is_judged_by_the_whole_record_when_the_tap_is_slow_to_write_i
         until(stalling.is_set, "the tap to get the ack")
 
     monkeypatch.setattr(ConnectionObserver, "observe", stall_and_observe)
-    with harness.Trial(lambda: None) as trial:
+    with harness.FunctionTrial(lambda: None) as trial:
         queue = trial.queue()
         channel = trial.channel()
         trial.publish(queue, [b"the only task"])

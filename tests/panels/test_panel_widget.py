@@ -9,7 +9,7 @@ from labkit import panels
 from labkit.errors import BrokerError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.panels import dispatch, restart, runner, showing
-from labkit.panels.experiment import QUEUE, Experiment, Measurement, count_setting, emails
+from labkit.panels.experiment import QUEUE, Measurement, PanelExperiment, count_setting, emails
 from labkit.panels.panel import CELL_RUNNING, COMPARISON, Panel
 
 SECONDS_PER_DOT = 0.002
@@ -22,7 +22,7 @@ def one_task_each(lab, *, workers):
     return Measurement(f"<{run.counts.done}> done.", f"{run.counts.done} done", run)
 
 
-QUICK = Experiment([count_setting("workers", (1, 2), default=1)], ["Why?"], one_task_each)
+QUICK = PanelExperiment([count_setting("workers", (1, 2), default=1)], ["Why?"], one_task_each)
 
 
 def finished(panel):

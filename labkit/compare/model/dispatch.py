@@ -26,7 +26,7 @@ import numpy as np
 from labkit.compare.model.routing import Router
 from labkit.compare.model.shortcuts import shortcut
 from labkit.compare.model.sleepers import Sleepers
-from labkit.compare.model.topology import NO_LIMIT, Consumer, ModelQueue, Topology
+from labkit.compare.model.topology import NO_LIMIT, Consumer, ModelQueue, ModelTopology
 from labkit.results.simulated import Replayed, Seconds
 
 # Seconds that a delivery or an acknowledgement takes between a worker and a broker on the same machine
@@ -39,7 +39,7 @@ POLL = 2
 
 
 def dispatch(
-    topology: Topology,
+    topology: ModelTopology,
     arrivals: Seconds,
     seconds: Seconds,
     *,
@@ -92,7 +92,7 @@ class _Simulation:
     """One replay. Its attributes are plain lists, because its methods run several times for every task."""
 
     def __init__(
-        self, topology: Topology, seconds: Seconds, latency: float, redelivered: float, seed: int
+        self, topology: ModelTopology, seconds: Seconds, latency: float, redelivered: float, seed: int
     ) -> None:
         self.topology = topology
         self.latency = latency

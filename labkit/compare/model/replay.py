@@ -10,7 +10,7 @@ import numpy as np
 from labkit.compare.layout import ROUTING_SEED, Layout
 from labkit.compare.model.dispatch import BROKER_DELAY, dispatch
 from labkit.compare.model.routing import Router
-from labkit.compare.model.topology import Topology
+from labkit.compare.model.topology import ModelTopology
 from labkit.compare.strategy import Strategy
 from labkit.results.simulated import Replayed, SimulatedRun, SimulatedWorkload
 from labkit.results.strategy_result import Result
@@ -30,7 +30,7 @@ def replay(
     ``latency`` is how long a message takes between the broker and a worker, and ``seed`` decides the random choices
     of a strategy that overrides ``choose_queue``.
     """
-    topology = Topology.of(layout, workload.ids, speeds, workload.pace, strategy.queue_type)
+    topology = ModelTopology.of(layout, workload.ids, speeds, workload.pace, strategy.queue_type)
     arrivals = workload.arrivals
     if strategy.publish_first:
         arrivals = np.full(len(arrivals), arrivals[-1])

@@ -9,12 +9,12 @@ from heapq import heappop, heappush
 import numpy as np
 
 from labkit.compare.model.routing import Router
-from labkit.compare.model.topology import NO_LIMIT, Topology
+from labkit.compare.model.topology import NO_LIMIT, ModelTopology
 from labkit.results.simulated import Replayed, Seconds
 
 
 def shortcut(
-    topology: Topology, arrivals: Seconds, seconds: Seconds, latency: float, router: Router | None
+    topology: ModelTopology, arrivals: Seconds, seconds: Seconds, latency: float, router: Router | None
 ) -> Replayed | None:
     """Return the replay, or None if it takes the general simulation."""
     if any(worker.slots > 1 or worker.polled_queues for worker in topology.workers):
@@ -93,7 +93,7 @@ def _started_on_delivery(
     return Replayed(starts, starts, starts + seconds / np.array(speeds)[numbers], numbers)
 
 
-def _in_strict_turns(topology: Topology, delivered: Seconds, seconds: Seconds) -> Replayed:
+def _in_strict_turns(topology: ModelTopology, delivered: Seconds, seconds: Seconds) -> Replayed:
     """Replay one queue without a prefetch limit, a worker at a time."""
     team = [worker for worker, _ in topology.queues[0].consumers[0].members]
     started = np.empty(len(seconds))

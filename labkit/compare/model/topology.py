@@ -44,7 +44,7 @@ class ModelWorker(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Topology:
+class ModelTopology:
     """The queues and workers of a strategy, and where each task goes.
 
     Attributes:
@@ -60,7 +60,7 @@ class Topology:
     priorities: Sequence[int] | None = None
 
     @classmethod
-    def one_queue(cls, speeds: Sequence[float], prefetch: int | None) -> Topology:
+    def one_queue(cls, speeds: Sequence[float], prefetch: int | None) -> ModelTopology:
         """Return the topology of ``Strategy(prefetch=prefetch)``, without having to look at any task."""
         consumers = Consumers([(worker, prefetch or NO_LIMIT) for worker in range(len(speeds))])
         return cls([ModelQueue([consumers])], [ModelWorker(speed) for speed in speeds])
@@ -68,7 +68,7 @@ class Topology:
     @classmethod
     def of(
         cls, layout: Layout, task_ids: Iterable[str], speeds: Sequence[float], pace: float, queue_type: str
-    ) -> Topology:
+    ) -> ModelTopology:
         """Return the topology of a checked layout. It ignores whatever ``refusals`` would name.
 
         Args:

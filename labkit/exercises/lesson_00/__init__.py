@@ -16,7 +16,7 @@ from typing import Any
 from labkit.base.notebook import show
 from labkit.errors import WaitTimeoutError
 from labkit.exercises.shared.exercise import Function, expect
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import try_worker
 from labkit.lab import Lab
@@ -132,7 +132,7 @@ def _expect_task(task: str, body: bytes) -> None:
 
 @texts.exercise
 def send(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         channel, queue = trial.channel(), trial.queue()
         for task in _TASKS:
             trial.call(channel, queue, task)
@@ -151,7 +151,7 @@ def send(answer: Function) -> str:
 
 @texts.exercise
 def there_and_back(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         channel, queue = trial.channel(), trial.queue()
         for number, task in enumerate(_TASKS, 1):
             found = trial.call(channel, queue, task)

@@ -7,7 +7,7 @@ import time
 from labkit.base.words import plural
 from labkit.exercises.lesson_01.api_requests import api_access as api_access
 from labkit.exercises.shared.exercise import Function, expect
-from labkit.exercises.shared.harness import Receiver, Trial
+from labkit.exercises.shared.harness import FunctionTrial, Receiver
 from labkit.exercises.shared.texts import Texts
 
 texts = Texts("lesson_01")
@@ -17,7 +17,7 @@ before, chart, terminals, pager = texts.questions("before", "chart", "terminals"
 @texts.exercise
 def take_orders(answer: Function) -> str:
     orders = [f"order {number} of {time.time_ns()}".encode() for number in range(1, 13)]
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         email = Receiver(trial)
         billing = Receiver(trial)
 
@@ -56,7 +56,7 @@ def take_orders(answer: Function) -> str:
 @texts.exercise
 def share(answer: Function) -> str:
     tasks = [f"task {number}".encode() for number in range(1, 13)]
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         ada, ben = (Receiver(trial, acknowledges=False) for _ in range(2))
         trial.consume(
             trial.channel(), trial.queue(), tasks, ada, ben,

@@ -11,7 +11,7 @@ from labkit.brokers import faults
 from labkit.clients.worker_settings import Ack
 from labkit.exercises.lesson_02.worker_logs import read_logs as read_logs
 from labkit.exercises.shared.exercise import Function, Wrong, expect
-from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, Trial
+from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.results.run import Run
@@ -119,7 +119,7 @@ def gone(answer: Iterable[int]) -> str:
 @texts.exercise
 def peek(answer: Function) -> str:
     bodies = [b"first", b"second", b"third"]
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         queue = trial.queue()
         trial.publish(queue, bodies)
 

@@ -16,7 +16,7 @@ from labkit.exercises.lesson_04.reconnecting import ORDERS, open_lab, order_name
 from labkit.exercises.lesson_04.reconnecting import deliver as deliver
 from labkit.exercises.lesson_04.reconnecting import serve as serve
 from labkit.exercises.shared.exercise import Function, Wrong, expect
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab, survival
 from labkit.management.api_objects import Queue
@@ -55,7 +55,7 @@ def promised(answer: Iterable[str]) -> str:
 def keep(answer: Function) -> str:
     with open_lab() as lab:
         queue = lab.name("orders")  # the answer declares it
-        with Trial(answer, lab.broker) as trial:
+        with FunctionTrial(answer, lab.broker) as trial:
             trial.call(trial.channel(), queue, list(ORDERS), timeout=PUBLISH_TIMEOUT)
         _expect_all_published(lab, queue)
         settings = lab.management.queue(queue)

@@ -10,7 +10,7 @@ from typing import Any
 import pika
 
 from labkit.exercises.shared.exercise import Function, expect
-from labkit.exercises.shared.harness import SETTLING_TIME, Trial
+from labkit.exercises.shared.harness import SETTLING_TIME, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
@@ -55,7 +55,7 @@ def _publish(lab: Lab, queue: str, orders: Iterable[bytes]) -> None:
 @texts.exercise
 def serve(answer: Function) -> str:
     served: list[bytes] = []
-    with open_lab() as lab, Trial(answer, lab.broker) as trial:
+    with open_lab() as lab, FunctionTrial(answer, lab.broker) as trial:
         program = trial.program
 
         def connect() -> Any:
@@ -117,7 +117,7 @@ def serve(answer: Function) -> str:
     )
 
 
-def _expect_late_acks(trial: Trial) -> None:
+def _expect_late_acks(trial: FunctionTrial) -> None:
     """Raise Wrong if the worker has acknowledged the order that it is working on."""
     wire = trial.wire
     expect(
@@ -144,7 +144,7 @@ _DELIVER_TIMEOUT = 30.0  # seconds
 class _UnreliableConnections:
     """Connections for a learner's producer; two of them break while an order is being published."""
 
-    def __init__(self, trial: Trial) -> None:
+    def __init__(self, trial: FunctionTrial) -> None:
         self.transient: list[bytes] = []  # orders that were not persistent
         self._trial, self._calls, self._refusals = trial, 0, 0
 
@@ -192,7 +192,7 @@ class _UnreliableConnections:
 
 @texts.exercise
 def deliver(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         queue, connections = trial.queue("orders"), _UnreliableConnections(trial)
         trial.call(connections.connect, queue, list(ORDERS), timeout=_DELIVER_TIMEOUT)
         confirms = connections.confirms

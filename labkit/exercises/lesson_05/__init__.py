@@ -10,7 +10,7 @@ from labkit.base.machine_load import LoadWatch
 from labkit.base.words import listed
 from labkit.compare import Strategy
 from labkit.exercises.shared.exercise import Function, TooBusy, Wrong, expect
-from labkit.exercises.shared.harness import Receiver, Trial
+from labkit.exercises.shared.harness import FunctionTrial, Receiver
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.tap import amqp_events
@@ -38,7 +38,7 @@ def prefetch_name(lab: Lab) -> str:
 
 @texts.exercise
 def subscribe(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         # The first worker is busy with its first task all the time, the second one is quick.
         busy, quick = Receiver(trial, acknowledges=False), Receiver(trial)
         queue = trial.queue()

@@ -13,7 +13,7 @@ from typing import Any
 from labkit.base.words import brief, plural
 from labkit.exercises.lesson_05b.example_day import write_example_day as write_example_day
 from labkit.exercises.shared.exercise import Function, Wrong, expect
-from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, Trial
+from labkit.exercises.shared.harness import ARRIVAL_TIMEOUT, FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.ledger import Kind
 from labkit.results.run import Run
@@ -93,7 +93,7 @@ Event = dict[str, Any]
 
 @texts.exercise
 def publish(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         queues = [trial.queue(f"events-{number}") for number in range(QUEUE_COUNT)]
         first = _queues_used(trial, queues, first_id=1)
         for account, used in first.items():
@@ -122,7 +122,7 @@ def publish(answer: Function) -> str:
     )
 
 
-def _queues_used(trial: Trial, queues: list[str], first_id: int) -> dict[str, set[str]]:
+def _queues_used(trial: FunctionTrial, queues: list[str], first_id: int) -> dict[str, set[str]]:
     """Publish events with the learner's function, and return the queues in which each account's events arrived."""
     accounts = [account for account in ACCOUNTS for _ in range(EVENTS_PER_ACCOUNT)]
     events: list[Event] = [

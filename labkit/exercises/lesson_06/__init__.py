@@ -15,7 +15,7 @@ from labkit.exercises.lesson_06.refused_copy import expect_confirmed_copies
 from labkit.exercises.lesson_06.retry_runs import consume, start_times
 from labkit.exercises.shared import recorded_runs
 from labkit.exercises.shared.exercise import Function, NotAttempted, Wrong, expect
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.supervisor import restart_after_crashes, start_over
 from labkit.exercises.shared.texts import Texts
 from labkit.exercises.shared.worker_trial import ALWAYS, try_worker
@@ -58,7 +58,7 @@ def recorded_history() -> TaskHistory:
 
 @texts.exercise
 def declare(answer: Function) -> str:
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         queue = trial.unique_name("invoices")
         failed = trial.unique_name("failed")
         trial.call(trial.channel(), queue, failed)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from labkit.base.log import ignoring
 from labkit.base.words import listed
 from labkit.exercises.shared.exercise import Function, Wrong, expect
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
 
@@ -42,7 +42,7 @@ def _loses_task(worker: Function, queues: Sequence[str], error: Exception, *, mi
     def work(*_: object) -> None:
         raise error
 
-    with Trial(worker) as trial:
+    with FunctionTrial(worker) as trial:
         queue = trial.queue()
         targets = [trial.unique_name(name) if missing else _full_queue(trial, name) for name in queues]
         trial.publish(queue, [b"email 1"])
@@ -63,7 +63,7 @@ def _loses_task(worker: Function, queues: Sequence[str], error: Exception, *, mi
         return lost()
 
 
-def _full_queue(trial: Trial, name: str) -> str:
+def _full_queue(trial: FunctionTrial, name: str) -> str:
     """Declare a queue that refuses every new message, and return its name."""
     queue = trial.queue(name, x_max_length=1, x_overflow="reject-publish")
     trial.publish(queue, [b"an earlier email"])

@@ -21,7 +21,7 @@ from labkit.clients.producer import Producer
 from labkit.errors import LabError
 from labkit.exercises.shared.call_answer import call_function
 from labkit.exercises.shared.exercise import Function, Wrong, expect
-from labkit.exercises.shared.harness import Trial
+from labkit.exercises.shared.harness import FunctionTrial
 from labkit.exercises.shared.texts import Texts
 from labkit.lab import Lab
 from labkit.lesson import card, html_lines
@@ -97,7 +97,7 @@ def deliver(answer: Function) -> str:
         {bodies[2], bodies[5]},
         [bodies[3], bodies[6], bodies[7]],
     )  # a queue that takes one message
-    with Trial(answer) as trial:
+    with FunctionTrial(answer) as trial:
         paid, full = trial.queue("paid"), trial.queue("full", x_max_length=1, x_overflow="reject-publish")
         keys = {body: trial.unique_name("piad") for body in typo} | dict.fromkeys(for_full, full)
         orders = [(keys.get(body, paid), body) for body in bodies]

@@ -60,7 +60,7 @@ class FunctionRun:
         self.finished_callbacks = 0
 
 
-class Trial:
+class FunctionTrial:
     """Queues, and connections through a tap, to try one learner's ``function``. Use it as a context manager.
 
     The function may be started several times, as a program that crashes is: ``end_program()`` begins a new ``program``.
@@ -78,7 +78,7 @@ class Trial:
         # By id(), which tells equal bodies apart.
         self._bodies: dict[int, tuple[bytes, pika.BasicProperties]] = {}
 
-    def __enter__(self) -> Trial:
+    def __enter__(self) -> FunctionTrial:
         parameters = (self._broker or brokers.find()).parameters("check of an exercise")
         with contextlib.ExitStack() as stack:
             self._queues = stack.enter_context(TrialQueues(parameters))
@@ -361,7 +361,7 @@ class Receiver:
     It acknowledges what has to be acknowledged, or nothing.
     """
 
-    def __init__(self, trial: Trial, *, acknowledges: bool = True) -> None:
+    def __init__(self, trial: FunctionTrial, *, acknowledges: bool = True) -> None:
         self._trial, self._acknowledges = trial, acknowledges
         self.bodies: list[bytes] = []
         self.queues: set[str] = set()

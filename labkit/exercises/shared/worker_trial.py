@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit.base.words import listed
 from labkit.exercises.shared.exercise import Function, expect
-from labkit.exercises.shared.harness import CONSUME_TIMEOUT, Crash, FunctionRun, Trial
+from labkit.exercises.shared.harness import CONSUME_TIMEOUT, Crash, FunctionRun, FunctionTrial
 from labkit.tap import amqp_events
 from labkit.tap.trial import WireLog
 
@@ -29,7 +29,7 @@ LOOP = (
 Errors = Mapping[bytes, tuple[Exception, int]]  # by body: what the work raises, and in how many attempts
 
 
-class WorkerTrial(Trial):
+class WorkerTrial(FunctionTrial):
     """A worker on trial: what it did with its messages, by message id."""
 
     def __init__(
