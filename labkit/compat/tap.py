@@ -6,12 +6,11 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from labkit.brokers import Broker
-from labkit.compat.aliases import adds_to, replaces
+from labkit.compat.aliases import replaces
 from labkit.management.api_objects import Binding, Exchange, Queue
 from labkit.management.topology import Topology
 from labkit.tap.amqp_events import QueueDeclared
 from labkit.tap.tap import Tap
-from labkit.tap.tcp_proxy import TcpProxy
 
 
 class ExchangeDeclared(NamedTuple):
@@ -95,13 +94,3 @@ def _create_tap(
         queues: Any = tap._recorder.queues
         by_topology = queues.dead_letters
         queues.dead_letters = lambda queue: by_topology(queue) or dead_letters(queue)
-
-
-@adds_to(TcpProxy)
-class _Latency:
-    _options: Mapping[str, Any]
-
-    @property
-    def seconds(self) -> float:
-        """The delay in each direction."""
-        return float(self._options["delay"])

@@ -1,0 +1,51 @@
+"""A script loads only what it uses, and loses nothing by that."""
+
+import importlib.util
+import subprocess
+import sys
+
+import pytest
+from support.releases import RELEASES, ROOT, git, released
+
+from labkit.compat import renamed
+
+
+def printed_by(script):
+    return subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True).split()
+
+
+def test_a_script_with_a_lab_and_charts_loads_only_the_center():
+    modules = set(printed_by("import sys; from labkit import Lab, charts; print(*sys.modules)"))
+    unused = {"labkit.compare", "labkit.tap.tap", "labkit.alerts", "labkit.setup.bootstrap", "matplotlib"}
+    assert "labkit.clients.worker" in modules
+    assert modules & unused == set()
+    assert sum(name.startswith("labkit") for name in modules) <= 200
+
+
+def test_the_first_cell_of_a_lesson_does_not_wait_for_matplotlib():
+    imports = (
+        "from labkit import Lab, charts, lesson, live, panels; from labkit.exercises.lesson_01 import answers"
+    )
+    assert printed_by(f"import sys; {imports}; print('matplotlib' in sys.modules)") == ["False"]
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "from labkit import charts; print({*charts.__all__} <= {*dir(charts)})",
+        "from labkit.results import Comparison; print(callable(Comparison.save))",
+        "from labkit.tap import TcpProxy; print(hasattr(TcpProxy, 'seconds'))",
+        "import labkit; print(callable(labkit.compare.compare) and callable(labkit.tap.Tap))",
+    ],
+)
+def test_a_name_is_there_whatever_else_has_been_imported(script):
+    assert printed_by(script) == ["True"]
+
+
+def test_every_module_of_the_latest_release_is_still_found():
+    released(RELEASES[-1], "README.md")
+    files = git("ls-tree", "-r", "--name-only", RELEASES[-1], "labkit").split()
+    moved = [file for file in files if file.endswith(".py") and not (ROOT / file).exists()]
+    names = [file.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for file in moved]
+    assert "labkit.setup.paths" in names
+    assert [name for name in names if not importlib.util.find_spec(renamed.MODULES.get(name, name))] == []
