@@ -3,6 +3,16 @@
 The changes (*mutants*) are those of mutmut. Its own runner leaves out properties and everything outside a function,
 such as thresholds, tables and the defaults of dataclasses, so this script applies mutmut's operators to the whole
 module. Each mutant lives in the memory of a forked process, and no file is changed.
+
+It isn't part of CI, and it needs ``fork``, so it doesn't run on Windows::
+
+    .venv/bin/python -m pip install mutmut==3.10.0
+    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py                   # the whole package
+    LABKIT_TEST_SEEDS=6 .venv/bin/python tests/mutate.py tables failover   # only these modules
+
+The script prints the diff of every mutant that survives and a score for each module, and fails if the tests catch less
+than 90% overall. Tests that need a broker or a browser are left out, and the variable shortens the tests on random
+comparisons. Some mutants can't be caught because they don't change behavior, such as CSS in uppercase.
 """
 
 import argparse

@@ -96,3 +96,12 @@ def test_the_model_cites_the_page_that_states_a_quorum_queues_prefetch_limit():
     assert re.findall(r"# (\S+)\nQUORUM_DEFAULT_PREFETCH", source) == [
         "https://www.rabbitmq.com/docs/confirms"
     ]
+
+
+def test_the_path_of_a_task_names_code_that_is_in_the_linked_files():
+    page = (ROOT / "docs" / "architecture.md").read_text("utf-8").partition("## Where to start")[0]
+    steps = re.findall(r"\[`([\w.]+)`\]\(\.\./(.+?\.py)\)", page)
+    assert len(steps) >= 8
+    for name, file in steps:
+        defined = re.findall(r"(?:class|def) (\w+)", (ROOT / file).read_text("utf-8"))
+        assert set(name.split(".")) <= set(defined), name
