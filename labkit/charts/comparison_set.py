@@ -16,8 +16,8 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
     """Return the four charts of a comparison as functions, so that you draw only the ones you need.
 
     "Verdict" shows the deciding measures with a star for each winner, and "Timeline" shows every task and fault. The
-    other two come from the management API, which lags, so "Worker load" needs a run of at least five seconds. With
-    ``loads=False``, they show totals from the workers' own records.
+    other two charts come from the management API, which lags, so "Worker load" needs a run of at least five seconds.
+    With ``loads=False``, they show totals from the workers' own records.
 
     Args:
         results: A comparison, or a list or dictionary of runs.

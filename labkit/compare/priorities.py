@@ -2,6 +2,9 @@
 
 A classic queue has the levels from 0 to its ``x-max-priority``. A quorum queue has no priorities before RabbitMQ 4.0,
 two levels through 4.2, and 32 from 4.3.
+
+A strategy is refused if its queues would treat all its priorities as equal. If only some are equal, the verdict says
+so.
 """
 
 from __future__ import annotations

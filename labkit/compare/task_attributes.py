@@ -30,7 +30,7 @@ def complete(tasks: list[Task], strategies: Sequence[Strategy]) -> tuple[list[Ta
     Raises UsageError if a strategy needs something that the tasks lack and their costs don't suggest.
 
     Without classes, each priority is a class. Without priorities either, a task is short if it takes less time than
-    average. Without priorities, the class with the shortest tasks is the urgent one.
+    average. If there are classes but no priorities, the class with the shortest tasks is the urgent one.
     """
     notes = []
     if len({task.task_class for task in tasks}) == 1 < len({task.priority for task in tasks}):

@@ -152,7 +152,8 @@ class Lab:
 
         The names of the lane's queues, exchanges and connections start with ``name`` and a slash. Use the lane as a
         context manager: closing it stops its experiment and deletes only its own queues. Calling ``cancel``, ``begin``
-        or ``close`` on this lab also stops its lanes, and so does an interrupt.
+        or ``close`` on this lab also stops its lanes, and so does an interrupt. Their threads then get
+        ``CancelledError``.
 
         Args:
             name: The lane's name. By default, it gets one that no lane has had yet. A lane can open only such unnamed
@@ -518,7 +519,8 @@ class Lab:
                 isn't multiplied by this number.
             priority: One consumer priority for all workers, or a list with one per worker.
             queue_settings: A different ``prefetch`` or ``priority`` for some of the queues, by queue name, such as
-                ``{bulk: {"prefetch": 1}, urgent: {"prefetch": 10, "priority": 5}}``.
+                ``{bulk: {"prefetch": 1}, urgent: {"prefetch": 10, "priority": 5}}``. A ``prefetch`` of None means no
+                limit. Polling workers can't have these settings, and ``ack`` is the same on all queues.
             seconds_per_dot: How long one dot takes at speed 1, in seconds. The default is the lab's setting.
             latency: The network delay to add between the workers and the broker, in seconds each way.
             handlers: The function to call for each kind of task.
@@ -668,7 +670,8 @@ class Lab:
 
         The program gets the broker's address from its environment: ``AMQP_URL``, or ``AMQP_HOST`` and ``AMQP_PORT``.
         The address is also available as ``RABBITMQ_…``, ``CLOUDAMQP_URL`` and ``CELERY_BROKER_URL``. A program that
-        uses TLS must use the URL. If the program has ``localhost:5672`` hard-coded, open ``lab.tap(port=5672)`` first.
+        uses TLS must use the URL, and gets the ``LABKIT_CA`` certificate in ``SSL_CERT_FILE``. If the program has
+        ``localhost:5672`` hard-coded, open ``lab.tap(port=5672)`` first.
 
         The run records the program's messages through the most recently opened tap, and the lab opens one for this
         experiment if there is none. For a ``.py`` file that does its work in a pika callback, the run also records

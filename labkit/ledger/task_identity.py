@@ -3,7 +3,8 @@
 A message's id is a label for people; a task and its result may share it. The first message with an id is the task
 "order-1", the next ones are "order-1 (2)" and "order-1 (3)"; a message without an id gets a number. A delivery is
 recognised by its queue and a fingerprint (see ``clients.messages``). Of messages with the same fingerprint
-the first one published is taken to be the first one delivered, because nothing tells them apart.
+the first one published is taken to be the first one delivered, because nothing tells them apart. The counts are then
+correct, but the labels may be swapped.
 """
 
 from __future__ import annotations

@@ -29,6 +29,7 @@ The picture has these limits:
 - Transient messages are dashed only if there are several queues or the broker has restarted. After a restart, messages
   are marked as lost only if the queue's depth shows which ones are gone. A saved run doesn't keep those depths.
 - The picture ends before the lab stops its workers, so their unacknowledged messages are still shown in flight.
+  ``run.counts`` and ``run.ledger`` include that cleanup, so they count such messages as waiting.
 """
 
 # Worker threads only append to the ledger. One thread reads the new events (run_state), describes each moment as a

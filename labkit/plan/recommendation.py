@@ -11,6 +11,10 @@
 A tie goes to the strategy that is easiest to run safely: one queue before several, plain queues before special ones,
 subscribing before polling, and a small prefetch count before none. A race's verdict follows other rules, so it can
 prefer another strategy; ``--details`` then says why.
+
+A saving of less than 5% of the workers counts as a tie, as does a difference in waits of up to 10% of the target or of
+the shortest wait, whichever is longer. The tables compare teams of the same size: the given team, or else as many slots
+as the recommended strategy needs. A batch has no default target, and its default team has four workers.
 """
 
 from __future__ import annotations

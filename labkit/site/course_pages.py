@@ -1,6 +1,8 @@
 """Collect the pages of a teacher's course, whose notebooks weren't written with Sphinx in mind.
 
 This also works from an installed package. Nothing is written into the course unless ``--to`` says so.
+
+Links to lessons that the course doesn't contain become plain text.
 """
 
 from __future__ import annotations

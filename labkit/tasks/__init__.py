@@ -71,9 +71,11 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
     Reading JSON takes about six times the file's size in memory, unless it has one record per line. Titles, empty rows
     and Slurm job steps are skipped, and the date and the time of day can be in separate columns.
 
-    If a ``duration`` column disagrees with the start and end times, the times take precedence. If a cell is empty, the
-    next best column fills the gap. Without an arrival column, a wait with a unit in its name (``queue_time_ms``) is
-    subtracted from the start. A line such as ``0,5`` could be one column or two, so add a header or pass ``decimal``.
+    If a ``duration`` column disagrees with the start and end times, the times take precedence. A number without a unit
+    is in seconds, unless those times show otherwise. If only some arrival times are missing, the start times take their
+    place. If a cell is empty, the next best column fills the gap. Without an arrival column, a wait with a unit in its
+    name (``queue_time_ms``) is subtracted from the start. A line such as ``0,5`` could be one column or two, so add a
+    header or pass ``decimal``.
 
     Args:
         source: The path of a CSV, JSON or Excel file, a Celery worker's log or a saved run. It can also be a

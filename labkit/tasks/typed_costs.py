@@ -1,4 +1,7 @@
-"""Parse a list of costs as people type or paste it: "5, 1, 5, 1", "12x10 60x0.2", "2s, 500ms", or a column."""
+"""Parse a list of costs as people type or paste it: "5, 1, 5, 1", "12x10 60x0.2", "2s, 500ms", or a column.
+
+A list can have up to 100,000 tasks of 0 to 86,400 dots each, separated by commas, spaces, semicolons or line breaks.
+"""
 
 from __future__ import annotations
 

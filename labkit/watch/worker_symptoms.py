@@ -5,10 +5,12 @@ their queue, must therefore be true in every reading of a longer period.
 
 Among other cases, a finding is a warning if:
 
-- A worker gradually works through many held messages while another is idle, and it has no prefetch limit, holds at
-  least 100, or holds more and more. A standby worker never counts as idle.
+- A worker gradually works through many held messages while another is idle, and it holds at least 100 (10 without a
+  prefetch limit), or holds more and more. A standby worker never counts as idle.
 - At least 10 held messages have belonged to no worker for 45 seconds, and a channel without a consumer holds some.
 - The number of consumers has grown by at least 10 on the same connections, over at least 45 seconds.
+
+Workers that feed their own queue, and prefetched messages of a priority queue, are never warnings.
 """
 
 from __future__ import annotations

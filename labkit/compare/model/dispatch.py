@@ -10,6 +10,10 @@
 The last rule fixes a task's start and end at the moment of its delivery. So besides the arrivals, the only events are
 the acknowledgements that put a consumer back in line, polls, and requeued messages.
 https://www.rabbitmq.com/docs/consumer-prefetch
+
+The prefetch limit applies to each consumer, so a worker can hold that many tasks from each of its queues. Slots don't
+compete for a CPU. A polling worker asks for a task whenever a slot is free, and sleeps when all its queues are empty. A
+delivery or an acknowledgement takes ``BROKER_DELAY``, plus any latency.
 """
 
 from __future__ import annotations
