@@ -293,7 +293,7 @@ def score(name, caught, total):
 
 def main():
     modules = {path.stem: path for path in sorted(PACKAGE.glob("*.py"))}
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("modules", nargs="*", help="modules of labkit/results, such as tables (default: all)")
     names = parser.parse_args().modules or list(modules)
     if unknown := [name for name in names if name not in modules]:

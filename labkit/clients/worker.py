@@ -291,6 +291,7 @@ class Worker(threading.Thread):
         tag: int = method.delivery_tag  # type: ignore[assignment]
         task_id: Any = properties.message_id  # pika returns bytes if it is not UTF-8
         known_ids = self.ledger.message_ids
+        # The lab's producers give each message a unique ID. Other programs may not, and the ledger needs one.
         if not task_id or known_ids.tapped or task_id in known_ids.shared or not isinstance(task_id, str):
             assert self._intake is not None  # a message has just arrived
             task_id = self._names.name(self._intake.queue_of(method), method, properties, body)
@@ -358,7 +359,7 @@ class Worker(threading.Thread):
             channel = self._link.channel
             if channel is None or self._link.close_reason is not None or self._runner.crashed or self._is_cut:
                 return
-            if self._names.unanswered:
+            if self._names.unanswered:  # only messages without an ID of their own
                 self._names.answered(message.tag, recorded_as or kind)
             if kind == ACKNOWLEDGED:
                 channel.basic_ack(message.tag)

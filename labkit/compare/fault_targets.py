@@ -99,7 +99,7 @@ class FaultTarget:
             do = "In a comparison, schedule the fault in advance. Otherwise, run the worker as a process behind a tap."
         elif self.program is not None:
             reason = "is a process"
-            do = "Limit its bandwidth instead."
+            do = "Limit its bandwidth instead." if kind.speed_factor < 1 else "Run it as a thread instead."
         else:
             reason = "isn't a process that the lab started"
             do = "Cut its connection instead."

@@ -6,6 +6,7 @@ import difflib
 import functools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import Field, asdict, dataclass, fields, replace
+from itertools import takewhile
 from random import Random
 from typing import Any, ClassVar, get_args
 
@@ -335,7 +336,8 @@ class Strategy(TeamSettings):
 
     def _summary_without_pool(self) -> str:
         if type(self) is not Strategy:
-            return (type(self).__doc__ or "").strip().partition("\n")[0]
+            lines = (type(self).__doc__ or "").strip().splitlines()
+            return " ".join(takewhile(bool, map(str.strip, lines)))  # the first paragraph
         if self.prefetch is None or self.ack == "automatic":
             return (
                 "RabbitMQ delivers each task to the next worker in turn, no matter how busy that worker is."

@@ -25,7 +25,7 @@ from labkit.bench import (
 from labkit.bench.costs import Setting, Workers
 from labkit.bench.results import Timing
 from labkit.commands import cli
-from labkit.compare import STRATEGIES, simulate
+from labkit.compare import STRATEGIES, Strategy, simulate
 from labkit.errors import LabError, UsageError
 from labkit.tasks import WORKLOADS
 
@@ -282,8 +282,8 @@ def test_the_random_workloads_cover_every_strategy_pools_and_polling():
     strategies = [model_accuracy.random_scenario(seed).strategies[0] for seed in range(1, 21)]
     assert {type(strategy) for strategy in strategies} == {
         type(strategy)
-        for name, strategy in STRATEGIES.items()
-        if name not in ("random", "two-choices", "shortest-queue")
+        for strategy in STRATEGIES.values()
+        if type(strategy).choose_queue is Strategy.choose_queue
     }
     assert sum(strategy.concurrency > 1 for strategy in strategies) == 10
     slow, fast = simulate(["round-robin", "prefetch"], scenario="uneven")

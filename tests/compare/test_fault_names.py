@@ -10,6 +10,7 @@ from support.simulated_runs import fault, scripted, workload
 
 from labkit.commands.fault_option import parse_faults
 from labkit.compare import Fault, fault_targets
+from labkit.compare.worker_pool import fault_refusal
 from labkit.faults import FAULTS, find_fault
 from labkit.live.dispatch import Dispatch
 from labkit.live.faults import chosen_faults
@@ -87,3 +88,11 @@ def test_an_ack_is_not_said_to_be_dropped_if_the_worker_sends_none(lab):
     assert (manual.redelivered, len(manual.facts.faults)) == (1, 1)
     assert (automatic.redelivered, len(automatic.facts.faults)) == (0, 0)
     assert comparison.verdict.doubt.reason == "faults"
+
+
+@pytest.mark.parametrize("factor", [0.5, 1, 2])
+def test_a_bandwidth_limit_is_suggested_only_in_place_of_a_slowdown(factor):
+    kind = replace(FAULTS["slow down"], name="new", speed_factor=factor)
+    process = fault_targets.FaultTarget("Ada", program=object())
+    for error in (fault_refusal(kind, "processes"), process.refusal(kind)):
+        assert ("limit" in error.do.lower()) == (factor < 1)

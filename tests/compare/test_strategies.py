@@ -178,3 +178,14 @@ def test_a_strategy_of_the_user_s_own_runs_like_the_others(lab):
     assert started(finished, "Ada") == [workload[0], workload[8]]
     assert finished.name == "VipLane"
     assert Strategy.from_settings(finished.about["strategy"]) == VipLane(prefetch=1)
+
+
+def test_a_description_that_spans_two_lines_is_not_cut_off():
+    class Wordy(Strategy):
+        """One,
+        two.
+
+        Details.
+        """
+
+    assert Wordy().summary == "One, two."

@@ -96,7 +96,7 @@ def test_publishing_passes_on_every_setting(stub_lab, method):
 
 def test_compare_passes_on_every_setting(stub_lab, monkeypatch):
     owner = Mock()
-    monkeypatch.setattr(inspect.getmodule(Lab), "compare", owner)
+    monkeypatch.setattr("labkit.compare.compare", owner)
     settings = markers(Lab.compare)
     stub_lab.compare(**settings)
     passed = inspect.signature(compare).bind(*owner.call_args.args, **owner.call_args.kwargs)

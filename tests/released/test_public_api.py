@@ -27,6 +27,8 @@ RENAMED = {  # classes; their attributes have to be there
     "Table": "DeliveryTable",
     "exercises.Outcome": "Mark",
     "exercises.Result": "Graded",
+    "plan.strategy_check.Reading": "CheckedMeasure",
+    "plan.strategy_trials.Trial": "StrategyTrial",
 }
 NOT_COMPARED = {
     "Account": "the ledger's internal bookkeeping",
