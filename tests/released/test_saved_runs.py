@@ -43,6 +43,8 @@ SAVED = {
     "comparison-0.6/2-prefetch-1": ({"worker-1": 16, "worker-2": 16}, {"published": 32, "done": 32}),
     "comparison-0.6.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.6.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
+    "comparison-0.7.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
+    "comparison-0.7.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
 }
 COMPARISON = FOLDER / "comparison-format-4"
 
@@ -106,7 +108,11 @@ def assert_same_numbers(before, now):
                 assert new[column] == value, column
 
 
-@pytest.mark.parametrize("folder", [COMPARISON, FOLDER / "comparison-0.6.0"], ids=lambda folder: folder.name)
+@pytest.mark.parametrize(
+    "folder",
+    [COMPARISON, FOLDER / "comparison-0.6.0", FOLDER / "comparison-0.7.0"],
+    ids=lambda folder: folder.name,
+)
 def test_the_settings_of_a_saved_comparison_still_produce_its_program(folder):
     saved = saved_comparison.read(folder)
     assert saved.settings.code(saved.happened) == (folder / "program.py").read_text(encoding="utf-8")
