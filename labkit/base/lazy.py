@@ -21,8 +21,9 @@ def lazy_attributes(package: str, targets: Mapping[str, str]) -> Callable[[str],
 
     The package also gets a ``__dir__``, so that tab completion offers those names.
     """
-    namespace = vars(sys.modules[package])
-    namespace["__dir__"] = lambda: sorted({*namespace, *targets})
+    if package in sys.modules:  # a build runs labkit/__init__.py for its version without importing it
+        namespace = vars(sys.modules[package])
+        namespace["__dir__"] = lambda: sorted({*namespace, *targets})
 
     def import_attribute(name: str) -> Any:
         if name not in targets:

@@ -258,7 +258,15 @@ def test_the_lab_deletes_what_a_lane_could_not(own_user, monkeypatch):
         assert api.queues("unlucky/") == []
 
 
-@pytest.mark.parametrize("name", ["", "a/b", None, 1, "x" * 256, "\ud800", "open"], ids=ascii)
+def test_an_unnamed_lane_gets_a_name_that_no_lane_has_had(lab):
+    with lab.lane() as first, first.lane() as sibling:
+        assert first.queue("jobs") == f"{first.lane_name}/jobs"
+        assert first.queue("fixed", prefixed=False) == "fixed"
+    with lab.lane() as second:
+        assert len({lab.lane_name, first.lane_name, sibling.lane_name, second.lane_name}) == 4
+
+
+@pytest.mark.parametrize("name", ["", "a/b", 1, "x" * 256, "\ud800", "open"], ids=ascii)
 def test_an_unusable_name_is_refused(lab, name):
     with lab.lane("open"), pytest.raises(UsageError, match=r"(?i)lane"):
         lab.lane(name)
