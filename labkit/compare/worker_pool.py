@@ -142,11 +142,11 @@ def check_kind(kind: str, command: str) -> None:
 def fault_refusal(fault: FaultKind, worker_kind: str) -> UsageError | None:
     """Return the error for a fault that can't hit this kind of worker, or None if it can."""
     if worker_kind != "threads" and fault.target == "worker" and fault.name not in PROCESS_ACTIONS:
-        or_limit = 'Run the workers as threads, or use the fault "limit" to slow down a process.'
+        advice = USE_THREADS
+        if fault.speed_factor < 1:
+            advice = 'Run the workers as threads, or use the fault "limit" to slow down a process.'
         return UsageError(
-            f"The fault {fault.name!r} only works with worker threads.",
-            do=or_limit if fault.speed_factor < 1 else USE_THREADS,
-            field="faults",
+            f"The fault {fault.name!r} only works with worker threads.", do=advice, field="faults"
         )
     if worker_kind != "command" and fault.name == "swallow_confirm":
         return UsageError(

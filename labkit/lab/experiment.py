@@ -60,9 +60,8 @@ class Experiment:
         self.missing = MissingTasks(session, self.ledger, self.queues, self.workers)
         self.depths = FinalDepths(session, self.ledger)
         self.at_end = contextlib.ExitStack()  # what else to call when it ends
-        self._latency_proxies: dict[
-            tuple[float, int], labkit.tap.TcpProxy
-        ] = {}  # by latency in seconds, and port
+        # By latency in seconds, and port.
+        self._latency_proxies: dict[tuple[float, int], labkit.tap.TcpProxy] = {}
         taps.record_in(self.ledger)
         self.measure_taps()
 

@@ -161,7 +161,7 @@ class Lab:
             tapped: Whether to record the lane's programs with a tap. It borrows this lab's tap if that one is idle.
 
         Raises:
-            UsageError: A lane with this name is already open, or a lane was asked for a named lane.
+            UsageError: A lane with this name is already open, or you passed a name and this lab is itself a lane.
         """
         if self.lane_name and name is not None:
             raise UsageError(

@@ -4,7 +4,7 @@
 a cell is safe in its notebook. An edit made to the file itself is backed up before a cell replaces it.
 
 nbclient and papermill save the programs in their working directory instead of next to the notebook. Files such as
-``worker_03.py`` from earlier releases are no longer used.
+``worker_03.py`` are ignored; only earlier releases wrote them.
 """
 
 from __future__ import annotations

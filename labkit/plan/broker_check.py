@@ -6,7 +6,7 @@ import math
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, overload
+from typing import overload
 
 import numpy as np
 
@@ -120,7 +120,7 @@ def check(plan: Plan, lab: Lab, *, seconds: float | None = None) -> Checked: ...
 def check(plan: StrategyPlan, lab: Lab, *, seconds: float | None = None) -> StrategyCheck: ...
 
 
-def check(plan: Plan | StrategyPlan, lab: Any, *, seconds: float | None = None) -> Checked | StrategyCheck:
+def check(plan: Plan | StrategyPlan, lab: Lab, *, seconds: float | None = None) -> Checked | StrategyCheck:
     """Verify a plan on a real broker, by replaying the busiest part of the workload with the best setting.
 
     For a plan of strategies, the best two race on that part, and the result is a ``StrategyCheck``.
