@@ -5,10 +5,15 @@ import re
 import subprocess
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 from support.terminal import BARE_PYTHON, ROOT
 
 from labkit.commands import cli
-from labkit.commands.reference_page import PAGE, REGENERATE, render
+from labkit.commands.reference_page import PAGE, REGENERATE, WIDTH, _markdown, _wrap, render
+
+PROSE = ["the", "worker's", "round-robin", "(default:", "1.5)", "seconds."]
+CODE = ["--prefetch", "-n", "loads=api", "kill:worker-1@2", "AMQP_URL", "tasks.csv", '"python worker.py"']
 
 
 def test_the_committed_page_is_up_to_date():
@@ -42,3 +47,12 @@ def test_a_commands_section_names_every_option_in_its_help(command, capsys, monk
 @pytest.mark.parametrize("option", ["--course FOLDER", "--no-browser", "--arrival COLUMN"])
 def test_a_shared_option_is_explained_once(option):
     assert render().count(f"- `{option}`:") == 1
+
+
+@given(st.lists(st.sampled_from(PROSE + CODE), min_size=20, max_size=60))
+def test_help_text_keeps_its_words_and_has_no_line_break_inside_code(words):
+    text = " ".join(words)
+    paragraph = _wrap(_markdown(text))
+    assert paragraph.replace("`", "").split() == text.split()
+    assert re.findall("`([^`]+)`", paragraph) == [word for word in words if word in CODE]
+    assert max(map(len, paragraph.splitlines())) <= WIDTH
