@@ -265,7 +265,7 @@ class OnCallIncident(Exercise):
     def _check_system(self, load: LoadWatch) -> str:
         """Return a sentence about a system that works; raise Wrong for one that does not."""
         ledger, emails = self.lab.ledger, set(self.published()[:ENOUGH])
-        if unacknowledged := ledger.counts().handed_over:
+        if unacknowledged := sum(worker.automatic for worker in ledger.worker_records().values()):
             raise Wrong(
                 f"Your workers received {plural(unacknowledged, 'email')} with automatic acknowledgement. What would"
                 " happen if a worker crashed?"
