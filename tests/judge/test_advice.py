@@ -57,6 +57,18 @@ def test_there_is_always_advice_and_it_never_names_what_is_already_set(framework
                     assert not re.search(ALREADY_SET[fact], text), (topic, facts, text)
 
 
+@pytest.mark.parametrize(
+    ("facts", "is_suspected"),
+    [
+        ({"reject_on_worker_lost", "time_limit"}, True),
+        ({"reject_on_worker_lost"}, False),
+        ({"time_limit"}, False),
+    ],
+)
+def test_a_time_limit_is_suspected_if_celery_should_have_requeued_a_dead_childs_task(facts, is_suspected):
+    assert ("time limit" in advice_text("child", "celery", facts=facts)) is is_suspected
+
+
 @pytest.mark.parametrize("framework", FRAMEWORKS)
 @pytest.mark.parametrize("library", ["pika", "aio-pika", "kombu", "node"])
 def test_a_framework_is_never_told_to_call_its_client_library(framework, library):

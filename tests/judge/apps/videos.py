@@ -8,7 +8,8 @@ app = Celery("videos", backend="rpc://")
 app.conf.update(task_serializer="pickle", accept_content=["pickle"], task_compression="gzip")
 
 
-@app.task(acks_late=True, reject_on_worker_lost=True, time_limit=4, expires=5)
+# Celery can take 5 seconds to notice a dead child. A time limit that expired first would lose the task.
+@app.task(acks_late=True, reject_on_worker_lost=True, time_limit=12, expires=5)
 def encode(name, seconds):
     time.sleep(seconds)
     return name
