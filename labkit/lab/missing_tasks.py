@@ -19,7 +19,7 @@ from labkit.errors import BrokerError, ManagementError, QueueMissingError
 from labkit.lab.lab_session import LabSession
 from labkit.ledger import Kind, Ledger, Outcome
 from labkit.ledger.events import NO_SUCH_QUEUE
-from labkit.ledger.fate import Clues, fate_of, never_existed
+from labkit.ledger.fate import Clues, fate_of, in_order_of_leaving, never_existed
 from labkit.ledger.task_identity import is_generated
 from labkit.management.api_objects import DEFAULT_AGE, Queue
 from labkit.management.topology import Topology
@@ -242,12 +242,13 @@ class MissingTasks:
             return False
         # If there are too few, the tap may already have found out which ones have left.
         remaining = [task_id for task_id in task_ids if self._ledger.outcome(task_id) is Outcome.WAITING]
-        for task_id in remaining[: max(0, len(remaining) - ready)]:
+        for task_id in in_order_of_leaving(remaining, self._ledger)[: max(0, len(remaining) - ready)]:
             self._ledger.record(Kind.VANISHED, task_id, note=f"it is no longer in {queue}")
         return not any(self._ledger.events({Kind.BROKER_DOWN})) or ready >= len(task_ids)
 
     def _nameless_present(self, nameless: list[str], contents: dict[str, list[str | None]]) -> set[str]:
-        """Return which of these tasks without a message id are still in a queue; the oldest ones leave first."""
+        """Return which of these tasks without a message id are most likely still in a queue."""
+        nameless = in_order_of_leaving(nameless, self._ledger)
         present: set[str] = set()
         moved = 0  # messages in a queue that they weren't published to, as far as the ledger knows
         for queue, task_ids in contents.items():

@@ -17,6 +17,7 @@ counts that, but late, and may never count the last second of a client that disc
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from labkit.ledger.events import Kind
@@ -71,3 +72,17 @@ def fate_of(missing: int, clues: Clues) -> Kind:
     # If a task can be lost, surplus acknowledgements may belong to messages that the lab did not publish.
     enough = clues.acknowledged == missing or (clues.acknowledged > missing and not clues.can_be_lost)
     return Kind.DONE_ELSEWHERE if enough and not clues.automatic else Kind.HANDED_OVER
+
+
+def in_order_of_leaving(task_ids: Iterable[str], ledger: Ledger) -> list[str]:
+    """Sort a queue's tasks, given oldest first, so that those most likely to be missing come first.
+
+    The oldest messages normally leave first, but a restart drops transient ones from anywhere in the queue.
+    """
+    downtimes = ledger.downtimes()
+    if not downtimes:
+        return list(task_ids)
+    went_down, _ = downtimes[-1]
+    published_before = {event.task_id for event in ledger.events({Kind.PUBLISHED}) if event.time < went_down}
+    at_risk = published_before & ledger.routing.transient
+    return sorted(task_ids, key=lambda task_id: task_id not in at_risk)

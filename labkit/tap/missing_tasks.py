@@ -22,7 +22,7 @@ from labkit.brokers.connection import connect
 from labkit.errors import LabError
 from labkit.ledger import Kind
 from labkit.ledger.events import NO_SUCH_QUEUE
-from labkit.ledger.fate import Clues, fate_of, never_existed
+from labkit.ledger.fate import Clues, fate_of, in_order_of_leaving, never_existed
 from labkit.ledger.task_identity import ANY_QUEUE
 from labkit.tap.traffic_recorder import TrafficRecorder
 
@@ -120,11 +120,12 @@ class DepthCheck:
         return len(self._recorder.waiting_in(queue)) + self._recorder.unseen_messages.get(queue, 0)
 
     def _record_missing(self, queue: str, count: int, depths: dict[str, QueueDepth]) -> int:
-        """Record that ``count`` tasks left the queue, expired and old ones first; return how many fates are unknown."""
+        """Record that ``count`` tasks left the queue, expired ones first; return how many fates are unknown."""
         recorder = self._recorder
         with recorder.locked:
             expired = recorder.has_expired
-            left = sorted(recorder.waiting_in(queue), key=lambda task_id: not expired(task_id))[:count]
+            waiting = in_order_of_leaving(recorder.waiting_in(queue), recorder.ledger)
+            left = sorted(waiting, key=lambda task_id: not expired(task_id))[:count]
             for target in recorder.queues.dead_letter_queues(queue):
                 if (depth := depths.get(target)) is None:
                     continue

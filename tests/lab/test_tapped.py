@@ -314,3 +314,19 @@ def test_messages_without_ids_are_lost_only_from_the_queue_that_lost_them(lab):
         run = lab.finish()
     waiting = run.ledger.task_ids(Outcome.WAITING)
     assert [run.ledger.routing.queue_of[task_id] for task_id in waiting] == ["kept"] * 3
+
+
+def test_a_restart_loses_the_transient_message_and_not_the_oldest_one(lab):
+    if not lab.broker.can_restart:
+        pytest.skip("The lab can't restart this broker.")
+    queue = lab.queue("mixed", type="classic")
+    with lab.tap() as parameters:
+        with pika.BlockingConnection(parameters) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            for mode in (pika.DeliveryMode.Persistent, pika.DeliveryMode.Transient):
+                channel.basic_publish("", queue, mode.name, pika.BasicProperties(delivery_mode=mode))
+        lab.restart_broker()
+        until(lambda: lab.ledger.counts().unknown == 1, "the tap to notice that one is missing")
+        run = lab.finish()
+    assert list(run.ledger.outcomes().values()) == [Outcome.WAITING, Outcome.LOST]

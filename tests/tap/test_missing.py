@@ -135,6 +135,25 @@ def test_tasks_that_the_broker_does_not_read_during_a_resource_alarm_are_not_mis
         assert [missing.check() for _ in range(2)] == [0, 1]
 
 
+@pytest.mark.parametrize(("outage_before", "gone"), [("", "1"), ("2", "1"), ("3", "2")])
+def test_the_oldest_task_is_missing_unless_a_transient_one_was_queued_in_an_outage(
+    monkeypatch, outage_before, gone
+):
+    with closing(asyncio.new_event_loop()) as loop:
+        wire = Wire(loop)
+        ledger = wire.ledger
+        wire.say(CLIENT, hello())
+        for task_id, mode in (("1", "Persistent"), ("2", "Transient"), ("3", "Transient")):
+            if task_id == outage_before:
+                ledger.record(Kind.BROKER_DOWN)
+                ledger.record(Kind.BROKER_UP)
+            wire.talk([(CLIENT, publish(message_id=task_id, delivery_mode=pika.DeliveryMode[mode]))])
+        missing = DepthCheck(wire.book, pika.ConnectionParameters())
+        monkeypatch.setattr(missing, "_depth", lambda queue: QueueDepth(2, 0))
+        assert [missing.check() for _ in range(2)] == [0, 1]
+        assert ledger.task_ids(Outcome.UNKNOWN) == [gone]
+
+
 def test_routes_do_not_change_while_missing_tasks_are_looked_for(monkeypatch):
     """Another thread may bind queues at any time; a dictionary that changes meanwhile would end the search."""
     with closing(asyncio.new_event_loop()) as loop:
