@@ -5,7 +5,7 @@ import re
 import pytest
 from support.changed_lessons import learner_in
 
-pytestmark = pytest.mark.night
+pytestmark = [pytest.mark.night, pytest.mark.realtime]  # Ben must start while Ada is still working
 
 
 @pytest.fixture(scope="module")
