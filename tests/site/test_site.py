@@ -17,7 +17,10 @@ from labkit.compare import SCENARIOS, STRATEGIES
 from labkit.site import PLAYGROUND, public_names
 from labkit.site.opening_recorder import find_opening
 
-pytestmark = pytest.mark.timeout(3000)  # all lessons run in the first test
+# Seconds. With other tests running on two cores, building the whole site takes over an hour.
+BUILD_TIMEOUT = 7200
+QUICK_BUILD_TIMEOUT = 2900
+pytestmark = pytest.mark.timeout(BUILD_TIMEOUT + 100)  # all lessons run in the first test
 QUICK = "02"  # the lesson that runs by day; at night all do
 PUBLISHED = "https://example.org/queues/"
 # Every lesson's page. Without --night, only one of them has outputs.
@@ -70,7 +73,7 @@ def site(broker, request, tmp_path_factory):
         "https://github.com/owner/lab",
         "--url",
         PUBLISHED.removesuffix("/"),
-        timeout=2900,
+        timeout=QUICK_BUILD_TIMEOUT if lessons else BUILD_TIMEOUT,
         **ports,
     )
     assert answer.returncode == 0, answer.stdout + answer.stderr  # a Sphinx warning also fails the build
