@@ -151,6 +151,7 @@ def test_a_ratio_is_the_median_of_the_rounds_and_above_1_if_the_lab_is_faster():
 
 
 @pytest.mark.night
+@pytest.mark.timeout(2 * startup.START_TIMEOUT)  # it installs two copies of the lab
 def test_three_starts_of_a_copy_are_measured(installation):
     table = startup.starts()
     assert list(table) == ["the first start", "a later one", "while RabbitMQ runs"]
