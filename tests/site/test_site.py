@@ -17,7 +17,7 @@ from labkit.compare import SCENARIOS, STRATEGIES
 from labkit.site import PLAYGROUND, public_names
 from labkit.site.opening_recorder import find_opening
 
-# Seconds. With other tests running on two cores, building the whole site takes over an hour.
+# Seconds. With other tests running on two cores, building the whole site takes about an hour.
 BUILD_TIMEOUT = 7200
 QUICK_BUILD_TIMEOUT = 2900
 pytestmark = pytest.mark.timeout(BUILD_TIMEOUT + 100)  # all lessons run in the first test
