@@ -77,12 +77,18 @@ def fate_of(missing: int, clues: Clues) -> Kind:
 def in_order_of_leaving(task_ids: Iterable[str], ledger: Ledger) -> list[str]:
     """Sort a queue's tasks, given oldest first, so that those most likely to be missing come first.
 
-    The oldest messages normally leave first, but a restart drops transient ones from anywhere in the queue.
+    The oldest messages normally leave first, but a restart drops transient ones from anywhere in a classic queue.
+    Other queue types store every message on disk.
     """
-    downtimes = ledger.downtimes()
+    routing = ledger.routing
+    oldest_first = list(task_ids)
+    on_disk = {name for name, settings in routing.queues.copy().items() if settings.type != "classic"}
+    transient = routing.transient.intersection(oldest_first)
+    in_memory = {task_id for task_id in transient if routing.queue_of.get(task_id) not in on_disk}
+    downtimes = ledger.downtimes() if in_memory else []
     if not downtimes:
-        return list(task_ids)
+        return oldest_first
     went_down, _ = downtimes[-1]
     published_before = {event.task_id for event in ledger.events({Kind.PUBLISHED}) if event.time < went_down}
-    at_risk = published_before & ledger.routing.transient
-    return sorted(task_ids, key=lambda task_id: task_id not in at_risk)
+    at_risk = published_before & in_memory
+    return sorted(oldest_first, key=lambda task_id: task_id not in at_risk)

@@ -11,6 +11,7 @@ from support.amqp_talk import BROKER, CLIENT, Wire, hello, method, publish
 from support.waiting import until
 
 from labkit.ledger import Kind, Outcome
+from labkit.ledger.routing import QueueSettings
 from labkit.tap.missing_tasks import DepthCheck, QueueDepth
 
 
@@ -135,9 +136,18 @@ def test_tasks_that_the_broker_does_not_read_during_a_resource_alarm_are_not_mis
         assert [missing.check() for _ in range(2)] == [0, 1]
 
 
-@pytest.mark.parametrize(("outage_before", "gone"), [("", "1"), ("2", "1"), ("3", "2")])
+@pytest.mark.parametrize(
+    ("queue_type", "outage_before", "gone"),
+    [
+        ("classic", "", "1"),
+        ("classic", "2", "1"),
+        ("classic", "3", "2"),
+        ("quorum", "3", "1"),
+        ("", "3", "2"),
+    ],
+)
 def test_the_oldest_task_is_missing_unless_a_transient_one_was_queued_in_an_outage(
-    monkeypatch, outage_before, gone
+    monkeypatch, queue_type, outage_before, gone
 ):
     with closing(asyncio.new_event_loop()) as loop:
         wire = Wire(loop)
@@ -148,6 +158,8 @@ def test_the_oldest_task_is_missing_unless_a_transient_one_was_queued_in_an_outa
                 ledger.record(Kind.BROKER_DOWN)
                 ledger.record(Kind.BROKER_UP)
             wire.talk([(CLIENT, publish(message_id=task_id, delivery_mode=pika.DeliveryMode[mode]))])
+        if queue_type:
+            ledger.routing.queues[ledger.routing.queue_of["1"]] = QueueSettings(queue_type)
         missing = DepthCheck(wire.book, pika.ConnectionParameters())
         monkeypatch.setattr(missing, "_depth", lambda queue: QueueDepth(2, 0))
         assert [missing.check() for _ in range(2)] == [0, 1]
