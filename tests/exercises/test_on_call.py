@@ -40,14 +40,14 @@ def with_the_bug_hidden(incident, changes):
     return text
 
 
-QUICK_CAUSES = ("requeue loop", "wrong queue name", "no prefetch limit")  # the others run at night
+NIGHT_CAUSES = ("double ack",)
 
 
 @pytest.mark.realtime
 @pytest.mark.parametrize(
     "cause",
     [
-        pytest.param(cause, marks=() if cause in QUICK_CAUSES else pytest.mark.night)
+        pytest.param(cause, marks=pytest.mark.night if cause in NIGHT_CAUSES else ())
         for cause in on_call.CAUSES
     ],
 )
