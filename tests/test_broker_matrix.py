@@ -1,5 +1,6 @@
 """Which RabbitMQ ``labkit test --brokers`` runs the tests on."""
 
+import argparse
 import os
 import sys
 from pathlib import Path
@@ -35,6 +36,7 @@ def started(tmp_path, monkeypatch):
             start=lambda on_progress: versions.append(version),
             status=lambda: SimpleNamespace(rabbitmq_version=version),
             delete=lambda on_progress: None,
+            ctl=lambda *arguments: "",
         )
 
     fake_machine.empty_machine(tmp_path, monkeypatch)
@@ -70,6 +72,19 @@ def test_with_docker_a_version_is_an_image_unless_a_private_node_is_requested(st
     monkeypatch.setenv("LABKIT_BROKER", "node")
     assert several_brokers.run(["3.10"], [], passing_tests) == 0
     assert started == ["rabbitmq:3.10-management", "rabbitmq:4.3.1-management", "3.10.1"]
+
+
+def test_a_reconfigured_broker_is_not_bypassed_by_parallel_processes(started):
+    processes = []
+
+    def count_processes(arguments):
+        parser = argparse.ArgumentParser()
+        parser.add_argument("-n", "--numprocesses", type=int)
+        processes.append(parser.parse_known_args(arguments)[0].numprocesses)
+        return passing_tests(arguments)
+
+    assert several_brokers.run(["3.13", "3.13+quorum"], ["-n", "4"], count_processes) == 0
+    assert processes == [4, 0]
 
 
 @pytest.mark.parametrize(("name", "reason"), [("4.0", "RabbitMQ 4.0"), ("4.3.1", "Only Docker")])

@@ -48,7 +48,8 @@ def run(names, wanted, pytest):
         try:
             with running(name) as version:
                 say(f"\n=== The tests on RabbitMQ {version} ({name}) ===")
-                selected = wanted or (LESSONS if "+" in name else [])
+                # Parallel processes would start brokers of their own, without this one's configuration.
+                selected = [*(wanted or LESSONS), "--numprocesses=0"] if "+" in name else wanted
                 status = pytest(["--integration", f"--junitxml={report}", *selected])
             suite = next(ElementTree.parse(report).getroot().iter("testsuite"))
             tests, skipped, *failed = (
