@@ -1,7 +1,11 @@
 """The producers of lessons 07 and 09 use unique message IDs, and stop with RabbitMQ's reason if retrying can't help."""
 
+import nbformat
 import pytest
+from support import kernels
+from support.lesson_checks import skip_unless_possible
 from support.lesson_programs import run_program, write_program
+from support.lessons import NOTEBOOKS, number_of
 
 from labkit.exercises import lesson_07
 
@@ -75,3 +79,22 @@ def test_the_steady_producer_republishes_an_email_in_doubt_with_the_same_id(lab,
     messages = [(properties.message_id, body) for properties, body in lesson_07.peek(lab, "emails")]
     assert len(messages) > len(set(messages)), "the email in doubt was published twice"
     assert len(set(messages)) == len(dict(messages)) == len({body for _, body in messages})
+
+
+@pytest.mark.night  # it starts a cluster
+@pytest.mark.timeout(600)
+def test_the_steady_producer_gets_time_to_reconnect_after_a_slow_kill(broker, tmp_path):
+    (path,) = (path for path in NOTEBOOKS if number_of(path) == "09")
+    notebook = kernels.core(path)
+    skip_unless_possible(notebook, broker)
+    cells = {cell.id: cell for cell in notebook.cells}
+    experiment = cells["keep-run"]
+    delay = 'shop.wait_for("confirmed email 150", 60)\n'
+    experiment.source = experiment.source.replace("lab.kill_node(", f"{delay}lab.kill_node(")
+    report = nbformat.v4.new_code_cell("print(shop.output)")
+    with kernels.kernel_of(kernels.client_of(notebook, tmp_path)) as client:
+        for cell in (cells["setup"], cells["keep"], experiment, report, notebook.cells[-1]):
+            kernels.run(client, cell)
+    before, _, after = "".join(output.text for output in report.outputs).partition("retrying")
+    assert before.count("confirmed") >= 150
+    assert after.count("confirmed") >= 20
