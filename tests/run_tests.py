@@ -33,7 +33,7 @@ OF_KERNELS = (
 MORE = """
 Those were the quick tests. To run more:
   python3 -m labkit test --unit         the linters and the tests that need no broker
-  python3 -m labkit test --all          everything (about 40 minutes on two cores)
+  python3 -m labkit test --all          everything (about 50 minutes on two cores)
   python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
 
 

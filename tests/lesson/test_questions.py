@@ -79,7 +79,7 @@ def test_a_false_claim_is_named_with_what_was_found(lab):
 
 
 def test_lessons_and_readme_name_the_same_versions():
-    versions = "on RabbitMQ 3.10, 3.13, 4.2 and 4.3"
+    versions = "on RabbitMQ 3.10, 3.13, 4.0, 4.2 and 4.3"
     known = f"The lessons have been tested {versions}"
     assert lesson.tested_versions("4.3.6") == f"{known}."
     assert lesson.tested_versions("4.4.1") == f"{known}, but not on 4.4."
