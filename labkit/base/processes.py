@@ -21,6 +21,9 @@ CREATE_TIME_SLACK = 2.0  # seconds by which a process's start may be reported di
 START_TIME_SLACK = 0.02  # seconds: rounding
 FREEZE_TIMEOUT = 5.0  # seconds until a process must have stopped
 LAUNCHD = 1  # the ID of the first process on macOS
+#: What psutil can raise when asked about another process. Windows and macOS report some protected processes with a
+#: plain OSError, and on macOS, ``cmdline()`` and ``environ()`` can also fail with a SystemError.
+INSPECTION_ERRORS = (psutil.Error, OSError, SystemError)
 
 if sys.platform == "win32":
     NO_WINDOW = subprocess.CREATE_NO_WINDOW
