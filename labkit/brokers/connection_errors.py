@@ -71,7 +71,11 @@ def _refused_connection(
         return errors.AccessRefusedError(
             f"The broker at {where} refused the login for user {user!r}.",
             do="Check the username and password in LABKIT_AMQP_URL"
-            + (" (guest can only log in from the broker's own machine)." if user == "guest" else "."),
+            + (
+                " (by default, guest can only log in from the broker's own machine)."
+                if user == "guest"
+                else "."
+            ),
             **facts | {"reply_code": 403},
         )
     # The name of the virtual host may also be too long for AMQP.
