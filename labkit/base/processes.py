@@ -92,7 +92,7 @@ def run(
 
 def family(process: psutil.Process) -> list[psutil.Process]:
     """Return a process and its descendants. On Windows, a script's process is cmd.exe, and a child does the work."""
-    with ignoring(psutil.Error):
+    with ignoring(*INSPECTION_ERRORS):
         return [process, *process.children(recursive=True)]
     return [process]
 
@@ -109,7 +109,7 @@ def _ports(process: psutil.Process) -> set[int]:
     """Return the ports on which this process itself listens."""
     # On macOS, only root may list the whole machine's connections, but anyone may list those of their own processes.
     # On Windows, psutil raises RuntimeError if the table of connections grows while it's being read.
-    with ignoring(psutil.Error, OSError, RuntimeError):
+    with ignoring(*INSPECTION_ERRORS, RuntimeError):
         entries = process.net_connections(kind="inet")
         return {entry.laddr.port for entry in entries if entry.status == psutil.CONN_LISTEN}
     return set()
@@ -220,7 +220,6 @@ def kill(process: psutil.Process) -> None:
 def with_environment(names: tuple[str, ...], variable: str, value: str) -> Iterator[psutil.Process]:
     """Yield the processes with ``variable=value`` in their environment whose name begins with one of ``names``."""
     for process in psutil.process_iter():
-        # Windows and macOS report some protected processes with a plain OSError.
-        with ignoring(psutil.Error, OSError):
+        with ignoring(*INSPECTION_ERRORS):
             if process.name().startswith(names) and process.environ().get(variable) == value:
                 yield process

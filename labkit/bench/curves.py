@@ -15,6 +15,7 @@ import numpy as np
 import psutil
 
 from labkit.base.log import ignoring
+from labkit.base.processes import INSPECTION_ERRORS
 from labkit.bench.results import Measure, Section, Timing, speed_ratio
 from labkit.compare import study
 from labkit.compare.studies.design import design_study
@@ -75,7 +76,7 @@ def _total(read: Callable[[psutil.Process], float]) -> float:
     """Add a number up over this process and those that joblib started."""
     total = read(psutil.Process())
     for child in psutil.Process().children():
-        with ignoring(psutil.Error):
+        with ignoring(*INSPECTION_ERRORS):
             total += read(child) if "loky" in " ".join(child.cmdline()) else 0.0
     return total
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 import psutil
 
 from labkit.base.log import ignoring
+from labkit.base.processes import INSPECTION_ERRORS
 
 SAMPLE_INTERVAL = 0.05  # seconds
 
@@ -86,7 +87,7 @@ class ProcessWatch:
 
 def descendants(pid: int) -> list[psutil.Process]:
     """Return the processes that this one has started, directly or not; none if it has exited."""
-    with ignoring(psutil.Error):
+    with ignoring(*INSPECTION_ERRORS):
         return psutil.Process(pid).children(recursive=True)
     return []
 
@@ -105,7 +106,7 @@ def context_switches_by_thread(pid: int) -> dict[int, int]:
 
 def _usage(process: psutil.Process) -> Usage | None:
     """Return what the process has used so far; None if it has exited or may not be inspected."""
-    with ignoring(psutil.Error, NotImplementedError):
+    with ignoring(*INSPECTION_ERRORS, NotImplementedError):
         if process.is_running() and process.status() != psutil.STATUS_ZOMBIE:
             times = process.cpu_times()
             return Usage(_bytes_read(process), times.user + times.system, _context_switches(process))

@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 import psutil
 
 from labkit.base.log import ignoring
+from labkit.base.processes import INSPECTION_ERRORS
 from labkit.judge.process_activity import Activity, ProcessWatch, descendants
 from labkit.judge.tapped_program import TappedProgram
 from labkit.judge.task_log import WHOLE_WORK, TaskDelivery, TriedTask
@@ -179,7 +180,7 @@ class ChildProcesses:
 
 
 def _command_without_numbers(process: psutil.Process) -> str:
-    with ignoring(psutil.Error):
+    with ignoring(*INSPECTION_ERRORS):
         return re.sub(r"\d+", "", " ".join(process.cmdline()))
     return ""
 
@@ -196,13 +197,13 @@ def _connected_processes_and_their_parents(program: TappedProgram) -> set[psutil
 
 
 def _is_connected(pid: int, program: TappedProgram) -> bool:
-    with ignoring(psutil.Error, OSError):
+    with ignoring(*INSPECTION_ERRORS):
         sockets = psutil.Process(pid).net_connections("tcp")
         return any(socket.raddr and socket.raddr.port == program.tap.parameters.port for socket in sockets)
     return False
 
 
 def _parents(process: psutil.Process) -> list[psutil.Process]:
-    with ignoring(psutil.Error):
+    with ignoring(*INSPECTION_ERRORS):
         return process.parents()
     return []

@@ -12,6 +12,7 @@ import psutil
 
 from labkit.base.log import ignoring
 from labkit.base.paths import COPIES, work_folder
+from labkit.base.processes import INSPECTION_ERRORS
 from labkit.setup.course_folder import lesson_folder, notebooks_in
 
 VS_CODE_VARIABLE = "__vsc_ipynb_file__"
@@ -36,9 +37,10 @@ def likely_notebooks() -> list[Path]:
 @functools.cache
 def _on_command_line() -> tuple[Path, ...]:
     """Return the notebooks on the command line of the program that started this kernel."""
-    with ignoring(psutil.Error, OSError):
+    with ignoring(*INSPECTION_ERRORS):
         for process in psutil.Process().parents()[:MAX_ANCESTORS]:
-            names = [argument for argument in process.cmdline() if argument.endswith(".ipynb")]
-            if names:
-                return tuple(Path(process.cwd(), name) for name in names)
+            with ignoring(*INSPECTION_ERRORS):
+                names = [argument for argument in process.cmdline() if argument.endswith(".ipynb")]
+                if names:
+                    return tuple(Path(process.cwd(), name) for name in names)
     return ()

@@ -134,15 +134,14 @@ class Program:
         if pid == self.pid:
             return True
         if pid:
-            with ignoring(psutil.Error, OSError):
+            with ignoring(*processes.INSPECTION_ERRORS):
                 return self.pid in _ancestors(psutil.Process(pid))
         return False
 
     def _processes(self) -> list[psutil.Process]:
         """Return its process and all descendants; none once it has exited."""
-        with ignoring(psutil.Error):
-            if process := processes.alive(self._identity):
-                return [process, *process.children(recursive=True)]
+        if process := processes.alive(self._identity):
+            return processes.family(process)
         return []
 
     @property

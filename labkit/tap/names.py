@@ -12,6 +12,7 @@ import psutil
 
 from labkit.base.log import ignoring, logger
 from labkit.base.notebook import in_notebook
+from labkit.base.processes import INSPECTION_ERRORS
 
 # Programs that run a script, with their options that take a value.
 INTERPRETERS = {
@@ -72,14 +73,14 @@ def program_on_port(port: int, tap_port: int) -> ClientProgram:
         name = "this notebook" if this_notebook else name_of_command(found[0].cmdline())
         concurrency = int(environment.get(PROGRAM_AT_ONCE, 0)) or None
         return ClientProgram(environment.get(PROGRAM_NAME, name), found[0].pid, concurrency)
-    except (psutil.Error, OSError, ValueError):  # ValueError: somebody else's variable
+    except (*INSPECTION_ERRORS, ValueError):  # ValueError: somebody else's variable
         logger.debug("Could not identify a client's program", exc_info=True)
         return ClientProgram()
 
 
 def _environment(process: psutil.Process) -> dict[str, str]:
     """Return the environment variables of a process; none if they cannot be read."""
-    with ignoring(psutil.Error, OSError):
+    with ignoring(*INSPECTION_ERRORS):
         return process.environ()
     return {}
 
@@ -90,7 +91,7 @@ def _tcp_connections() -> Iterator[tuple[int | None, Any]]:
         yield from [(entry.pid, entry) for entry in psutil.net_connections(kind="tcp")]
     except psutil.AccessDenied:  # on macOS only root may ask for all of them at once
         for process in psutil.process_iter():
-            with ignoring(psutil.Error, OSError):
+            with ignoring(*INSPECTION_ERRORS):
                 yield from [(process.pid, entry) for entry in process.net_connections(kind="tcp")]
 
 
