@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import re
 import shutil
 from pathlib import Path
 
-from labkit.course.review import NOTEBOOK_LINK
 from labkit.errors import UsageError
-from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS
+from labkit.setup.course_folder import CORE_LESSONS, NOTEBOOKS, omitted_lessons, without_links
 
 EXAMPLE = Path(__file__).with_name("example")
 # What the lessons leave behind when the teacher runs them in the course's folder.
@@ -19,15 +17,11 @@ def create_course(folder: Path) -> None:
     """Fill a new or empty folder. Raises UsageError if it can't be written."""
     notebooks = [path for number in CORE_LESSONS for path in NOTEBOOKS.glob(f"{number}_*.ipynb")]
     notebooks.append(NOTEBOOKS / "playground.ipynb")
-    names = {path.name for path in notebooks}
-
-    def if_included(link: re.Match[str]) -> str:
-        return link[0] if link[2] in names else link[1]
-
+    omitted = omitted_lessons(notebooks)
     try:
         shutil.copytree(NOTEBOOKS / "images", folder / "images", copy_function=shutil.copyfile)
         for path in [*notebooks, *EXAMPLE.glob("[!_]*.*")]:
-            text = NOTEBOOK_LINK.sub(if_included, path.read_text(encoding="utf-8"))
+            text = without_links(path.read_text(encoding="utf-8"), omitted)
             _write_unless_present(folder / path.name, text)
         _write_unless_present(folder / ".gitignore", GITIGNORE)
     except OSError as error:

@@ -23,7 +23,14 @@ from labkit.errors import UsageError
 from labkit.lesson.cell_names import names_in
 from labkit.lesson.lesson_file import Cell, LessonFile, lesson_in
 from labkit.lesson.program_file import digest
-from labkit.setup.course_folder import KEEPS, NOTEBOOKS, notebook_text, notebooks_in, read_notebook
+from labkit.setup.course_folder import (
+    KEEPS,
+    NOTEBOOKS,
+    has_byte_order_mark,
+    notebook_text,
+    notebooks_in,
+    read_notebook,
+)
 
 # A call of the lab's code that has fixed text or checks about one experiment.
 ANSWER = re.compile(r"\banswers_\w+\.(?:reveal_\w+|check_\w+|ask_ui_question)\b")
@@ -35,7 +42,7 @@ LAB_NAME = re.compile(r"(?<=\bLab\()'[^']*'")
 def make_original(path: Path) -> None:
     """Update a notebook's file, if it needs that. Raises UsageError if it can't be read or written."""
     notebook = as_original(path)
-    if notebook == read_notebook(path):
+    if notebook == read_notebook(path) and not has_byte_order_mark(path):
         return
     target = path.resolve()
     draft = target.with_name(f".{target.name}.{os.getpid()}")

@@ -24,10 +24,15 @@ from labkit.lesson.cell_names import names_in
 from labkit.lesson.handout import ExecutedNotebook, plain_text
 from labkit.lesson.lesson_file import OUTCOME, lesson_in
 from labkit.lesson.predictions import ASKED, OUTCOME_KEY
-from labkit.setup.course_folder import notebook_text, read_notebook
+from labkit.setup.course_folder import (
+    NOTEBOOK_LINK,
+    notebook_text,
+    notebooks_in,
+    omitted_lessons,
+    read_notebook,
+)
 
 MAY_FAIL = "raises-exception"  # nbclient's tag for a cell whose error doesn't end the run
-NOTEBOOK_LINK = re.compile(r"\[([^][\n]+)\]\(([^):#\n]+\.ipynb)(?:#[^)\n]*)?\)")
 # The lesson refuses to run a cell after the one that it needs has failed.
 FOLLOW_UP_ERROR = "InputRejected"
 SOLUTION_ID = "labkit-solution-"  # the start of the ID of a cell that checks a solution
@@ -188,6 +193,8 @@ def _dead_links(cells: list[NotebookNode], course: Path) -> Iterator[Entry]:
             if target not in reported and not (course / unquote(target)).exists():
                 reported.add(target)
                 text = f"This cell has the first link to {target}, which isn't in the course."
+                if target in omitted_lessons(notebooks_in(course)):
+                    text += " Students get plain text instead of these links."
                 yield cell.metadata.number, (text, "")
 
 

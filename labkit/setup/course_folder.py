@@ -5,10 +5,11 @@ A course is a teacher's folder of notebooks. Without one, the lab uses its own l
 
 from __future__ import annotations
 
+import codecs
 import json
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,7 @@ CORE_LESSONS = ("00", "01", "02", "03", "04", "05")
 # Kernels, terminals and the servers of a class inherit the course through this variable.
 COURSE_VARIABLE = "LABKIT_COURSE"
 KEEPS = re.compile(r"%%(?:keep \S+|writefile) (\S+)")  # a cell that writes a program
+NOTEBOOK_LINK = re.compile(r"\[([^][\n]+)\]\(([^):#\n]+\.ipynb)(?:#[^)\n]*)?\)")
 # The lab and Python create these folders wherever they run.
 GENERATED_FOLDERS = (COPIES, "backups", "runs", "site", "venv", "__pycache__", "__MACOSX")
 MAX_FILES = 1000
@@ -80,6 +82,21 @@ def read_notebook(path: Path) -> dict[str, Any]:
             do="Restore it, or move it out of the folder. If you use git, look for a merge conflict in the file.",
         ) from error
     return notebook
+
+
+def has_byte_order_mark(path: Path) -> bool:
+    """Return True if the file starts with the mark that some Windows editors add, and that Jupyter can't read."""
+    return path.read_bytes().startswith(codecs.BOM_UTF8)
+
+
+def omitted_lessons(notebooks: list[Path]) -> set[str]:
+    """Return the file names of the lab's own lessons that aren't among these notebooks."""
+    return {path.name for path in notebooks_in(NOTEBOOKS)} - {path.name for path in notebooks}
+
+
+def without_links(text: str, names: Container[str]) -> str:
+    """Return Markdown in which the links to these notebooks are plain text."""
+    return NOTEBOOK_LINK.sub(lambda link: link[1] if link[2] in names else link[0], text)
 
 
 def source_of(cell: dict[str, Any]) -> str:

@@ -15,26 +15,31 @@ import os
 import shutil
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import COPIES, backup_path, work_folder
 from labkit.base.progress import say
-from labkit.base.shared_files import replace_file
 from labkit.base.words import listed
 from labkit.errors import SetupError, UsageError
 from labkit.setup.course_folder import NOTEBOOKS as NOTEBOOKS
 from labkit.setup.course_folder import (
     current_course,
+    has_byte_order_mark,
     lesson_folder,
     notebook_text,
     notebooks_in,
+    omitted_lessons,
     read_notebook,
+    source_of,
+    without_links,
 )
-from labkit.setup.program_copies import ProgramCopies, reset_command
+from labkit.setup.program_copies import ProgramCopies, reset_command, write_copy
 
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
 ORIGINALS = ".originals"
 FIRST = "00_start_here.ipynb"
+KERNEL = {"display_name": "Python 3 (ipykernel)", "language": "python", "name": "python3"}
 # By a lesson's current file name, the name that its copy may still have.
 FORMER_NAMES = {"03b_nack_reject_and_requeue.ipynb": "03b_answers_and_patience.ipynb"}
 
@@ -74,12 +79,12 @@ class Copies:
             self.programs.refresh()
             updated, backups, kept = [], [], []
             for name in self._names():
-                original, mine, copied = (
-                    folder / name for folder in (self._originals, self._mine, self._remembered)
-                )
+                mine = self._mine / name
+                copied = self._remembered / name
+                fresh = self._for_learners(self._originals / name)
                 if not mine.exists():
                     self._copy(name)
-                elif _is_fresh(copied, original):
+                elif _content(copied) == fresh:
                     continue
                 elif _same_cells(mine, copied):
                     if _has_outputs(mine):
@@ -87,7 +92,10 @@ class Copies:
                         mine.rename(mine.with_name(backups[-1]))
                     self._copy(name)
                     updated.append(_short_name(name))
-                elif not _same_cells(mine, original):
+                elif _read_cells(mine) == _cells_in(fresh):
+                    # The record is damaged or out of date, so the next update would take the copy for an edited one.
+                    write_copy(copied, fresh)
+                elif not self._is_same_version(copied, fresh):
                     kept.append(_short_name(name))
             for name in self._names():
                 self._refresh_former_copy(name)
@@ -119,7 +127,7 @@ class Copies:
             for name in self.file_names(lesson):
                 mine = self._mine / name
                 backup = None
-                if mine.exists() and not _is_fresh(mine, self._originals / name):
+                if mine.exists() and _content(mine) != self._for_learners(self._originals / name):
                     backup = backup_path(mine)
                     mine.rename(backup)
                 self._copy(name)
@@ -168,7 +176,7 @@ class Copies:
         remembered.unlink(missing_ok=True)
         if any(_links_to(path, former.name) for path in self._mine.glob("*.ipynb")):
             for path in (remembered, former):
-                path.write_text(_forwarding_notebook(name), encoding="utf-8")
+                write_copy(path, _forwarding_notebook(name).encode())
         return backup
 
     def _names(self) -> list[str]:
@@ -193,15 +201,31 @@ class Copies:
             )
 
     def _copy(self, name: str) -> None:
-        """Copy one notebook in one step, so that JupyterLab never reads half of it."""
-        self._remembered.mkdir(parents=True, exist_ok=True)
-        for target in (
-            self._remembered / name,
-            self._mine / name,
-        ):  # interrupted in between, the copy counts as edited
-            aside = target.with_name(f"{name}.{os.getpid()}")
-            aside.write_bytes(_fresh_content(self._originals / name))
-            replace_file(aside, target)
+        """Copy one notebook, and then record it. After an interrupt in between, ``refresh`` adds the record."""
+        content = self._for_learners(self._originals / name)
+        write_copy(self._mine / name, content)
+        write_copy(self._remembered / name, content)
+
+    def _for_learners(self, path: Path) -> bytes:
+        """Return a notebook as learners get it: ready for any Jupyter, and without links to omitted lessons."""
+        notebook = read_notebook(path)
+        _remove_outputs(notebook)
+        if (notebook["metadata"].get("kernelspec") or {}).get("name") != KERNEL["name"]:
+            notebook["metadata"]["kernelspec"] = KERNEL
+        omitted = omitted_lessons(notebooks_in(self._originals))
+        for cell in notebook["cells"]:
+            text = without_links(source_of(cell), omitted)
+            if cell["cell_type"] == "markdown" and text != source_of(cell):
+                cell["source"] = text.splitlines(keepends=True)
+        if notebook == read_notebook(path) and not has_byte_order_mark(path):
+            return path.read_bytes()
+        return notebook_text(notebook).encode()
+
+    def _is_same_version(self, copied: Path, fresh: bytes) -> bool:
+        """Return True if the lesson itself hasn't changed since it was copied, only the way it's handed out."""
+        with ignoring(UsageError):
+            return self._for_learners(copied) == fresh
+        return False
 
 
 def _short_name(name: str) -> str:
@@ -223,7 +247,7 @@ def _forwarding_text(name: str) -> str:
 def _forwarding_notebook(name: str) -> str:
     """Return the JSON of a notebook that only links to the lesson ``name``."""
     cell = {"cell_type": "markdown", "id": "moved", "metadata": {}, "source": _forwarding_text(name)}
-    metadata = {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}}
+    metadata = {"kernelspec": KERNEL}
     return json.dumps({"cells": [cell], "metadata": metadata, "nbformat": 4, "nbformat_minor": 5})
 
 
@@ -231,22 +255,21 @@ def _links_to(notebook: Path, name: str) -> bool:
     return any(f"]({name}" in source for _, source in _read_cells(notebook) or [])
 
 
-def _fresh_content(original: Path) -> bytes:
-    """Return a notebook as learners get it. Any outputs that a teacher has saved would give the answers away."""
-    notebook = read_notebook(original)
+def _remove_outputs(notebook: dict[str, Any]) -> None:
+    """Remove any outputs that a teacher has saved, because they would give the answers away."""
     if not any(cell.get("outputs") for cell in notebook["cells"]):
-        return original.read_bytes()
+        return
     notebook["metadata"].pop("widgets", None)
     for cell in notebook["cells"]:
         if cell["cell_type"] == "code":
             cell |= {"outputs": [], "execution_count": None}
-    return notebook_text(notebook).encode()
 
 
-def _is_fresh(copy: Path, original: Path) -> bool:
+def _content(path: Path) -> bytes:
+    """Return a file's bytes, or none if it can't be read."""
     with ignoring(OSError):
-        return copy.read_bytes() == _fresh_content(original)
-    return False
+        return path.read_bytes()
+    return b""
 
 
 def _same_cells(one: Path, other: Path) -> bool:
@@ -256,16 +279,20 @@ def _same_cells(one: Path, other: Path) -> bool:
 
 
 def _read_cells(path: Path) -> list[tuple[str, str]] | None:
+    return _cells_in(_content(path))
+
+
+def _cells_in(content: bytes) -> list[tuple[str, str]] | None:
     try:
-        cells = json.loads(path.read_text(encoding="utf-8"))["cells"]
+        cells = json.loads(content.decode("utf-8-sig"))["cells"]
         return [(cell["cell_type"], "".join(cell["source"])) for cell in cells]
-    except (OSError, ValueError, KeyError, TypeError):
+    except (ValueError, KeyError, TypeError):
         logger.debug("Could not read a notebook", exc_info=True)
         return None
 
 
 def _has_outputs(path: Path) -> bool:
-    return any(cell.get("outputs") for cell in json.loads(path.read_text(encoding="utf-8"))["cells"])
+    return any(cell.get("outputs") for cell in read_notebook(path)["cells"])
 
 
 @contextlib.contextmanager

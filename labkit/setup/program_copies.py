@@ -86,9 +86,13 @@ def _same_lines(first: Path, second: Path) -> bool:
 
 def _copy(source: Path, target: Path) -> None:
     """Copy a file in one step, unless the target is already up to date."""
-    if _same_lines(source, target):
-        return
+    if not _same_lines(source, target):
+        write_copy(target, source.read_bytes())
+
+
+def write_copy(target: Path, content: bytes) -> None:
+    """Write a file in one step, so that neither JupyterLab nor the next start reads half of it."""
     target.parent.mkdir(parents=True, exist_ok=True)
     draft = target.with_name(f"{target.name}.{os.getpid()}")
-    draft.write_bytes(source.read_bytes())
+    draft.write_bytes(content)
     replace_file(draft, target)

@@ -1,5 +1,6 @@
 """Learners get their own copies of a course, on a laptop and in a class, and an update never overwrites their work."""
 
+import codecs
 import re
 import shutil
 from urllib.parse import unquote
@@ -14,6 +15,7 @@ from labkit.classroom.overview import FILE, write_overview
 from labkit.classroom.own_brokers import lessons_with_own_broker
 from labkit.commands.start_command import inspect_course
 from labkit.course.new_course import create_course, is_unused
+from labkit.course.originals import make_original
 from labkit.errors import UsageError
 from labkit.setup import course_folder
 from labkit.setup.jupyter_settings import lesson_page
@@ -180,3 +182,87 @@ def test_in_a_class_each_lesson_that_restarts_the_broker_gets_a_private_one(cour
     edit(course, "30", setup=[('Lab("04")', "Lab('30')")])
     assert lessons_with_own_broker()[-1] == "30"
     assert lessons_with_own_broker(waits_for_restarts=True) == ["09", "10"]
+
+
+def add_byte_order_mark(path):
+    path.write_bytes(codecs.BOM_UTF8 + path.read_bytes())
+
+
+def use_conda_kernel(path):
+    path.write_bytes(path.read_bytes().replace(b'"name": "python3"', b'"name": "conda-base-py"'))
+
+
+def kernel_name(path):
+    return nbformat.read(path, as_version=4).metadata.kernelspec.name
+
+
+def hand_out_unchanged(course, mine):
+    """Copy the lesson byte for byte, as release 0.7 did."""
+    (mine / ".originals").mkdir(parents=True)
+    shutil.copy(course / LESSON, mine)
+    shutil.copy(course / LESSON, mine / ".originals")
+
+
+@pytest.mark.parametrize("save", [add_byte_order_mark, use_conda_kernel])
+class TestALessonFromAnotherEditor:
+    def test_is_copied_and_reset_so_that_any_jupyter_runs_it(self, save, course, mine):
+        save(course / LESSON)
+        Copies(mine=mine).refresh()
+        assert kernel_name(mine / LESSON) == "python3"
+        assert Copies(mine=mine).reset("01") == [(mine / LESSON, None)]
+        assert kernel_name(mine / LESSON) == "python3"
+
+    def test_replaces_a_broken_copy_without_edits(self, save, course, mine):
+        save(course / LESSON)
+        hand_out_unchanged(course, mine)
+        Copies(mine=mine).refresh()
+        assert kernel_name(mine / LESSON) == "python3"
+
+    def test_leaves_an_edited_copy_alone(self, save, course, mine, capsys):
+        save(course / LESSON)
+        hand_out_unchanged(course, mine)
+        edited = (mine / LESSON).read_bytes().replace(b"(8,", b"(99,")
+        (mine / LESSON).write_bytes(edited)
+        Copies(mine=mine).refresh()
+        assert (mine / LESSON).read_bytes() == edited
+        assert capsys.readouterr().out == ""
+
+
+def test_the_check_removes_a_byte_order_mark_from_the_teachers_file(course):
+    make_original(course / LESSON)
+    before = (course / LESSON).read_bytes()
+    add_byte_order_mark(course / LESSON)
+    make_original(course / LESSON)
+    assert (course / LESSON).read_bytes() == before
+
+
+def test_copies_link_to_the_glossary_only_while_the_course_has_it(course, mine):
+    first = course / "00_start_here.ipynb"
+    content = first.read_bytes()
+    first.unlink()
+    hand_out_unchanged(course, mine)
+    Copies(mine=mine).refresh()
+    text = "".join(path.read_text("utf-8") for path in mine.glob("*.ipynb"))
+    links = set(re.findall(r"\]\((\w+\.ipynb)", text))
+    assert LESSON in links
+    assert links <= {path.name for path in mine.iterdir()}
+    assert "is called **round-robin**." in text
+
+    first.write_bytes(content)
+    Copies(mine=mine).refresh()
+    assert f"({first.name}#Glossary)" in (mine / LESSON).read_text("utf-8")
+
+
+@pytest.mark.parametrize("damage", [b"", b'{"cells": [', b"[]", b"\xff\x00"])
+def test_damaged_records_neither_cost_an_edit_nor_block_later_updates(damage, course, mine):
+    Copies(mine=mine).refresh()
+    edited = edit(mine, "02", kill_run=[("equal(10", "equal(99")])
+    for record in (mine / ".originals").glob("*.*"):
+        record.write_bytes(damage)
+    Copies(mine=mine).refresh()
+    edit(course, "01", who_run=[("(8,", "(6,")])
+    (course / "course.py").write_text("# newer")
+    Copies(mine=mine).refresh()
+    assert "equal(99" in edited.read_text("utf-8")
+    assert "alternating(6," in (mine / LESSON).read_text("utf-8")
+    assert (mine / "course.py").read_text() == "# newer"

@@ -16,7 +16,8 @@ def notebook(*sources, outputs=()):
     cells = [nbformat.v4.new_code_cell(source, id=f"cell-{n}") for n, source in enumerate(sources)]
     if outputs:
         cells[0].outputs, cells[0].execution_count = list(outputs), 1
-    return nbformat.v4.new_notebook(cells=cells)
+    kernel = {"name": "python3", "display_name": "Python 3"}
+    return nbformat.v4.new_notebook(cells=cells, metadata={"kernelspec": kernel})
 
 
 @pytest.fixture
