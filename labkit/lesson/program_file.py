@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labkit.base.log import ignoring
+from labkit.base.paths import write_private
 
 # Both folders are next to the programs, so that every kernel finds them, even after a restart.
 ORIGINS = ".kept"
@@ -60,8 +61,7 @@ class ProgramFile:
             if self.is_edited():
                 backup = self._back_up().relative_to(self.path.parent)
             self.path.write_text(text, encoding="utf-8")
-        self._origin_path.parent.mkdir(exist_ok=True)
-        self._origin_path.write_text(f"{lesson} {digest(text)}\n", encoding="utf-8")
+        write_private(self._origin_path, f"{lesson} {digest(text)}\n")
         return backup
 
     def _digest(self) -> str:

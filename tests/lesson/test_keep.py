@@ -111,3 +111,19 @@ def test_a_line_without_lesson_or_program_is_refused():
     for line in ("worker.py", "04", "04 ../worker.py", "04 worker.txt"):
         with pytest.raises(UsageError, match="keep"):
             keep(line, ORIGINAL)
+
+
+@pytest.mark.parametrize("damage", [b"", b"04", b"04 1a", b"\xff\x00"])
+def test_a_damaged_record_costs_no_edit(damage):
+    keep("04 worker.py", ORIGINAL)
+    WORKER.write_text(EDITED)
+    Path(".kept/worker.py.txt").write_bytes(damage)
+    provide("04 worker.py", ORIGINAL, JUST_NOW)
+    assert programs() == {"worker.py": ORIGINAL, "backups/worker-1.py": EDITED}
+
+
+def test_the_record_is_replaced_instead_of_being_rewritten_under_a_reader():
+    keep("04 worker.py", ORIGINAL)
+    os.link(".kept/worker.py.txt", "being-read")
+    keep("05 worker.py", OTHER)
+    assert Path("being-read").read_text().startswith("04 ")
