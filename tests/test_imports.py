@@ -42,9 +42,11 @@ def test_a_name_is_there_whatever_else_has_been_imported(script):
     assert printed_by(script) == ["True"]
 
 
-def test_every_module_of_the_latest_release_is_still_found():
-    released(RELEASES[-1], "README.md")
-    files = git("ls-tree", "-r", "--name-only", RELEASES[-1], "labkit").split()
+def test_every_module_since_release_0_6_is_still_found():
+    files = set()
+    for commit in RELEASES[RELEASES.index("52f9be41") :]:
+        released(commit, "README.md")
+        files.update(git("ls-tree", "-r", "--name-only", commit, "labkit").split())
     moved = [file for file in files if file.endswith(".py") and not (ROOT / file).exists()]
     names = [file.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for file in moved]
     assert "labkit.setup.paths" in names

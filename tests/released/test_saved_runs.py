@@ -27,6 +27,8 @@ SAVED = {
     "run-format-4-crash": ({"Ada": 9, "Ben": 3}, {"published": 12, "done": 12}),
     # The lab killed Ben, who used automatic acknowledgement.
     "run-format-4-actions": ({"Ada": 0, "Ben": 0}, {"published": 12, "done": 8, "lost": 4}),
+    # The lab killed Ben, whose program acknowledged each task before it did the work.
+    "run-format-5-program": ({"Ada": 6, "Ben": 2}, {"published": 8, "done": 7, "lost": 1}),
     "comparison-format-4/1-round-robin": (
         {"worker-1": 8, "worker-2": 4, "worker-3": 8, "worker-4": 8},
         {"published": 28, "done": 28},
@@ -43,6 +45,8 @@ SAVED = {
     "comparison-0.6/2-prefetch-1": ({"worker-1": 16, "worker-2": 16}, {"published": 32, "done": 32}),
     "comparison-0.6.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.6.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
+    "comparison-0.7/1-round-robin": ({"worker-1": 5, "worker-2": 5}, {"published": 10, "done": 10}),
+    "comparison-0.7/2-prefetch-1": ({"worker-1": 5, "worker-2": 5}, {"published": 10, "done": 10}),
     "comparison-0.7.0/1-round-robin": ({"worker-1": 7, "worker-2": 1}, {"published": 8, "done": 8}),
     "comparison-0.7.0/2-prefetch-2-2-slots": ({"worker-1": 6, "worker-2": 2}, {"published": 8, "done": 8}),
 }
@@ -88,15 +92,19 @@ def test_a_saved_comparison_opens_with_the_numbers_in_its_table(tmp_path):
     assert_same_numbers(before, now)
 
 
-def test_a_comparison_of_release_0_6_opens_with_the_same_table(tmp_path):
-    folder = FOLDER / "comparison-0.6"
+@pytest.mark.parametrize("release", ["0.6", "0.7"])
+def test_a_comparison_of_a_release_opens_with_the_same_table(release, tmp_path):
+    folder = FOLDER / f"comparison-{release}"
     results = saved_comparison.read(folder).results
     assert_same_numbers(rows(folder / "comparison.csv"), rows(results.to_csv(tmp_path / "again.csv")))
 
 
-def test_a_run_of_release_0_6_keeps_what_the_lab_did():
-    (action,) = Run.load(FOLDER / "run-format-4-actions.jsonl").ledger.actions
-    assert (action.time, action.what, action.client) == (1.802813, Action.KILL, "Ben")
+@pytest.mark.parametrize(
+    ("name", "time"), [("run-format-4-actions", 1.802813), ("run-format-5-program", 2.649836)]
+)
+def test_a_saved_run_keeps_what_the_lab_did(name, time):
+    (action,) = Run.load(FOLDER / f"{name}.jsonl").ledger.actions
+    assert (action.time, action.what, action.client) == (time, Action.KILL, "Ben")
 
 
 def assert_same_numbers(before, now):
