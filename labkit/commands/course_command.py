@@ -11,6 +11,7 @@ import argparse
 import os
 import tempfile
 from pathlib import Path
+from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import labkit.setup.fast_jupyter  # noqa: F401 (before Jupyter's packages)
@@ -23,6 +24,9 @@ from labkit.commands.temporary_brokers import temporary_brokers
 from labkit.errors import LabError
 from labkit.setup import course_folder
 from labkit.setup.lesson_copies import Copies
+
+if TYPE_CHECKING:
+    from labkit.course.review import CellFinding
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -99,41 +103,69 @@ def _check(args: argparse.Namespace, failures: dict[str, LabError]) -> int:
     say(
         f"Your version is now the original. Running {plural(len(set(names)), 'notebook')}, about a minute each.\n"
     )
-    problems = _run_lessons([args.folder / name for name in dict.fromkeys(names)], yes=args.yes)
+    findings = _run_lessons([args.folder / name for name in dict.fromkeys(names)], yes=args.yes)
     contents = load_course()
     offered = [f"scenario {name}" for name in contents.scenarios]
     offered += [f"strategy {name}" for name in contents.strategies]
     if offered:
         say(f"✔ course.py: {', '.join(offered)}")
+    return _summarize(findings, args.folder)
+
+
+def _summarize(findings: list[tuple[str, CellFinding]], folder: Path) -> int:
+    """Print the unconfirmed answers and the verdict. Return 1 if there are problems."""
+    verdict = "No problems found."
+    unconfirmed = [(name, finding) for name, finding in findings if finding.is_unconfirmed]
+    if unconfirmed:
+        verdict = f"The lessons run, but you still need to confirm {plural(len(unconfirmed), 'answer')}."
+        say(
+            "\nCheck the answer key. If you reordered these options, students who are right will be marked wrong:"
+        )
+    for name, finding in unconfirmed:
+        say(name)
+        _print_finding(finding)
+    problems = sum(bool(finding.advice) for _, finding in findings)
     if problems:
         say(f"\nStudents would trip over {plural(problems, 'problem')}. Cell numbers include text cells.")
         return 1
     say(
-        f"\nNo problems found. To see it as a student: python3 -m labkit start --course {shell_word(str(args.folder))}"
+        f"\n{verdict} To see the course as a student: python3 -m labkit start --course {shell_word(str(folder))}"
     )
     return 0
 
 
-def _run_lessons(paths: list[Path], *, yes: bool) -> int:
-    """Run these notebooks on temporary brokers, print the findings, and return how many are problems."""
+def _run_lessons(paths: list[Path], *, yes: bool) -> list[tuple[str, CellFinding]]:
+    """Run these notebooks on temporary brokers, print the findings, and return each with its file's name."""
     from labkit.course.review import findings_in, write_trial
     from labkit.lesson.handout import run_notebooks
 
-    problems = 0
+    all_findings = []
     with (
         tempfile.TemporaryDirectory(prefix="course-", dir=state_directory()) as folder,
         temporary_brokers(Path(folder), min(len(paths), os.cpu_count() or 1), yes=yes) as homes,
     ):
         for trial in run_notebooks([write_trial(path, Path(folder)) for path in paths], homes):
             findings = findings_in(trial, paths[0].parent)
-            count = sum(bool(finding.advice) for finding in findings)
-            problems += count
-            say(f"{'✘' if count else '✔'} {trial.path.name}")
+            say(f"{_mark(findings) or '✔'} {trial.path.name}")
             for finding in findings:
-                place = f", under “{finding.heading}”" if finding.heading else ""
-                say(f"  {'✘' if finding.advice else ' '} Cell {finding.cell}{place}")
-                for line in finding.text.splitlines():
-                    say(f"      {line}")
-                if finding.advice:
-                    say(f"      → {finding.advice}")
-    return problems
+                _print_finding(finding)
+                all_findings.append((trial.path.name, finding))
+    return all_findings
+
+
+def _mark(findings: list[CellFinding]) -> str:
+    """Return the symbol for the most serious of these findings, or "" if they're only notes."""
+    if any(finding.advice for finding in findings):
+        return "✘"
+    if any(finding.is_unconfirmed for finding in findings):
+        return "?"
+    return ""
+
+
+def _print_finding(finding: CellFinding) -> None:
+    place = f", under “{finding.heading}”" if finding.heading else ""
+    say(f"  {_mark([finding]):1} Cell {finding.cell}{place}")
+    for line in finding.text.splitlines():
+        say(f"      {line}")
+    if finding.advice:
+        say(f"      → {finding.advice}")

@@ -7,7 +7,7 @@ reordering of reworded options can be detected, so the right answers are listed 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -41,12 +41,16 @@ HEADING = re.compile(r"^#+ +(.+)$", re.MULTILINE)
 
 @dataclass(frozen=True)
 class CellFinding:
-    """What to tell the teacher about a cell, counted from 1, below a ``heading``. Only a problem has ``advice``."""
+    """What to tell the teacher about a cell, counted from 1, below a ``heading``.
+
+    Only a problem has ``advice``. A right answer ``is_unconfirmed`` if it rests on the order of reworded options.
+    """
 
     cell: int
     heading: str
     text: str
     advice: str = ""
+    is_unconfirmed: bool = False
 
 
 def write_trial(path: Path, folder: Path) -> Path:
@@ -85,7 +89,8 @@ def findings_in(trial: ExecutedNotebook, course: Path) -> list[CellFinding]:
     return [CellFinding(number, _heading_above(number, cells), *message) for number, message in found]
 
 
-Entry = tuple[int, tuple[str, str]]  # a cell's number, and a finding's text and advice
+# A cell's number, and the fields of its finding from ``text`` on
+Entry = tuple[int, tuple[str, str] | tuple[str, str, bool]]
 
 
 def _errors(trial: ExecutedNotebook) -> Iterator[Entry]:
@@ -121,7 +126,10 @@ def _outcomes(cells: list[NotebookNode]) -> Iterator[Entry]:
                 yield cell.metadata.number, _mismatch(outcome)
             elif not _is_ours(cell):
                 adapted = cell.metadata.get("labkit", {}).get("adapted", False)
-                yield cell.metadata.number, (_right_answer(outcome, adapted), "")
+                yield (
+                    cell.metadata.number,
+                    (_right_answer(outcome, adapted), "", bool(outcome["by_position"])),
+                )
 
 
 def _mismatch(outcome: dict[str, Any]) -> tuple[str, str]:
@@ -130,17 +138,23 @@ def _mismatch(outcome: dict[str, Any]) -> tuple[str, str]:
     if not outcome["options"]:
         return f"{question}The outcome {unmatched} isn't a number.", "Reveal a number, or offer options."
     options = ", ".join(f"“{option}”" for option in outcome["options"])
-    entries = ", ".join(f"{text!r}: 'your option'" for text in outcome["unmatched"])
     advice = (
-        f"Correct the prediction's options, or say which one means that: predict(…, outcomes={{{entries}}})"
+        f"Correct the prediction's options, or say which one means that: {_mapping(outcome['unmatched'])}"
     )
     return f"{question}The lab can't match the outcome {unmatched} to any of these: {options}.", advice
+
+
+def _mapping(outcomes: Iterable[str]) -> str:
+    entries = ", ".join(f"{text!r}: 'your option'" for text in outcomes)
+    return f"predict(…, outcomes={{{entries}}})"
 
 
 def _right_answer(outcome: dict[str, Any], adapted: bool) -> str:
     lines = [f"Question: {outcome['question']}", f"Right answer: {outcome['shown']}"]
     for ours, theirs in outcome["by_position"].items():
         lines.append(f"Matched by position, so check it: “{theirs}” = “{ours}”")
+    if outcome["by_position"]:
+        lines.append(f"To confirm or correct that: {_mapping(outcome['by_position'])}")
     if outcome["own_why"]:
         lines.append(f"Your explanation: {outcome['own_why']}")
     elif adapted:

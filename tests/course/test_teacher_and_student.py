@@ -46,10 +46,14 @@ def checked(broker, tmp_path_factory):
         chart=[("timeline(run)", "timeline(rnu)")],
         checker=[('seconds * 1000}\n"""', 'seconds * 100}\n"""')],
     )
+    return folder, check(broker, folder, "01", "20", "21")
+
+
+def check(broker, folder, *lessons):
     # Each parallel test process has a broker of its own, so the check doesn't have to start more.
     address = {"LABKIT_BROKER": "remote", "LABKIT_AMQP_URL": broker.amqp_url}
     address["LABKIT_MANAGEMENT_URL"] = broker.management_url
-    return folder, labkit("course", str(folder), "01", "20", "21", timeout=280, **address)
+    return labkit("course", str(folder), *lessons, timeout=280, **address)
 
 
 @contextlib.contextmanager
@@ -76,7 +80,7 @@ def answer(student, name, position, *cell_ids):
 def test_the_check_reports_each_mistake_by_notebook_and_cell(checked):
     _, result = checked
     assert result.returncode == 1, result.stdout + result.stderr
-    assert re.findall(r"^([✔✘]) (\d\d)_", result.stdout, re.M) == [("✔", "01"), ("✔", "20"), ("✘", "21")]
+    assert re.findall(r"^([✔✘?]) (\d\d)_", result.stdout, re.M) == [("?", "01"), ("✔", "20"), ("✘", "21")]
     problems = dict(re.findall(r"✘ Cell (\d+).*\n((?: {6}.*\n)+)", result.stdout))
     assert list(problems) == ["6", "7", "10"]
     assert "some of them" in problems["6"]
@@ -84,6 +88,25 @@ def test_the_check_reports_each_mistake_by_notebook_and_cell(checked):
     assert "500}" in problems["10"]
     assert result.stdout.count("starter code") == 1
     assert "“Ada 20, Ben keine” = “Ada 20, Ben none”" in result.stdout
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_the_summary_shows_a_right_answer_until_the_teacher_confirms_it(is_confirmed, broker, tmp_path):
+    outcome = "Ada 1 3 5 7, Ben 2 4 6 8"
+    reordered = [("Ada 1 2 3 4, Ben 5 6 7 8", "immer abwechselnd"), (outcome, "erst Ada, dann Ben")]
+    if is_confirmed:
+        reordered.append(("    ],", f"    ], outcomes={{{outcome!r}: 'immer abwechselnd'}},"))
+    create_course(tmp_path)
+    cells = "title setup worker-file own who who-run who-outcome close"
+    edit(tmp_path, "01", keep=cells, who=reordered, who_run=[("heavy=30, light=5", "heavy=2, light=1")])
+
+    result = check(broker, tmp_path, "01")
+
+    assert result.returncode == 0, result.stdout + result.stderr
+    summary = result.stdout.partition("✔ course.py")[2]
+    assert ("No problems" in summary) == is_confirmed
+    for fact in ("01_round_robin.ipynb", "erst Ada, dann Ben", outcome, "outcomes="):
+        assert (fact in summary) != is_confirmed
 
 
 def test_an_adapted_lesson_behaves_like_ours(checked, tmp_path):
