@@ -15,6 +15,7 @@ import psutil
 from labkit.base import launcher
 from labkit.base.batch_files import popen_command
 from labkit.base.log import ignoring
+from labkit.base.open_files import raise_file_limit
 from labkit.base.ports import port_open
 
 CREATE_TIME_SLACK = 2.0  # seconds by which a process's start may be reported differently later
@@ -42,6 +43,8 @@ def spawn(
 
     Raises OSError if it can't be started.
     """
+    # The process inherits the limit, and a broker needs a file for every connection.
+    raise_file_limit()
     request = {"command": popen_command(command), "environment": environment, "directory": str(directory)}
     with subprocess.Popen(
         [sys.executable, "-I", "-S", launcher.__file__],

@@ -16,6 +16,7 @@ from pika.adapters.utils.connection_workflow import AMQPConnectorException
 
 from labkit.base import checks
 from labkit.base.log import ignoring
+from labkit.base.open_files import raise_file_limit
 from labkit.brokers.connection_errors import explain as explain
 from labkit.brokers.greeting import first_bytes as first_bytes
 from labkit.errors import BrokerDownError
@@ -60,6 +61,7 @@ def connect(parameters: pika.connection.Parameters) -> pika.BlockingConnection:
         ResourceAlarmError: The broker is low on disk space or memory.
     """
     quiet_pika()
+    raise_file_limit()
     try:
         return pika.BlockingConnection(every_node(parameters))
     except (pika.exceptions.AMQPError, AMQPConnectorException, OSError, UnicodeError) as error:

@@ -17,6 +17,7 @@ from pika.channel import Channel
 from pika.exceptions import AMQPError
 
 from labkit.base.log import ignoring, logger
+from labkit.base.open_files import raise_file_limit
 from labkit.brokers.connection import check_parameters, every_node, explain, quiet_pika
 from labkit.clients.event_loop import EventLoop, LoopConnection
 from labkit.errors import LabError, WaitTimeoutError
@@ -62,6 +63,7 @@ class Link:
     ) -> None:
         check_parameters(parameters)
         quiet_pika()
+        raise_file_limit()
         self.nodes = deque(every_node(parameters))
         self.loop: EventLoop | None = None
         self.socket: socket.socket | None = None

@@ -13,6 +13,7 @@ from labkit.compare.race import Race, RaceObserver
 from labkit.compare.saving import file_names, save
 from labkit.compare.scenarios import Focus, Scenario
 from labkit.compare.strategy import Strategy
+from labkit.compare.turns import check_room
 from labkit.compare.worker_pool import ONLY_THREADS_RACE, WorkerKind, WorkerPool, check_plan
 from labkit.errors import UsageError
 from labkit.lab import Lab
@@ -83,6 +84,8 @@ def compare(
         obstacle=_obstacle(pool),
     )
     check_plan(plan, pool.kind)
+    if pool.kind == "threads":
+        check_room(max(len(entry.speeds) for entry in plan.entries), plan.latency)
     for fault in plan.faults:
         check_broker_fault(pool.lab, fault.kind)
     all_observers = [*observers, *pool.lab.race_observers]

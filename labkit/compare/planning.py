@@ -19,7 +19,7 @@ from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario, scenario_of
 from labkit.compare.shortage import shortage
 from labkit.compare.strategy import Strategy, checked_strategies
-from labkit.compare.turns import reason_for_turns
+from labkit.compare.turns import file_obstacle, reason_for_turns
 from labkit.compare.utilization import capacity_note, dots_per_second
 from labkit.errors import UsageError
 from labkit.lab.fault_schedule import JOIN, Fault, checked_schedule
@@ -258,6 +258,8 @@ def plan_comparison(
             _sped_up(entry, speed_up, own_timers.notes(longest_task / min(entry.speeds), speed_up, broker))
             for entry, own_timers in zip(entries, all_timers, strict=True)
         ]
+    if not (obstacle or simulated):
+        obstacle = file_obstacle([len(entry.speeds) for entry in entries], latency)
     reason = _reason_for_turns(in_turn, obstacle, tasks, entries, pace, speed_up)
     is_unchanged = (
         workload is None

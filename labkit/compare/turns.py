@@ -6,13 +6,18 @@ from collections.abc import Sequence
 from itertools import chain
 from statistics import fmean
 
-from labkit.base.words import duration
+from labkit.base.open_files import LIMIT_ADVICE, spare_files
+from labkit.base.words import duration, plural
+from labkit.errors import UsageError
 from labkit.tasks import Task
 
 COMPUTING_KINDS = ("sum", "multiply")  # all other tasks spend their time asleep
 MIN_TASK_SECONDS = 0.015  # on average; with less, handling the message is a noticeable part of a task
 MAX_WORKERS = 64  # of all strategies together
 MAX_TASKS_PER_SECOND = 1000  # of all strategies together
+FILES_PER_WORKER = 5  # its socket, a duplicate, and three for its event loop
+FILES_FOR_LATENCY = 2  # per worker: both sides of the proxy that delays its traffic
+FILES_PER_LANE = 20  # the producer, the lab's own connections, and a margin for faults
 
 
 def reason_for_turns(
@@ -40,3 +45,30 @@ def reason_for_turns(
     if rate > MAX_TASKS_PER_SECOND:
         return f"a race at a combined {rate:,.0f} tasks per second would make the strategies compete for the broker"
     return ""
+
+
+def room_for_workers(lanes: int = 1, latency: float = 0.0) -> int:
+    """Return how many worker threads the limit on open files allows in this many lanes together."""
+    files_per_worker = FILES_PER_WORKER
+    if latency:
+        files_per_worker += FILES_FOR_LATENCY
+    return max(0, (spare_files() - lanes * FILES_PER_LANE) // files_per_worker)
+
+
+def file_obstacle(team_sizes: Sequence[int], latency: float) -> str:
+    """Return why the limit on open files keeps these teams from racing; "" if it doesn't."""
+    workers = sum(team_sizes)
+    if workers > room_for_workers(len(team_sizes), latency):
+        return f"this system's limit on open files is too low for {plural(workers, 'worker')}"
+    return ""
+
+
+def check_room(workers: int, latency: float = 0.0) -> None:
+    """Raise UsageError if the limit on open files is too low for a single team of this many worker threads."""
+    room = room_for_workers(latency=latency)
+    if workers > room:
+        raise UsageError(
+            f"This system's limit on open files allows {plural(room, 'worker')}, but this run needs {workers:,}.",
+            do=LIMIT_ADVICE,
+            field="workers",
+        )

@@ -14,6 +14,7 @@ from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.compare.model.dispatch import dispatch
 from labkit.compare.model.topology import ModelTopology
+from labkit.compare.turns import check_room
 from labkit.errors import UsageError
 from labkit.lab import Lab
 from labkit.ledger import Kind
@@ -153,6 +154,7 @@ def _check_prefetch(plan: Plan, lab: Lab, seconds: float) -> Checked:
         )
     part, speeds = busiest_part(plan, seconds), plan.speeds_of(best.workers)
     lab.begin()  # no worker of an earlier experiment may take part
+    check_room(best.workers)
     queue = lab.queue(QUEUE, type="classic")
     workers = lab.workers(best.workers, queue, speed=speeds, prefetch=best.prefetch, loads=False)
     lab.publish(queue, list(part.tasks(lab.seconds_per_dot)), confirms=False, wait=False)

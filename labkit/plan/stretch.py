@@ -14,6 +14,7 @@ from labkit.compare.layout import MAX_QUEUES, BrokerFeatures
 from labkit.compare.planning import ComparisonPlan, plan_comparison
 from labkit.compare.strategy import Strategy
 from labkit.compare.timers import round_down
+from labkit.compare.turns import room_for_workers
 from labkit.plan.findings import Findings
 from labkit.plan.strategy_option import StrategyOption
 from labkit.results.simulated import Replayed, Seconds, SimulatedWorkload
@@ -80,7 +81,9 @@ def busiest_stretch(
     """
     workload = plan.simulated
     replays = [option.replayed for option in options]
-    thinning = math.ceil(max(option.compared.workers for option in options) / MAX_WORKERS)
+    room_per_team = room_for_workers(len(options)) // len(options)
+    max_workers = max(1, min(MAX_WORKERS, room_per_team))
+    thinning = math.ceil(max(option.compared.workers for option in options) / max_workers)
     strategies = [option.scaled_down(thinning) for option in options]
     total = max(float(replayed.finished.max()) for replayed in replays)
     speed_up = _speed_up(plan, options, max(1.0, total / seconds), broker)

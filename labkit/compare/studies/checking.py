@@ -16,7 +16,7 @@ from labkit.compare.simulation import predicted
 from labkit.compare.studies.design import Design, Setup
 from labkit.compare.studies.running import RACE_OVERHEAD, Progress
 from labkit.compare.studies.sampling import samples_of, simulate_setup
-from labkit.compare.turns import MAX_WORKERS
+from labkit.compare.turns import MAX_WORKERS, room_for_workers
 from labkit.errors import UsageError, WaitTimeoutError
 from labkit.lab import Lab
 from labkit.results.curves.curves import AVERAGE_WAIT, TOTAL_TIME, WORK, Curves, Dot
@@ -82,8 +82,9 @@ def checked(
 
 def short_races(design: Design, curves: Curves, options: Mapping[str, Any]) -> list[ShortRace]:
     """Return races that are spread along the axis, and that together fit the time."""
+    max_workers = min(MAX_WORKERS, room_for_workers())
     small = [
-        position for position, workers in enumerate(curves.samples["workers"]) if workers.max() <= MAX_WORKERS
+        position for position, workers in enumerate(curves.samples["workers"]) if workers.max() <= max_workers
     ]
     suitable = [position for position in small if _has_short_queues(curves, position)]
     for races in range(MAX_RACES, 0, -1):
