@@ -116,6 +116,11 @@ def write_private(path: Path, text: str) -> None:
     replace_file(draft, path)
 
 
+def has_content(path: Path) -> bool:
+    """Return True if the file exists and isn't empty, as it can be after a power failure."""
+    return path.is_file() and path.stat().st_size > 0
+
+
 def not_writable(directory: Path) -> SetupError:
     """Return the error for a directory in which the lab cannot write its files."""
     return SetupError(

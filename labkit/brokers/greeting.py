@@ -14,16 +14,20 @@ import pika.spec
 from labkit.base.log import logger
 
 AMQP_HEADER = b"AMQP\x00\x00\x09\x01"
-GREETING_TIMEOUT = 3.0  # seconds for a server's answer
+ANSWER_TIMEOUT = 3.0  # seconds for any server to accept a connection, or to answer
+# Seconds. Without a configured cluster name, RabbitMQ first resolves its host name, which slow DNS delays by up to 8 s.
+GREETING_TIMEOUT = 10.0
 
 
 def first_bytes(
-    parameters: pika.connection.Parameters, *, hello: bytes = AMQP_HEADER, timeout: float = GREETING_TIMEOUT
+    parameters: pika.connection.Parameters, *, hello: bytes = AMQP_HEADER, timeout: float = ANSWER_TIMEOUT
 ) -> bytes | None:
     """Return the first bytes that a server answers to ``hello``: ``b""`` for none, None if nothing listens there."""
     deadline = time.monotonic() + timeout
     try:
-        plain = socket.create_connection((parameters.host, parameters.port), timeout=timeout)
+        plain = socket.create_connection(
+            (parameters.host, parameters.port), timeout=min(timeout, ANSWER_TIMEOUT)
+        )
     except (OSError, UnicodeError):
         logger.debug("Could not connect to read the broker's greeting", exc_info=True)
         return None

@@ -6,12 +6,14 @@
 from __future__ import annotations
 
 import os
+import re
 import secrets
+import socket
 import sys
 from collections.abc import Sequence
 from pathlib import Path, PurePath
 
-from labkit.base.log import ignoring
+from labkit.base.paths import has_content, write_private
 from labkit.base.ports import LOOPBACK
 from labkit.brokers.certificates import Certificates
 from labkit.brokers.guest_password import GuestPassword
@@ -99,6 +101,7 @@ def rabbitmq_conf(
     ]
     return f"""\
 # The lab rewrites this file every time it starts the broker, so any changes you make here will be lost.
+cluster_name = {_cluster_name(cluster)}
 listeners.tcp.1 = 127.0.0.1:{amqp}
 listeners.ssl.1 = 127.0.0.1:{amqps}
 management.tcp.ip = 127.0.0.1
@@ -107,6 +110,13 @@ prometheus.tcp.ip = 127.0.0.1
 prometheus.tcp.port = {prometheus}
 disk_free_limit.absolute = {DISK_FREE_LIMIT}
 {FRESH_STATISTICS}{TLS}{CLUSTERING if peers else ""}{"".join(peers)}"""
+
+
+def _cluster_name(nodes: Sequence[str]) -> str:
+    """Return a name like RabbitMQ's default, for which it would look up this machine in DNS on every connection."""
+    node = nodes[0] if nodes else SINGLE_NODE
+    host = re.sub(r"[^A-Za-z0-9.-]", "-", socket.gethostname())
+    return f"{node}@{host}"
 
 
 def advanced_config(*, permit_transient: bool = True) -> str:
@@ -153,11 +163,8 @@ def write_files(
     (directory / "enabled_plugins").write_text(enabled_plugins(program), encoding="utf-8")
     (directory / "home" / ".erlang").write_text(DOT_ERLANG, encoding="utf-8")
     cookie = directory / "home" / ".erlang.cookie"
-    with ignoring(FileExistsError):  # nodes that boot at the same time would each make another one
-        # Not read-only, because Windows refuses to delete such files.
-        descriptor = os.open(cookie, os.O_CREAT | os.O_EXCL | os.O_WRONLY, 0o600)
-        with os.fdopen(descriptor, "w", encoding="ascii") as file:
-            file.write(secrets.token_hex(16))
+    if not has_content(cookie):  # nodes that boot at the same time would each make another one
+        write_private(cookie, secrets.token_hex(16))
 
 
 def home_variables(home: PurePath) -> dict[str, str]:
