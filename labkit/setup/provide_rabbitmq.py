@@ -8,11 +8,11 @@ A new node uses the first of these that is available:
 2. An installed RabbitMQ 4.2 or later.
 3. On Linux with glibc and on macOS, RabbitMQ 4.2 and Erlang 27 from conda-forge (about 110 MB).
 4. An installed RabbitMQ 3.9 or later.
-5. The system's package. On Debian and Ubuntu, it's unpacked into the state folder without root. Elsewhere, the lab runs
-   ``brew`` without asking, or ``dnf`` with ``sudo``.
+5. The system's package. On Debian and Ubuntu, it's unpacked into the state folder without root. Elsewhere, the lab
+   offers to run ``brew`` or ``dnf``. A notebook never takes this step.
 
-conda-forge has no RabbitMQ for Windows, so there the lab prints Chocolatey's commands. They also start a Windows
-service on port 5672, which moves the lab's node to other ports.
+conda-forge has no RabbitMQ for Windows, so there the lab prints commands for Chocolatey and Scoop. Chocolatey also
+starts a Windows service on port 5672, which moves the lab's node to other ports.
 """
 
 from __future__ import annotations
@@ -32,6 +32,11 @@ from labkit.setup.node_version import Version, as_text
 # Set for the rest of a command and its child processes, so that they don't wait for conda-forge a second time.
 CONDA_FORGE_FAILED = "LABKIT_CONDA_FORGE_FAILED"
 PACKAGES = {"dnf": "rabbitmq-server", "brew": "rabbitmq"}  # Debian's is unpacked instead, which needs no root
+SCOOP_COMMANDS = [
+    "scoop bucket add extras",
+    "scoop install rabbitmq",
+    "$env:LABKIT_RABBITMQ_HOME = scoop prefix rabbitmq",
+]
 NO_BROKER = "Neither RabbitMQ nor a running Docker engine was found on this machine."
 ALTERNATIVES = (
     f"install RabbitMQ ({DOWNLOAD_PAGE}) or start Docker, then try again. "
@@ -55,7 +60,7 @@ def is_needed(node: Path | None) -> bool:
 def provide(node: Path | None = None, *, yes: bool = False) -> None:
     """Get the RabbitMQ for the node in this directory, or for a new node (None).
 
-    ``yes`` allows running sudo without asking. Raises BrokerNotInstalledError with what the user can do instead.
+    ``yes`` allows running a package manager without asking. Raises BrokerNotInstalledError with what the user can do instead.
     """
     series = required_series(node)
     if not conda_forge.has_rabbitmq():
@@ -128,10 +133,15 @@ def _manual_installation() -> str:
             "winget install --exact --id Chocolatey.Chocolatey --source winget",
             r'& "$env:ProgramData\chocolatey\bin\choco.exe" install rabbitmq --yes',
         ]
-    lines = "".join(f"\n      {command}" for command in commands)
     return (
         "Open PowerShell with “Run as administrator” and paste the following to install RabbitMQ and Erlang:\n"
-        f"{lines}\n\n"
-        "    Then start the lab again. If you aren't an administrator, start Docker Desktop if you have it,\n"
-        "    or ask your teacher for a broker and set LABKIT_AMQP_URL."
+        f"{_to_paste(commands)}\n\n"
+        "    Then start the lab again. If you aren't an administrator, try Scoop (https://scoop.sh) in the\n"
+        "    window where you start the lab. This route is untested:\n"
+        f"{_to_paste(SCOOP_COMMANDS)}\n\n"
+        "    You can also start Docker Desktop, or ask your teacher for a broker and set LABKIT_AMQP_URL."
     )
+
+
+def _to_paste(commands: list[str]) -> str:
+    return "".join(f"\n      {command}" for command in commands)

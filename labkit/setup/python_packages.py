@@ -41,6 +41,10 @@ NO_NETWORK = re.compile(
     r"NewConnectionError|ConnectTimeout|ReadTimeout|ProxyError|NameResolution|name resolution|"
     r"dns error|Max retries|unreachable|Could not resolve|Connection (refused|reset|timed out)"
 )
+UNTRUSTED = re.compile("invalid peer certificate|CERTIFICATE_VERIFY_FAILED")
+UV_ERROR = re.compile(r"^(error:| *× ).*", re.MULTILINE | re.DOTALL)  # with its causes and hints
+URL_LOGIN = re.compile(r"(?<=://)[^/\s]*@")
+MAX_REASON_LINES = 12
 
 # The packages and RabbitMQ are installed by two threads, and both need pip and uv.
 _asking_pip = threading.Lock()
@@ -102,6 +106,8 @@ def configured_uv() -> Uv:
     options, variables = uv_settings(listing)
     if _has_foreign_uv_settings():
         options.append("--no-config")
+    if sys.platform == "win32":  # hard links can fail in a OneDrive folder, with error 396
+        variables["UV_LINK_MODE"] = os.environ.get("UV_LINK_MODE", "copy")
     return Uv(options, variables)
 
 
@@ -219,13 +225,30 @@ def uv_settings(listed: str) -> tuple[list[str], dict[str, str]]:
 
 
 def _failed(output: str) -> SetupError:
+    if UNTRUSTED.search(output):
+        return NotFetchedError(
+            f"The packages could not be downloaded, because a certificate isn't trusted: {_reason(output)}",
+            do="If your network has its own certificate authority (CA), set PIP_CERT to the CA's file and try again.",
+        )
     if NO_NETWORK.search(output):
         return NotFetchedError(
             "The packages could not be downloaded, because the package index isn't responding.",
             do="Check your internet connection (if you're behind a proxy, set HTTPS_PROXY) and try again.",
         )
-    lines = [line for line in output.splitlines() if re.search("ERROR|rror:", line)] or output.splitlines()
     return SetupError(
-        f"The packages could not be installed: {lines[-1].strip() if lines else 'pip printed nothing'}",
+        f"The packages could not be installed: {_reason(output)}",
         do="Fix that problem and try again. To check your environment, run `python3 -m labkit doctor`.",
     )
+
+
+def _reason(output: str) -> str:
+    """Return the part of uv's or pip's output that says why it failed, without any credentials."""
+    output = URL_LOGIN.sub("", output)
+    if report := UV_ERROR.search(output):
+        lines = [line.strip() for line in report[0].splitlines() if line.strip()]
+        if len(lines) > MAX_REASON_LINES:  # a compiler's output stands between the causes and the hint
+            half = MAX_REASON_LINES // 2
+            lines[half:-half] = ["…"]
+        return "\n    ".join(lines)
+    lines = [line for line in output.splitlines() if re.search("ERROR|rror:", line)] or output.splitlines()
+    return lines[-1].strip() if lines else "the installer printed nothing"

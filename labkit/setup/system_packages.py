@@ -1,7 +1,7 @@
 """Install programs for the whole machine, such as a browser. Standard library only.
 
-This uses the platform's package manager: immediately if it needs no password, after a question if it does. If it cannot
-be done, the error has the command to type.
+This uses the platform's package manager, with the user's consent. If it cannot be done, the error has the command to
+type.
 """
 
 from __future__ import annotations
@@ -32,8 +32,7 @@ BROWSER_PROGRAMS = ("chromium", "chromium-browser", "google-chrome", "chrome", "
 def install(packages: dict[str, str], error: LabError, *, otherwise: str, yes: bool = False) -> None:
     """Install ``packages`` (names by package manager), or raise ``error`` with a command to type.
 
-    This happens immediately as root, with brew, or if sudo needs no password; otherwise after a question, which ``yes``
-    answers. ``otherwise`` is the advice if the machine has none of the package managers.
+    This asks first, unless ``yes`` is set. ``otherwise`` is the advice if the machine has none of the package managers.
     """
     manager = next((name for name in packages if shutil.which(name)), None)
     if manager is None:
@@ -59,18 +58,24 @@ def install(packages: dict[str, str], error: LabError, *, otherwise: str, yes: b
 
 
 def _allowed(command: Sequence[str], yes: bool) -> bool:
-    """Return True if the command needs no password, or if the user allows it."""
-    if command[0] != "sudo":
-        return True
-    if not shutil.which("sudo"):
+    """Return True if the user agrees to the command, and has the permissions that it needs."""
+    needs_sudo = command[0] == "sudo"
+    if needs_sudo and not shutil.which("sudo"):
         return False
-    if subprocess.run(["sudo", "-n", "true"], capture_output=True).returncode == 0:
+    if not yes:
+        if not _can_ask():
+            return False
+        answer = input(f"Run `{shlex.join(command)}`? It installs software outside the lab's folder. [y/N] ")
+        if answer.strip().lower() not in ("y", "yes"):
+            return False
+    if not needs_sudo or subprocess.run(["sudo", "-n", "true"], capture_output=True).returncode == 0:
         return True
-    if not sys.stdin.isatty() or threading.current_thread() is not threading.main_thread():
-        return False  # work beside other work asks no questions
-    question = f"Run `{shlex.join(command)}`? [Y/n] "
-    allowed = yes or input(question).strip().lower() in ("", "y", "yes")
-    return allowed and subprocess.run(["sudo", "-v"]).returncode == 0
+    return _can_ask() and subprocess.run(["sudo", "-v"]).returncode == 0
+
+
+def _can_ask() -> bool:
+    """Return True in a terminal, except for work that runs beside other work."""
+    return sys.stdin.isatty() and threading.current_thread() is threading.main_thread()
 
 
 def browser() -> str | None:
@@ -79,6 +84,7 @@ def browser() -> str | None:
 
 
 def install_browser(yes: bool = False) -> None:
-    """Install Chromium with the platform's package manager; raises :class:`SetupError`."""
+    """Install Chromium for the browser tests. Without a terminal, as in CI, this doesn't ask. Raises SetupError."""
+    yes = yes or not sys.stdin.isatty()
     error = SetupError("The browser tests need Chromium, which isn't installed.")
     install(BROWSER, error, otherwise="Install Chromium or Chrome, then try again.", yes=yes)
