@@ -6,13 +6,14 @@ scanners also open each new file for a moment. These conflicts are brief, so the
 
 from __future__ import annotations
 
+import os
 import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-from labkit.base.log import logger
+from labkit.base.log import ignoring, logger
 
 CONFLICT_TIMEOUT = 5.0  # seconds after which a refusal is taken to be permanent
 RETRY_INTERVAL = 0.005  # seconds
@@ -27,6 +28,17 @@ def replace_file(draft: Path, target: Path) -> None:
     except OSError:
         draft.unlink(missing_ok=True)
         raise
+
+
+def write_if_changed(path: Path, content: bytes) -> None:
+    """Replace a file in one step, unless it already has this content. Raises OSError if it can't be written."""
+    with ignoring(FileNotFoundError):
+        if path.read_bytes() == content:
+            return
+    path.parent.mkdir(parents=True, exist_ok=True)
+    draft = path.with_name(f"{path.name}.{os.getpid()}")
+    draft.write_bytes(content)
+    replace_file(draft, path)
 
 
 def read_shared(path: Path) -> str:

@@ -7,7 +7,7 @@ import ssl
 from collections.abc import Sequence
 from pathlib import Path
 
-from labkit.base.paths import write_private
+from labkit.base.paths import has_content, write_private
 
 NAMES = ("localhost", "127.0.0.1")
 
@@ -24,7 +24,7 @@ class Certificates:
 
     def create(self) -> None:
         """Write the certificates, unless they exist."""
-        if self.node.exists():
+        if all(map(has_content, (self.authority, self.authority_key, self.node))):
             return
         import trustme
 

@@ -21,7 +21,7 @@ from labkit.base.words import csv_text, natural, plain
 from labkit.classroom.csv_table import LEFT_ALONE, CsvTable
 from labkit.classroom.roster import Member, Roster
 from labkit.classroom.vote_count import clean_text
-from labkit.errors import UsageError
+from labkit.errors import SetupError, UsageError
 
 SOLVED = "right"
 UNSOLVED = ("", "wrong", "not attempted")  # the only cells that a later export overwrites
@@ -36,8 +36,14 @@ class Results:
         """``accounts`` are the names of the members by their users on the broker."""
         self._roster, self._accounts = roster, accounts or {}
         self._file = roster.home / "results.json"
-        known = self._file.read_text(encoding="utf-8") if self._file.exists() else "{}"
-        self._marks: dict[str, dict[str, str]] = json.loads(known)
+        try:
+            known = self._file.read_text(encoding="utf-8") if self._file.exists() else "{}"
+            self._marks: dict[str, dict[str, str]] = dict(json.loads(known))
+        except (ValueError, TypeError) as error:
+            raise SetupError(
+                f"The file with the class's exercise results, {self._file}, is damaged.",
+                do="Restore it from a backup, or delete it to continue without the earlier results.",
+            ) from error
 
     def add(self, _: str, message: Mapping[str, Any]) -> None:
         """Keep the result in a message of the kind "check"; one without a member's name has none."""

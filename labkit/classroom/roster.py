@@ -10,9 +10,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from urllib.parse import quote, urlsplit
 
-from labkit.base.paths import write_private
+from labkit.base.paths import has_content, write_private
 from labkit.brokers import Broker
 from labkit.brokers.broker import endpoint
+from labkit.errors import SetupError
 
 CLASS = "class"  # the virtual host of the votes
 TEACHER = "teacher"
@@ -37,8 +38,14 @@ class Roster:
     def __init__(self, home: Path) -> None:
         self.home = home
         self._file, self._suffix = home / "codes.json", home / "suffix"
-        known = json.loads(self._file.read_text(encoding="utf-8")) if self._file.exists() else []
-        self._members = {member["name"]: Member(**member) for member in known}
+        try:
+            known = json.loads(self._file.read_text(encoding="utf-8")) if self._file.exists() else []
+            self._members = {member["name"]: Member(**member) for member in known}
+        except (ValueError, KeyError, TypeError) as error:
+            raise SetupError(
+                f"The file with the class's login codes, {self._file}, is damaged.",
+                do="Restore it from a backup, or delete it to give everyone a new code. Their work is kept.",
+            ) from error
 
     def grow(self, learners: int) -> None:
         """Add members until there are a teacher and this many learners. Existing members stay, and keep their codes."""
@@ -46,7 +53,7 @@ class Roster:
             code = "".join(secrets.choice(LETTERS) for _ in range(CODE_LENGTH))
             self._members.setdefault(name, Member(name, code))
         write_private(self._file, json.dumps([asdict(member) for member in self], indent=1))
-        if not self._suffix.exists():
+        if not has_content(self._suffix):
             write_private(self._suffix, secrets.token_hex(4))
 
     def __iter__(self) -> Iterator[Member]:

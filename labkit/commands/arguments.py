@@ -177,7 +177,7 @@ def create_folder(folder: Path, names: Iterable[str] = ()) -> None:
     if not os.access(folder, os.W_OK):
         raise UsageError(f"You don't have permission to write to {folder}.", do="Choose another folder.")
     record = state_path() / WRITTEN_FILES
-    known = record.read_text(encoding="ascii").split() if record.exists() else []
+    known = record.read_text(encoding="ascii", errors="replace").split() if record.exists() else []
     if changed := [name for name in names if (folder / name).exists() and _hash(folder / name) not in known]:
         what = f"{folder} already contains {listed(changed)}, which would be overwritten."
         raise UsageError(what, do="Choose another folder.")

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING
 
 from labkit.base import processes
 from labkit.base.log import ignoring
-from labkit.base.paths import state_directory
+from labkit.base.paths import state_directory, write_private
 from labkit.base.progress import say_if_possible
+from labkit.base.shared_files import read_shared
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker
@@ -27,8 +28,7 @@ def register(broker: Broker) -> bool:
     folder = _folder(broker)
     if not broker.can_restart or (broker.running() and not folder.exists()):
         return False
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / str(os.getpid())).write_text(json.dumps(processes.identity(os.getpid())), encoding="utf-8")
+    write_private(folder / str(os.getpid()), json.dumps(processes.identity(os.getpid())))
     return True
 
 
@@ -39,7 +39,7 @@ def release(broker: Broker, on_progress: Callable[[str], object] = say_if_possib
         (folder / str(os.getpid())).unlink()
     except FileNotFoundError:  # the user wants it to keep running
         return
-    if any(processes.alive(json.loads(file.read_text(encoding="utf-8"))) for file in folder.iterdir()):
+    if any(map(_names_running_command, folder.glob("*"))):
         say_if_possible("RabbitMQ will keep running, because the lab is still using it in another terminal.")
         return
     broker.stop(on_progress=on_progress)
@@ -50,6 +50,13 @@ def forget(broker: Broker) -> None:
     """Let the broker run, whoever has started it and whatever ends."""
     with ignoring(OSError):
         shutil.rmtree(_folder(broker))
+
+
+def _names_running_command(file: Path) -> bool:
+    """Return False if the command in this file has exited, or if the file is damaged or has just been removed."""
+    with ignoring(OSError, ValueError, KeyError, TypeError):
+        return processes.alive(json.loads(read_shared(file))) is not None
+    return False
 
 
 def _folder(broker: Broker) -> Path:

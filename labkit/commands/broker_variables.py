@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from labkit.base.ca_file import for_any_client
 from labkit.base.log import ignoring
 from labkit.base.paths import require_trusted_owner, state_directory, state_path
+from labkit.base.shared_files import write_if_changed
 from labkit.base.typed_commands import as_typed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, LabError
 
@@ -42,9 +43,7 @@ def _add_public_authorities(file: str) -> str:
     public = ssl.get_default_verify_paths().cafile or PUBLIC_AUTHORITIES
     bundle = state_directory() / "authorities.pem"
     content = Path(file).read_bytes() + b"\n" + Path(public).read_bytes()
-    # Another program may be reading the bundle.
-    if not bundle.exists() or bundle.read_bytes() != content:
-        bundle.write_bytes(content)
+    write_if_changed(bundle, content)
     return str(bundle)
 
 

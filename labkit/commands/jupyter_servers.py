@@ -53,7 +53,7 @@ class JupyterServer:
     @property
     def ports(self) -> set[int]:
         """The ports that it listens on."""
-        with ignoring(psutil.Error):
+        with ignoring(*processes.INSPECTION_ERRORS):
             entries = self.process.net_connections(kind="inet")
             return {entry.laddr.port for entry in entries if entry.status == psutil.CONN_LISTEN}
         return set()
@@ -67,7 +67,7 @@ def launcher() -> str:
 def running() -> Iterator[JupyterServer]:
     """Yield the lab's servers that run now."""
     for process in psutil.process_iter():
-        with ignoring(psutil.Error, ValueError):
+        with ignoring(*processes.INSPECTION_ERRORS, ValueError):
             has_option = any(word.startswith(ROOT_OPTION) for word in process.cmdline())
             if has_option and process.status() != psutil.STATUS_ZOMBIE:
                 given = process.environ()

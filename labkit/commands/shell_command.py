@@ -15,6 +15,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from labkit.base.progress import say
+from labkit.base.shared_files import write_if_changed
 from labkit.commands import arguments, broker_variables
 from labkit.errors import LabError
 from labkit.setup import bootstrap, lesson_copies
@@ -78,14 +79,13 @@ def prepare_shell(environment: dict[str, str]) -> list[str]:
         "LABKIT_SHELL_PATH": ours,
     }
     shell = _shell(environment)
-    STARTUP.mkdir(parents=True, exist_ok=True)
     match Path(shell).stem.lower():
         case "bash":
-            (STARTUP / "bashrc").write_text(BASHRC, encoding="utf-8")
+            write_if_changed(STARTUP / "bashrc", BASHRC.encode())
             return [shell, "--rcfile", str(STARTUP / "bashrc")]
         case "zsh":
-            (STARTUP / ".zshenv").write_text(ZSHENV, encoding="utf-8")
-            (STARTUP / ".zshrc").write_text(ZSHRC, encoding="utf-8")
+            write_if_changed(STARTUP / ".zshenv", ZSHENV.encode())
+            write_if_changed(STARTUP / ".zshrc", ZSHRC.encode())
             environment |= {"LABKIT_ZDOTDIR": environment.get("ZDOTDIR", ""), "ZDOTDIR": str(STARTUP)}
         case "fish":
             return [shell, "--init-command", FISH_COMMAND]

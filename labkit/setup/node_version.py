@@ -10,6 +10,7 @@ import re
 from pathlib import Path
 
 from labkit.base.log import ignoring
+from labkit.base.shared_files import write_if_changed
 
 Version = tuple[int, ...]
 RECORD = "db/rabbitmq-version"  # beside the data, so that both are moved or deleted together
@@ -37,7 +38,7 @@ def data_version(directory: Path) -> Version | None:
 
 def record_version(directory: Path, version: Version) -> None:
     """Record that this version has started in the directory."""
-    (directory / RECORD).write_text(as_text(version), encoding="ascii")
+    write_if_changed(directory / RECORD, as_text(version).encode("ascii"))
 
 
 def can_read(program: Version, data: Version) -> bool:
