@@ -22,7 +22,7 @@ COMES_WITH = {
     "traitlets": "ipywidgets",
 }
 # Only one command, plugin or benchmark needs each of these, so it's in a requirements file of its own.
-OPTIONAL = {"dramatiq", "jupyterhub", "playwright", "py-rattler", "pytest", "pyyaml", "sphinx"}
+OPTIONAL = {"dramatiq", "hatchling", "jupyterhub", "playwright", "py-rattler", "pytest", "pyyaml", "sphinx"}
 
 
 def imported_distributions():

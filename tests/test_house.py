@@ -23,6 +23,7 @@ ANYTHING = (
     *(
         "setup/",
         *("base/file_lock.py", "base/streams.py"),  # modules that only one system has
+        "base/notebook_server.py",
         "commands/",
         "classroom/management_proxy.py",
         "classroom/teacher_page.py",

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import html
 import sys
 from collections.abc import Callable
 from typing import Any
 
+from labkit.base.notebook_server import missing_widgets
 from labkit.base.symbols import printable
 
 STOPPED = "Stopped. You can run this cell again, or move on."
@@ -30,10 +32,32 @@ def show(text: str, markup: str, metadata: dict[str, Any] | None = None) -> None
         print(printable(text))
 
 
-def show_widget(widget: Any, text: str, markup: str) -> None:
-    """Show a widget. Its ``markup`` and ``text`` are for readers of the saved notebook, where no kernel runs."""
+def show_note(note: str, *commands: str) -> None:
+    """Show a remark about the user's setup, followed by any commands to type."""
+    markup = f"<p><em>{html.escape(note)}</em></p>"
+    if commands:
+        lines = "\n".join(commands)
+        markup += f"<pre>{html.escape(lines)}</pre>"
+    show("\n".join([note, *commands]), markup)
+
+
+def widget_advice(what: str) -> str:
+    """Return why the browser can't show ``what``, such as "the controls", and how to fix that."""
+    packages = " and ".join(missing_widgets())
+    return (
+        f"To get {what}, install {packages} in the environment that runs Jupyter. Then reload this page and restart"
+        " the kernel."
+    )
+
+
+def show_widget(widget: Any, text: str, markup: str, *, uses_anywidget: bool = True) -> None:
+    """Show a widget. Its ``markup`` and ``text`` are for a saved notebook, and for a Jupyter that can't show it."""
     from IPython.display import display
 
+    if "ipywidgets" in missing_widgets() or (uses_anywidget and missing_widgets()):
+        show(text, markup)
+        show_note(widget_advice("the controls"))
+        return
     display({**widget._repr_mimebundle_(), "text/html": markup, "text/plain": text}, raw=True)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import sys
 from datetime import datetime
@@ -15,11 +16,18 @@ from labkit.errors import SetupError
 
 FILES = ROOT / "labkit" if INSTALLED else ROOT  # the folder of notebooks/, compose.yaml and requirements.txt
 COPIES = "mine"  # the folder of the learner's own copies
+HUB_OWNER = "hub-user"  # in a state folder: a folder with one file, whose name identifies a JupyterHub user
+
+
+def hub_user() -> str:
+    """Return the user's name if this process runs on a JupyterHub, or else an empty string."""
+    return os.environ.get("JUPYTERHUB_USER", "")
 
 
 def work_folder() -> Path:
-    """Return the folder that has ``mine/``: the checkout, or for an installed package the current folder."""
-    if not INSTALLED:
+    """Return the folder that has ``mine/``: the user's own checkout, or else the current folder."""
+    shared_on_hub = hub_user() and not ROOT.is_relative_to(Path.home().resolve())
+    if not INSTALLED and not shared_on_hub:
         return ROOT
     here = Path.cwd()
     # Kernels and JupyterLab's terminals work in mine/, or in a course's folder inside it.
@@ -27,9 +35,35 @@ def work_folder() -> Path:
 
 
 def state_path(root: Path | str | None = None) -> Path:
-    """Return the state folder, which may not exist: ``.labkit`` in ``root`` or in ``LABKIT_HOME``, or the usual one."""
+    """Return the state folder, which may not exist: ``.labkit`` in ``root`` or in ``LABKIT_HOME``, or the usual one.
+
+    On a JupyterHub, users can have the same checkout, home folder or ``LABKIT_HOME``. The state folder there belongs
+    to the first of them, and each of the others gets a separate one.
+    """
     base = root or os.environ.get("LABKIT_HOME")
-    return Path(os.path.expanduser(base)) / ".labkit" if base else usual_state_path()  # noqa: PTH111 - never raises
+    folder = Path(os.path.expanduser(base)) / ".labkit" if base else usual_state_path()  # noqa: PTH111 - never raises
+    if root or not hub_user():
+        return folder
+    user_id = hashlib.sha256(os.fsencode(hub_user())).hexdigest()[:12]
+    return folder if _claim(folder, user_id) else _data_folder() / f"labkit-{user_id}" / ".labkit"
+
+
+def _claim(folder: Path, user_id: str) -> bool:
+    """Make a state folder this hub user's, unless it's someone else's. Return True if it's this user's now."""
+    with ignoring(OSError):
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        if belongs_to_another_user(folder):
+            return False
+        owner = folder / HUB_OWNER
+        if not owner.exists():
+            # A folder can't replace one that has a file in it, so two users who start together can't both win.
+            draft = folder / f"{HUB_OWNER}.{user_id}.{os.getpid()}"
+            draft.mkdir(exist_ok=True)
+            (draft / user_id).touch()
+            with ignoring(OSError):
+                draft.rename(owner)
+        return (owner / user_id).exists()
+    return False
 
 
 def usual_state_path() -> Path:

@@ -14,6 +14,7 @@ from types import MappingProxyType
 from typing import Any
 
 from labkit.base.log import ignoring
+from labkit.base.notebook import in_notebook
 from labkit.base.progress import say, waiting
 from labkit.errors import LabError
 
@@ -39,7 +40,7 @@ def run(
     if _interrupted.is_set():
         sys.exit()  # ends only this thread
     lines: list[str] = []
-    if not sys.stderr.isatty():
+    if not sys.stderr.isatty() and not in_notebook():
         say(f"{doing}…")
     child = subprocess.Popen(
         command, cwd=cwd, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import socket
@@ -13,6 +14,7 @@ import pika.exceptions
 
 from labkit import errors
 from labkit.base.ca_file import why_refused
+from labkit.base.open_files import LIMIT_ADVICE
 from labkit.brokers.greeting import first_bytes
 from labkit.errors import BrokerDownError, BrokerError, LabError
 
@@ -115,6 +117,10 @@ def _refused_operation(root: BaseException, parameters: pika.connection.Paramete
 
 def _no_connection(root: BaseException, parameters: pika.connection.Parameters | None) -> LabError:
     """Explain why there is no connection: a wrong name or certificate, no server, or another program."""
+    if isinstance(root, OSError) and root.errno == errno.EMFILE:
+        return BrokerDownError(
+            "This system's limit on open files allows no more connections.", do=LIMIT_ADVICE
+        )
     if parameters is None:
         return BrokerDownError("The connection to the broker was lost.", do=_how_to_start())
     where = _address(parameters)

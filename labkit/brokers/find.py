@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 from labkit.base.log import ignoring
+from labkit.base.paths import hub_user
 from labkit.brokers.broker import Broker, ProgressCallback
 from labkit.brokers.compose_broker import ComposeBroker
 from labkit.brokers.guest_password import secret_requested
@@ -43,7 +44,7 @@ def find(
 
     Unless ``LABKIT_BROKER`` names a kind, this is the first that applies: the broker in ``LABKIT_AMQP_URL``; the lab's
     running broker; its existing private node, if it has never used ``compose.yaml``; the container, if Docker is
-    running; or a new private node.
+    running; or a new private node. On a JupyterHub, the container is left out, because all users would share it.
 
     Args:
         nodes: 1 for the single node, or 3 for the cluster, which is a separate broker. The default is
@@ -94,7 +95,7 @@ def find(
         return compose
     if node.in_use():
         return node
-    if forced == "node" or secret:
+    if forced == "node" or secret or hub_user():
         node.require_program()
         return node
     if compose.in_use():

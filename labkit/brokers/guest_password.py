@@ -9,8 +9,9 @@ import os
 import secrets
 from pathlib import Path
 
-from labkit.base.paths import write_private
+from labkit.base.paths import has_content, hub_user, write_private
 from labkit.errors import UsageError
+from labkit.setup.node_version import has_data
 
 USER, USUAL_PASSWORD = "guest", "guest"
 VALUES = {"": None, "1": True, "true": True, "yes": True, "0": False, "false": False, "no": False}
@@ -60,6 +61,8 @@ class GuestPassword:
         """
         if not self.is_as_requested():
             write_private(self.file, USUAL_PASSWORD if self.is_secret else secrets.token_urlsafe(24))
+        elif self._needs_new_secret():
+            write_private(self.file, secrets.token_urlsafe(24))
         if not self.file.exists():
             return ""
         rights = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -71,6 +74,12 @@ class GuestPassword:
         }
         write_private(self._definitions, json.dumps(content))
         return f"load_definitions = {self._definitions.name}\n"
+
+    def _needs_new_secret(self) -> bool:
+        """Return True if the password has been lost, or for a new broker on a JupyterHub, whose machine is shared."""
+        if self.file.exists():
+            return not has_content(self.file)
+        return bool(hub_user()) and secret_requested() is None and not has_data(self.file.parent)
 
 
 def _hash(password: str) -> str:

@@ -4,8 +4,8 @@ Whoever may use that JupyterLab may use the page, and no password reaches the br
 broker, or of the class's; no other address is ever asked. The browser keeps the page in a sandbox, where it cannot use
 JupyterLab: a laptop that has joined a class need not trust the class's broker.
 
-A sandboxed page sends no cookies, so JupyterLab's login protects only the page itself, which carries a secret ticket.
-Every other request is denied unless it has that ticket, or reads one of the UI's public static files. Those files are
+A sandboxed page sends no cookies, so its requests prove Jupyter's login with two secrets that only the logged-in user
+gets: a ticket for the API, and a folder name for the UI's static files. Everything else is denied. Static files are
 fetched without the broker's credentials, so no spelling of a path can get more than the broker shows to anyone.
 """
 
@@ -24,13 +24,16 @@ from tornado import web
 from tornado.httpclient import AsyncHTTPClient, HTTPError, HTTPRequest, HTTPResponse
 
 from labkit.base.ca_file import authority
-from labkit.setup.jupyter_settings import FORWARDED
+from labkit.base.notebook_server import FORWARDED
 
 PATH = "labkit/management/"  # followed by host and port of the broker's own page
 ANSWER_TIMEOUT = 20.0  # seconds
 PASSED_ON = ("Accept", "Content-Type", "X-Vhost")  # headers of the page's requests
 TICKET = secrets.token_hex()  # what the page sends in place of user and password
 LOGIN = f"Basic {base64.b64encode(TICKET.encode()).decode()}"
+# Browsers add no headers when they load scripts and styles. Paths get logged, so this isn't the ticket.
+FOLDER = f"ui-{secrets.token_hex(16)}/"
+ANY_FOLDER = "(?:ui-[0-9a-f]+/)?"
 # No segment can be empty, start with a dot or contain an escape, so the broker reads the path exactly as we do.
 STATIC_FILE = re.compile(r"favicon\.ico|(js|css|img)(/\w[\w.-]*)+\.(js|ejs|css|png|svg)", re.ASCII)
 SANDBOX = "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-popups allow-popups-to-escape-sandbox"
@@ -82,7 +85,7 @@ def _jupyter_server_extension_points() -> list[dict[str, str]]:
 def _load_jupyter_server_extension(server: ServerApp) -> None:
     start = f"{re.escape(server.base_url)}{PATH}[^/]+/"
     application: web.Application = server.web_app
-    application.add_handlers(".*", [(start, ManagementPage), (f"{start}.+", PartOfPage)])
+    application.add_handlers(".*", [(start + ANY_FOLDER, ManagementPage), (f"{start}.+", PartOfPage)])
     os.environ[FORWARDED] = f"{server.base_url}{PATH}"  # kernels inherit it
 
 
@@ -91,6 +94,10 @@ class ManagementPage(JupyterHandler):
 
     @web.authenticated
     async def get(self) -> None:
+        _, folder = _split_path(self)
+        if folder != FOLDER:  # a lesson's link, or a tab from before the server was restarted
+            self.redirect(f"{self.request.path.removesuffix(folder)}{FOLDER}?{self.request.query}")
+            return
         answer = await _forward(self, "", with_credentials=False)
         self.set_header("Content-Security-Policy", SANDBOX)
         self.set_header("Cache-Control", "no-store")  # the page contains the ticket
@@ -98,7 +105,7 @@ class ManagementPage(JupyterHandler):
 
 
 class PartOfPage(web.RequestHandler):
-    """Forward the page's requests: for static files, and with the ticket for the API. Deny everything else."""
+    """Forward the page's requests: for static files in its folder, and with the ticket for the API. Deny the rest."""
 
     def set_default_headers(self) -> None:
         self.set_header("Access-Control-Allow-Origin", "*")  # a page in a sandbox has no origin
@@ -112,10 +119,12 @@ class PartOfPage(web.RequestHandler):
 
     async def get(self) -> None:
         _, path = _split_path(self)
+        in_folder = hmac.compare_digest(path[: len(FOLDER)].encode(), FOLDER.encode())
+        path = path.removeprefix(FOLDER)
         if path.startswith("api/") and self._has_ticket():
             target = f"{path}?{self.request.query}" if self.request.query else path
             answer = await _forward(self, target, with_credentials=True)
-        elif self.request.method == "GET" and STATIC_FILE.fullmatch(path):
+        elif in_folder and self.request.method == "GET" and STATIC_FILE.fullmatch(path):
             # The query is dropped because it may contain Jupyter's token.
             answer = await _forward(self, path, with_credentials=False)
         else:

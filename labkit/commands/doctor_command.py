@@ -47,7 +47,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print every result; return 1 if any check failed."""
     lacks = bootstrap.missing([bootstrap.REQUIREMENTS])
-    if lacks and not bootstrap.inside_venv() and bootstrap.reason_to_rebuild() is None:
+    labs_venv_is_ready = not bootstrap.inside_venv() and bootstrap.reason_to_rebuild() is None
+    if lacks and (labs_venv_is_ready or bootstrap.can_switch_to_users_venv()):
         bootstrap.exec_in_venv(args.argv)
     failures = 0
     for name, check in CHECKS.items():

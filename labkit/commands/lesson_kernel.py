@@ -1,6 +1,7 @@
 """An IPython extension for the lab's kernels: a lesson's cells can be run in any order, and ``!python`` is the lab's.
 
-The kernel in ``labkit/setup/jupyter`` loads it, and so does any kernel that runs in ``.venv`` (``venv_files``).
+The kernel in ``labkit/setup/jupyter`` loads it, and so does any kernel that runs in ``.venv`` (``venv_files``). In
+any other Jupyter, ``lessons.js`` loads it before it runs a lesson's cell.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """Open a shell that uses the lab's Python and has the broker's address set, so that `python worker.py` just works.
 
-JupyterLab's terminals are already set up this way. Use this command in any other terminal.
+The terminals that you open from a lesson in Jupyter are already set up this way.
+Use this command in any other terminal.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
+from labkit.base.paths import hub_user
 from labkit.base.progress import say
 from labkit.base.shared_files import write_if_changed
 from labkit.commands import arguments, broker_variables
@@ -63,11 +65,14 @@ def broker_address() -> dict[str, str]:
     """Return the variables for the lab's broker. A shell is useful without a broker, so a problem is only printed."""
     try:
         broker = arguments.find_broker(install=False)
+        if hub_user() and broker.can_restart and not broker.in_use():  # another user's may have its port
+            say("The lab's broker isn't running.\n  → Run a lesson's first cell, then open a new terminal.")
+            return {}
         if not broker.running():
             say("The lab's broker isn't running.\n  → python3 -m labkit broker start")
         return broker_variables.variables_for(broker)
     except LabError as error:
-        say(f"{error.what}\n  → {error.do}")
+        say(f"{error.what}\n  → {error.do} Then open a new terminal.")
         return {}
 
 

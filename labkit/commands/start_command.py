@@ -13,6 +13,7 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
+from labkit.base.paths import hub_user
 from labkit.base.ports import port_free
 from labkit.base.progress import say, say_if_possible, waiting
 from labkit.base.typed_commands import shell_word
@@ -54,6 +55,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Set the lab up, run the broker and JupyterLab, and return after Ctrl-C or SIGTERM."""
+    if hub_user():
+        say("You're on a JupyterHub, so your browser may not be able to reach a second JupyterLab.")
+        say("  → To take the lessons in the hub's own, press Ctrl-C and open them in mine/.")
+        say("    If they aren't there yet, run `python3 -m labkit reset all`.")
     if args.present is None:
         return serve(args, "JupyterLab", lesson_page(), [WITHOUT_VOILA])
     page = lesson_page(args.present)  # before the installation, which can take minutes

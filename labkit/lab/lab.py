@@ -31,7 +31,15 @@ from labkit.clients.worker import Worker
 from labkit.clients.worker_listener import Listener
 from labkit.clients.worker_settings import NO_QUEUE_SETTINGS, Ack, AckWhen, CrashWhen, OnError
 from labkit.errors import LabError, UsageError
-from labkit.lab import accounts, broker_faults, completion, hash_exchange, open_labs, retry_queues
+from labkit.lab import (
+    accounts,
+    broker_faults,
+    completion,
+    hash_exchange,
+    notebook_setup,
+    open_labs,
+    retry_queues,
+)
 from labkit.lab.experiment import Experiment
 from labkit.lab.fault_schedule import Fault
 from labkit.lab.lab_session import LabSession, check_lesson_name, valid_queue_name
@@ -78,7 +86,8 @@ class Lab:
     Args:
         lesson: A name for the lab, made of letters, digits, hyphens and underscores. If a lab with this name is already
             open in this Python process, that lab is closed first.
-        broker: The broker to use. By default, the lab finds one with ``labkit.brokers.find``.
+        broker: The broker to use. By default, the lab finds one with ``labkit.brokers.find``. In a notebook, it
+            downloads RabbitMQ if there is none.
         nodes: Pass 3 to use a cluster. When Python exits, the cluster is put back as it was: it is deleted if the lab
             created it, and otherwise only the nodes that were running before are left running.
         seconds_per_dot: How long one dot (one unit of a task's cost) takes, in seconds.
@@ -121,7 +130,8 @@ class Lab:
         if broker is not None and not isinstance(broker, brokers.Broker):
             raise checks.refused("broker", broker, "Pass a Broker, or leave it out to let the lab find one.")
         open_labs.close_previous(lesson)
-        broker = broker or brokers.find(nodes=nodes, lesson=lesson, on_progress=on_progress)
+        broker = broker or notebook_setup.find_broker(lesson, nodes, on_progress)
+        how_to_stop = notebook_setup.how_to_stop(broker)
         if nodes:
             restore_at_exit(broker, open_labs.close_all)
         self.lesson = lesson
@@ -133,6 +143,9 @@ class Lab:
             self._use_session(LabSession(lesson, broker, on_progress))
         self._lanes = Lanes(self, self._session)
         open_labs.add(self)
+        if how_to_stop:
+            on_progress(how_to_stop)
+        notebook_setup.mention_missing_extensions(lesson)
 
     def _use_session(self, session: LabSession) -> None:
         """Set up what a lab doesn't share with its lanes."""

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.base.notebook import heard_at_once, in_notebook, show_widget
+from labkit.base.notebook_server import missing_widgets
 
 _STYLE = (
     "<style>.labkit-choice {width:auto !important; margin:.2em 0 .2em 1em}"
@@ -29,8 +30,11 @@ def ask(title: str, plain: str, widgets: Callable[[], list[Any]], static: str = 
         return
     import ipywidgets
 
-    inside = [ipywidgets.HTML(title), *widgets(), _answer_keys()()]
-    show_widget(ipywidgets.VBox(inside, layout={"overflow": "visible"}), plain, title + static)
+    inside = [ipywidgets.HTML(title), *widgets()]
+    if not missing_widgets():
+        inside.append(_answer_keys()())
+    box = ipywidgets.VBox(inside, layout={"overflow": "visible"})
+    show_widget(box, plain, title + static, uses_anywidget=False)
 
 
 @functools.cache

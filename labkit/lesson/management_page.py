@@ -10,14 +10,14 @@ from typing import Any
 from urllib.parse import quote, urlsplit
 
 from labkit import brokers, management
+from labkit.base import notebook_server
 from labkit.base.log import ignoring
-from labkit.base.notebook import in_notebook
+from labkit.base.notebook import in_notebook, show_note
 from labkit.errors import LabError, ManagementError, UsageError
 from labkit.lab import Lab
 from labkit.lesson import changes
 from labkit.lesson.asking import ask, saved_answer
 from labkit.lesson.cards import card, html_lines
-from labkit.setup.jupyter_settings import FORWARDED
 
 _PAGES = {  # by name: what its tab says, and its path
     "overview": ("Overview", "#/"),
@@ -71,7 +71,8 @@ def _base(broker: brokers.Broker) -> str:
     JupyterLab's server shows the page with the login if the broker is the lab's own, or the learner has an account of a
     class, to which LABKIT_VHOST belongs.
     """
-    url, forwarded = broker.management_url, os.environ.get(FORWARDED)
+    url = broker.management_url
+    forwarded = os.environ.get(notebook_server.FORWARDED) if notebook_server.has_lab() else None
     if url and forwarded and in_notebook() and (broker.can_restart or os.environ.get("LABKIT_VHOST")):
         return f"{forwarded}{urlsplit(url).netloc}/?vhost={quote(broker.vhost, safe='')}"
     return f"{url.rstrip('/')}/" if url else ""
@@ -226,8 +227,21 @@ def look(
         why = ""
     asked = PageQuestion(question, *page(lab, at, queue), answer, why, hint)
     lab.at_end(asked.end)
-    asked._ask(login_advice(lab.broker, asked.address))
+    login = login_advice(lab.broker, asked.address)
+    asked._ask(login)
+    if login and in_notebook() and notebook_server.lacks_lab():
+        _explain_direct_link(login)
     return asked
+
+
+def _explain_direct_link(login: str) -> None:
+    note = (
+        "This Jupyter server hasn't loaded the lab's extensions, so the link only works in a browser on the same"
+        " machine. If it doesn't open, skip this question."
+    )
+    if "ipywidgets" in notebook_server.missing_widgets():  # the advice is part of the widget
+        note += f" {login}"
+    show_note(note)
 
 
 def _number_in(text: str) -> str | None:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import hashlib
 import itertools
-import os
 import secrets
 import threading
 import time
@@ -26,7 +25,7 @@ from pika.adapters.blocking_connection import BlockingChannel
 from pika.exceptions import ChannelClosedByBroker
 
 from labkit.base.log import ignoring, logger
-from labkit.base.paths import backup_path, state_directory, write_private
+from labkit.base.paths import backup_path, hub_user, state_directory, write_private
 from labkit.brokers.connection import connect
 from labkit.errors import SetupError
 
@@ -200,7 +199,7 @@ def _move_results_of_release_0_6(old_folder: Path, folder: Path) -> None:
     if not any(old_folder.glob("*.json")):
         return
     # On a class's own server, the state folder belongs to that class.
-    if os.environ.get("JUPYTERHUB_USER"):
+    if hub_user():
         old_folder.rename(folder)
         return
     kept = old_folder.rename(backup_path(old_folder))

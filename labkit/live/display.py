@@ -15,7 +15,8 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from labkit.base.log import ignoring
-from labkit.base.notebook import heard_at_once, in_notebook, show
+from labkit.base.notebook import heard_at_once, in_notebook, show, widget_advice
+from labkit.base.notebook_server import missing_widgets
 from labkit.base.streams import enable_escape_sequences
 from labkit.base.words import plain
 from labkit.ledger import Ledger
@@ -130,6 +131,9 @@ class NotebookView(EmbeddedView):
             # With its first scene as text, for a notebook that is saved now and read without this kernel.
             view = {"version_major": 2, "version_minor": 0, "model_id": self.widget.model_id}
             shown = {VIEW: view, "text/html": still(scene), "text/plain": text()}
+            if missing_widgets():
+                note = f"The replay will appear here when the run ends. {widget_advice('the live picture')}"
+                shown = {"text/html": f"<p><em>{html.escape(note)}</em></p>", "text/plain": note}
             self._place = display(shown, raw=True, display_id=True)
 
     def end(self, scene: Scene, text: Text) -> None:

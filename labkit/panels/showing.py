@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
 from labkit.base import notebook
+from labkit.base.notebook_server import missing_widgets
 from labkit.errors import LabError, UsageError
 from labkit.lab import Lab, open_labs
 from labkit.ledger import Ledger
@@ -60,6 +61,8 @@ def _show(lab: Lab, experiment: PanelExperiment, create_widget: Callable[[], Any
         print(text)
     elif os.environ.get(display.PLAYABLE_VARIABLE):
         notebook.show(text, static + recording(lab, experiment))
+    elif missing_widgets():
+        notebook.show_note(notebook.widget_advice("this panel"))
     else:
         notebook.show_widget(create_widget(), text, static)
 

@@ -4,7 +4,8 @@
 updates in a clone. For an installed package, pip or uv has installed them already.
 
 A stamp in ``.venv`` has its Python version, folder and requirements. If it is empty, ``.venv`` is incomplete, and
-is made again. A ``.venv`` without a stamp is the user's, and is kept under another name.
+is made again. A ``.venv`` without a stamp is the user's. The lab uses it if the user has installed this checkout there,
+and otherwise keeps it under another name.
 """
 
 from __future__ import annotations
@@ -49,14 +50,13 @@ def missing(files: Iterable[str]) -> list[str]:
     from importlib import metadata  # here, because it is slow to import and most commands do not need it
 
     not_installed = [file for file in files if not (INSTALLED and file == REQUIREMENTS)]
-    texts = [(ROOT / file).read_text(encoding="utf-8") for file in not_installed]
-    wanted = [line for text in texts for line in text.splitlines() if line and not line.startswith("#")]
+    wanted = python_packages.requirements_in(not_installed)
     try:
         from packaging.requirements import Requirement
     except ImportError:  # JupyterLab needs it, so that is missing, too
         return wanted
     absent = []
-    for one in (Requirement(line.partition(" #")[0]) for line in wanted):
+    for one in map(Requirement, wanted):
         if one.marker is None or one.marker.evaluate():
             try:
                 if not one.specifier.contains(metadata.version(one.name)):
@@ -97,9 +97,14 @@ def ensure_environment(
         return
     files = [REQUIREMENTS, *also]
     inside = inside_venv()
+    if not inside and _installed_by_user(also):
+        _install_more(also)
+        return
     if not inside and not missing(files):
         make_importable()  # in an environment that the user has made
         return
+    if can_switch_to_users_venv():
+        exec_in_venv(argv)
     if not is_ready(files):
         if unfinished is not None and not inside:
             _update(files, beside, unfinished)
@@ -113,6 +118,27 @@ def ensure_environment(
     if not inside:
         exec_in_venv(argv)
     importlib.invalidate_caches()
+
+
+def _installed_by_user(also: Sequence[str]) -> bool:
+    """Return True if pip has installed this checkout for this Python, which has or can get the packages in ``also``."""
+    folders = [*site.getsitepackages()]
+    if site.ENABLE_USER_SITE:
+        folders.append(site.getusersitepackages())
+    if not any(_has_checkout(Path(folder)) for folder in folders):
+        return False
+    return sys.prefix != sys.base_prefix or not missing(also)
+
+
+def can_switch_to_users_venv() -> bool:
+    """Return True if the user has made ``.venv`` and installed this checkout there, but is running another Python."""
+    if STAMP.exists() or not VENV_PYTHON.exists() or VENV.samefile(sys.prefix):
+        return False
+    return any(map(_has_checkout, venv_files.site_folders(VENV)))
+
+
+def _has_checkout(packages: Path) -> bool:
+    return any(packages.glob("labkit-*.dist-info")) and venv_files.imports_checkout(packages, ROOT)
 
 
 def exec_in_venv(argv: Sequence[str]) -> NoReturn:
@@ -272,8 +298,8 @@ def _made_for() -> dict[str, str]:
 
 def _read_stamp() -> dict[str, Any]:
     try:
-        return json.loads(STAMP.read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+        return dict(json.loads(STAMP.read_text(encoding="utf-8")))
+    except (OSError, ValueError, TypeError):
         logger.debug("Could not read the record of the last installation", exc_info=True)
         return {}
 

@@ -11,7 +11,6 @@ The download uses the settings of other tools:
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -101,7 +100,7 @@ def _download(arguments: Sequence[str], attempt: Path, title: str) -> Path:
     libraries = attempt / "python"
     programs = attempt / "programs"
     uv = python_packages.configured_uv()
-    requirements = re.findall(r"^\w\S+", (ROOT / REQUIREMENTS).read_text(encoding="utf-8"), re.MULTILINE)
+    requirements = python_packages.requirements_in([REQUIREMENTS])
     check = [python, "-c", "import rattler, yaml"]
     doing = "Downloading py-rattler (a client for conda-forge)"
     # Without waiting for uv, because RabbitMQ still has to boot after its download.

@@ -131,7 +131,7 @@ def _choose(node: Path | None) -> RabbitMQ:
         name = f"RabbitMQ {as_text(series)}" if series else "RabbitMQ"
         raise BrokerNotInstalledError(
             f"{name} is not installed on this machine.",
-            do=f"Run `python3 -m labkit` to install it automatically, or install it yourself: {DOWNLOAD_PAGE}.",
+            do=f"Run `python3 -m labkit broker start` to set it up, or install it yourself: {DOWNLOAD_PAGE}.",
         )
     return max(programs, key=lambda program: (program.erlang is not None, program.version))
 

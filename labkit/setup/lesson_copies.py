@@ -20,6 +20,7 @@ from typing import Any
 from labkit.base.log import ignoring, logger
 from labkit.base.paths import COPIES, backup_path, work_folder
 from labkit.base.progress import say
+from labkit.base.shared_files import write_if_changed
 from labkit.base.words import listed
 from labkit.errors import SetupError, UsageError
 from labkit.setup.course_folder import NOTEBOOKS as NOTEBOOKS
@@ -34,7 +35,7 @@ from labkit.setup.course_folder import (
     source_of,
     without_links,
 )
-from labkit.setup.program_copies import ProgramCopies, reset_command, write_copy
+from labkit.setup.program_copies import ProgramCopies, reset_command
 
 MINE = Path(os.environ.get("LABKIT_MINE") or work_folder() / COPIES)  # a class sets it for each learner
 ORIGINALS = ".originals"
@@ -94,7 +95,7 @@ class Copies:
                     updated.append(_short_name(name))
                 elif _read_cells(mine) == _cells_in(fresh):
                     # The record is damaged or out of date, so the next update would take the copy for an edited one.
-                    write_copy(copied, fresh)
+                    write_if_changed(copied, fresh)
                 elif not self._is_same_version(copied, fresh):
                     kept.append(_short_name(name))
             for name in self._names():
@@ -176,7 +177,7 @@ class Copies:
         remembered.unlink(missing_ok=True)
         if any(_links_to(path, former.name) for path in self._mine.glob("*.ipynb")):
             for path in (remembered, former):
-                write_copy(path, _forwarding_notebook(name).encode())
+                write_if_changed(path, _forwarding_notebook(name).encode())
         return backup
 
     def _names(self) -> list[str]:
@@ -203,8 +204,8 @@ class Copies:
     def _copy(self, name: str) -> None:
         """Copy one notebook, and then record it. After an interrupt in between, ``refresh`` adds the record."""
         content = self._for_learners(self._originals / name)
-        write_copy(self._mine / name, content)
-        write_copy(self._remembered / name, content)
+        write_if_changed(self._mine / name, content)
+        write_if_changed(self._remembered / name, content)
 
     def _for_learners(self, path: Path) -> bytes:
         """Return a notebook as learners get it: ready for any Jupyter, and without links to omitted lessons."""

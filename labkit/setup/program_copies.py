@@ -5,12 +5,11 @@ For the lab's own lessons, these are the production programs. Standard library o
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
 from labkit.base.paths import backup_path
 from labkit.base.progress import say
-from labkit.base.shared_files import replace_file
+from labkit.base.shared_files import write_if_changed
 from labkit.base.typed_commands import shell_word
 from labkit.setup.course_folder import current_course, supporting_files
 
@@ -87,12 +86,4 @@ def _same_lines(first: Path, second: Path) -> bool:
 def _copy(source: Path, target: Path) -> None:
     """Copy a file in one step, unless the target is already up to date."""
     if not _same_lines(source, target):
-        write_copy(target, source.read_bytes())
-
-
-def write_copy(target: Path, content: bytes) -> None:
-    """Write a file in one step, so that neither JupyterLab nor the next start reads half of it."""
-    target.parent.mkdir(parents=True, exist_ok=True)
-    draft = target.with_name(f"{target.name}.{os.getpid()}")
-    draft.write_bytes(content)
-    replace_file(draft, target)
+        write_if_changed(target, source.read_bytes())

@@ -57,10 +57,11 @@ def is_needed(node: Path | None) -> bool:
     return can_fetch and program.version < conda_forge.SERIES
 
 
-def provide(node: Path | None = None, *, yes: bool = False) -> None:
+def provide(node: Path | None = None, *, yes: bool = False, download_only: bool = False) -> None:
     """Get the RabbitMQ for the node in this directory, or for a new node (None).
 
-    ``yes`` allows running a package manager without asking. Raises BrokerNotInstalledError with what the user can do instead.
+    ``yes`` allows running a package manager without asking, and ``download_only`` rules out the system's packages.
+    Raises BrokerNotInstalledError with what the user can do instead.
     """
     series = required_series(node)
     if not conda_forge.has_rabbitmq():
@@ -71,6 +72,10 @@ def provide(node: Path | None = None, *, yes: bool = False) -> None:
     try:
         conda_forge.download_rabbitmq(series or conda_forge.SERIES)
     except SetupError as error:
+        if download_only:
+            raise BrokerNotInstalledError(
+                error.what, do=f"{error.do} Alternatively, {ALTERNATIVES}"
+            ) from error
         os.environ[CONDA_FORGE_FAILED] = "1"
         say(error.what)
         program = _available(node) or _from_system_packages(node, series, error, yes)

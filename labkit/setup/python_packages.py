@@ -21,12 +21,20 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from labkit.base.log import ignoring, logger
-from labkit.base.paths import INSTALLED, ROOT, belongs_to_another_user, require_trusted_owner, state_path
+from labkit.base.notebook import in_notebook
+from labkit.base.paths import (
+    INSTALLED,
+    ROOT,
+    belongs_to_another_user,
+    hub_user,
+    require_trusted_owner,
+    state_path,
+)
 from labkit.base.run_command import run
 from labkit.errors import SetupError
 from labkit.setup import debian
 
-UV = (state_path().absolute() if INSTALLED else ROOT / ".labkit") / "uv"
+UV = (state_path().absolute() if INSTALLED or hub_user() else ROOT / ".labkit") / "uv"
 UV_PROGRAM = UV / "bin" / ("uv.exe" if os.name == "nt" else "uv")
 UV_REQUIREMENT = "uv==0.*"
 UV_VARIABLES = {  # for pip's settings, and what separates several values in them
@@ -83,9 +91,19 @@ def install(python: Path, files: Iterable[str], doing: str) -> None:
     ``doing`` is shown meanwhile. Raises SetupError.
     """
     uv = prepare_uv()
-    requirements = [f"--requirement={ROOT / file}" for file in files]
     pip = str(_bundled_pip() or "pip")  # so that learners can install more packages with %pip install
-    uv.install([f"--python={python}", *requirements, pip], doing)
+    uv.install([f"--python={python}", *requirements_in(files), pip], doing)
+
+
+def requirements_in(files: Iterable[str]) -> list[str]:
+    """Return what these files of the checkout require, except for the lab itself, which is already running."""
+    requirements = []
+    for file in files:
+        for line in (ROOT / file).read_text(encoding="utf-8").splitlines():
+            requirement = line.partition(" #")[0].strip()
+            if requirement and requirement != "-e ." and not requirement.startswith("#"):
+                requirements.append(requirement)
+    return requirements
 
 
 def prepare_uv() -> Uv:
@@ -189,6 +207,11 @@ def _wheel_of_pip() -> Path:
     """Return a wheel of pip. Debian has it in a package of its own, which is downloaded if needed."""
     if wheel := _bundled_pip():
         return wheel
+    if in_notebook():  # which never uses a system package manager
+        raise SetupError(
+            "The download needs pip, which this Python doesn't have.",
+            do="Install pip in the kernel's environment, or run `python3 -m labkit broker start` in a terminal.",
+        )
     if debian.can_unpack():
         for wheel in sorted(debian.pip_wheels().glob("pip-*.whl")):
             return wheel

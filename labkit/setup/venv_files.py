@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
-import os
 from pathlib import Path
 
 from labkit.base.log import ignoring
-from labkit.base.shared_files import replace_file
+from labkit.base.shared_files import write_if_changed
 
 HOOK_SOURCE = Path(__file__).with_name("venv_hook.py")
 HOOK_MODULE = "_labkit_venv_hook"
+HOOK_CALL = f"import {HOOK_MODULE}; {HOOK_MODULE}.install()\n"
+IMPORT_SOURCE = Path(__file__).with_name("checkout_import.py")
+IMPORT_FILE = "labkit.py"
 # IPython reads this file in every kernel of the environment, no matter which program starts the kernel.
 KERNEL_CONFIG_PATH = "etc/ipython/ipython_kernel_config.json"
 KERNEL_CONFIG = {"IPKernelApp": {"extra_extensions": ["labkit.commands.lesson_kernel"]}}
@@ -21,21 +23,35 @@ def write(venv: Path, checkout: Path) -> None:
 
     Only missing and outdated files are written. Raises OSError if that fails.
     """
-    # The path is escaped because Python before 3.13 reads .pth files in the system's encoding.
-    startup_code = f"import sys; sys.path.append({ascii(str(checkout))})\n"
-    startup_code += f"import {HOOK_MODULE}; {HOOK_MODULE}.install()\n"
-    for site in (*venv.glob("lib/python*/site-packages"), *venv.glob("Lib/site-packages")):
-        _write_if_changed(site / f"{HOOK_MODULE}.py", HOOK_SOURCE.read_bytes())
-        _write_if_changed(site / "labkit.pth", startup_code.encode("ascii"))
-    _write_if_changed(venv / KERNEL_CONFIG_PATH, json.dumps(KERNEL_CONFIG).encode("ascii"))
+    # Type checkers need the checkout on the path. It's escaped because Python before 3.13 reads .pth files in the
+    # system's encoding.
+    startup_code = f"import sys; sys.path.append({ascii(str(checkout))})\n{HOOK_CALL}"
+    for site in site_folders(venv):
+        write_if_changed(site / IMPORT_FILE, import_code(checkout))
+        write_if_changed(site / f"{HOOK_MODULE}.py", HOOK_SOURCE.read_bytes())
+        # Python skips the first if it's hidden, and the second if its distribution has one too, as Homebrew's does.
+        write_if_changed(site / "labkit.pth", startup_code.encode("ascii"))
+        if not (site / "sitecustomize.py").exists():
+            write_if_changed(site / "sitecustomize.py", HOOK_CALL.encode("ascii"))
+    write_if_changed(venv / KERNEL_CONFIG_PATH, json.dumps(KERNEL_CONFIG).encode("ascii"))
 
 
-def _write_if_changed(path: Path, content: bytes) -> None:
-    """Replace the file in one step, because another Python may be starting right now."""
-    with ignoring(FileNotFoundError):
-        if path.read_bytes() == content:
-            return
-    path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_name(f"{path.name}.{os.getpid()}")
-    draft.write_bytes(content)
-    replace_file(draft, path)
+def site_folders(venv: Path) -> list[Path]:
+    """Return the folders in which a virtual environment keeps its packages."""
+    return [*venv.glob("lib/python*/site-packages"), *venv.glob("Lib/site-packages")]
+
+
+def import_code(checkout: Path) -> bytes:
+    """Return the content of an ``IMPORT_FILE`` that imports labkit from this checkout."""
+    return IMPORT_SOURCE.read_bytes().replace(b'CHECKOUT = ""', _assignment(checkout))
+
+
+def imports_checkout(site: Path, checkout: Path) -> bool:
+    """Return True if this folder of packages imports labkit from the checkout."""
+    with ignoring(OSError):
+        return _assignment(checkout) in (site / IMPORT_FILE).read_bytes()
+    return False
+
+
+def _assignment(checkout: Path) -> bytes:
+    return f"CHECKOUT = {str(checkout.resolve())!a}".encode("ascii")

@@ -88,8 +88,12 @@ def test_a_server_that_fails_is_named_and_does_not_end_the_class(school):
 
 def test_behind_the_hub_a_stranger_is_refused_whatever_the_method_and_the_spelling(school):
     server = f"{school.address}/user/learner-01"
-    script = anonymous_requests.send(server, "GET", f"labkit/management/{school.management}/js/main.js")
-    assert script.status == 200, "the requests do reach the learner's management proxy"
+    preflight = anonymous_requests.send(
+        server, "OPTIONS", f"labkit/management/{school.management}/js/main.js"
+    )
+    assert preflight.getheader("Content-Security-Policy") == "sandbox", (
+        "the requests do reach the learner's management proxy"
+    )
     assert anonymous_requests.open_doors(server, school.management) == {}
     for method in anonymous_requests.METHODS:
         assert anonymous_requests.is_refused(

@@ -21,9 +21,8 @@ TOKEN = "secret"
 QUEUE = "jobs / of <Ada>"
 READ_JUPYTERS_API = "fetch('/api/contents').then((answer) => answer.status, () => 'refused')"
 PUBLIC_HANDLERS = {
-    # They check a ticket, an empty allowlist and the login themselves; anonymous_requests.py tries each of them.
+    # They check a ticket or the login themselves; anonymous_requests.py tries each of them.
     "labkit.classroom.management_proxy.PartOfPage",
-    "voila.static_file_handler.AllowListFileHandler",
     "jupyter_server.base.handlers.PrometheusMetricsHandler",
     # Scripts, styles and icons that come with the packages
     "jupyter_server.base.handlers.FileFindHandler",
@@ -175,10 +174,15 @@ def test_nothing_but_the_pages_ticket_opens_the_api(at, ticket):
     )
 
 
-def test_static_files_can_only_be_read_and_stay_in_the_sandbox(at):
-    script = requests.get(at("js/main.js"), timeout=PATIENCE)
+def test_static_files_can_only_be_read_after_a_login_and_stay_in_the_sandbox(at):
+    folder = requests.get(at(f"?token={TOKEN}"), timeout=PATIENCE).url.partition("?")[0]
+    script = requests.get(f"{folder}js/main.js", timeout=PATIENCE)
     assert script.ok and script.headers["Content-Security-Policy"].startswith("sandbox")
-    assert requests.post(at("js/main.js"), timeout=PATIENCE).status_code == 403
+    assert requests.post(f"{folder}js/main.js", timeout=PATIENCE).status_code == 403
+    assert requests.get(f"{folder}api/whoami", timeout=PATIENCE).status_code == 403
+    assert "/login" in requests.get(folder, timeout=PATIENCE).url
+    # A tab from before a restart of the server
+    assert requests.get(at(f"ui-0123/?token={TOKEN}"), timeout=PATIENCE).url.startswith(folder)
 
 
 def test_only_known_handlers_answer_without_a_login(server, root):

@@ -68,6 +68,7 @@ def open_doors(server, management_address):
     """Return every request that ``server`` did not refuse, with its status."""
     proxy = f"labkit/management/{management_address}/"
     paths = [proxy, f"{proxy}index.html", f"{proxy}cli/rabbitmqadmin", *OTHER_ROUTES]
+    paths += [f"{proxy}js/main.js", f"{proxy}ui-{'0' * 32}/js/main.js"]
     for target in ("whoami", f"vhosts/{VHOST}"):
         paths += [proxy + spelling.format(target) for spelling in API_SPELLINGS]
     responses = {f"{method} {path}": send(server, method, path) for path in paths for method in METHODS}

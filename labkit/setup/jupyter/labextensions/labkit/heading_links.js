@@ -1,5 +1,6 @@
 // Make a link such as "00_start_here.ipynb#Glossary" land on its heading even if that notebook isn't open yet.
 // JupyterLab looks for the heading once, before it has rendered the cells of a notebook that it has just opened.
+import { isLesson } from "./lessons.js";
 import { follow } from "./scrolling.js";
 
 /** Return the fragment that links to the heading at the top of a cell, or null if there is no heading. */
@@ -13,6 +14,7 @@ async function showHeading(shell, path, fragment) {
   const panel = [...shell.widgets("main")].find((tab) => tab.context?.path === path && tab.content?.model?.cells);
   if (!panel) return;
   await panel.context.ready;
+  if (!isLesson(panel.model)) return;
   await panel.revealed;
   const notebook = panel.content;
   const index = notebook.widgets.findIndex((cell) => fragmentOf(cell) === fragment);

@@ -1,5 +1,6 @@
-// What the lab adds to every JupyterLab that it starts.
+// What the lab adds to JupyterLab and Notebook 7. In a Jupyter that the lab didn't start, it only affects lessons.
 import { addHeadingLinks } from "./heading_links.js";
+import { addKernelSetup, addLessonTerminals, startedByLab } from "./lessons.js";
 import { addPresenting } from "./presenting.js";
 import { addSavedWidgets } from "./saved_widgets.js";
 import { addStepping } from "./stepping.js";
@@ -27,9 +28,14 @@ export default {
       // Voila, which serves the playground, loads extensions too, but has no notebook editor.
       if (!app.commands.hasCommand("notebook:run-cell")) return;
       addStepping(app);
-      addPresenting(app);
       addHeadingLinks(app);
-      closeFirstLauncher(app.shell);
+      if (startedByLab) {
+        addPresenting(app);
+        closeFirstLauncher(app.shell);
+      } else {
+        addKernelSetup(app);
+        addLessonTerminals(app);
+      }
     });
   },
 };

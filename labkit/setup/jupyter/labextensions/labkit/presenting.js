@@ -1,7 +1,7 @@
 // The keys, the mouse and the bottom bar of a presentation. No key changes the notebook unless the presenter edits.
+import { currentLesson } from "./lessons.js";
 import { follow, inputOf } from "./scrolling.js";
 import { SAVED_OUTPUT, SlideShow } from "./slide_show.js";
-import { currentNotebook } from "./stepping.js";
 
 const TEXT_FIELDS = "input[type=text], input[type=number], textarea, select";
 const SLIDERS = "input[type=range], [role=slider]";
@@ -73,11 +73,11 @@ function actionFor(event, commands) {
 function onKey(app, event) {
   if (event.target.closest(".jp-Dialog, .lm-Menu, .lm-CommandPalette, .jp-DocumentSearch-overlay")) return;
   let action;
-  if (event.altKey && !event.ctrlKey && event.code === "KeyP" && currentNotebook(app)) {
+  if (event.altKey && !event.ctrlKey && event.code === "KeyP" && currentLesson(app)) {
     action = () => app.commands.execute("deck:toggle");
   } else if (show) {
     action = event.altKey ? undefined : actionFor(event, app.commands);
-  } else if (event.key === "F5" && hasPresented && currentNotebook(app)) {
+  } else if (event.key === "F5" && hasPresented && currentLesson(app)) {
     action = () => app.commands.execute("deck:start");
   }
   if (action) {
@@ -116,18 +116,18 @@ export function addPresenting(app) {
   }
 
   async function update() {
-    if (currentNotebook(app)) {
+    if (currentLesson(app)) {
       const panel = app.shell.currentWidget;
       await Promise.all([markSavedOutputs(panel), panel.context.ready]);
     }
-    const notebook = document.body.dataset.jpDeckMode === "presenting" ? currentNotebook(app) : null;
+    const notebook = document.body.dataset.jpDeckMode === "presenting" ? currentLesson(app) : null;
     if (notebook === (show?.notebook ?? null)) return;
     const previous = show?.notebook;
     show?.close();
     show = notebook && new SlideShow(app.commands, notebook, showStatus);
     hasPresented = true;
     showStatus();
-    if (!show && previous === currentNotebook(app)) follow(previous, () => [previous.activeCell.node]);
+    if (!show && previous === currentLesson(app)) follow(previous, () => [previous.activeCell.node]);
   }
   new MutationObserver(update).observe(document.body, { attributeFilter: ["data-jp-deck-mode"] });
   app.shell.currentChanged.connect(update);

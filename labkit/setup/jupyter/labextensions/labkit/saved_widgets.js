@@ -1,4 +1,5 @@
 // A widget only exists in the kernel that created it. Without that kernel, show the HTML that was saved with it.
+import { isLesson } from "./lessons.js";
 
 const VIEW = "application/vnd.jupyter.widget-view+json";
 const ANSWER = "labkit_answer"; // the key in an output's metadata
@@ -28,11 +29,11 @@ function keepAnswer(node, output) {
   }
 }
 
-function addFallback(renderer, createRenderer, savedIds) {
+function addFallback(renderer, createRenderer, savedIds, model) {
   const render = renderer.renderModel.bind(renderer);
   let shown = null;
   renderer.renderModel = async (output) => {
-    if (!output.data[VIEW]) return render(output);
+    if (!output.data[VIEW] || !isLesson(model)) return render(output);
     const isLive = () => renderer.widgets?.length > 0;
     // Rendering a question again because its answer was saved would take the keyboard focus away.
     if (isLive() && output === shown) return;
@@ -52,10 +53,12 @@ function addFallback(renderer, createRenderer, savedIds) {
 export function addSavedWidgets(app) {
   app.docRegistry.addWidgetExtension("Notebook", {
     createNew({ content: { rendermime }, context }) {
-      const outputs = () => context.model.toJSON().cells.flatMap((cell) => cell.outputs ?? []);
+      const cells = () => (isLesson(context.model) ? context.model.toJSON().cells : []);
+      const outputs = () => cells().flatMap((cell) => cell.outputs ?? []);
       const savedIds = context.ready.then(() => outputs().map((output) => output.data?.[VIEW]?.model_id));
       const createRenderer = rendermime.createRenderer.bind(rendermime);
-      rendermime.createRenderer = (mimeType) => addFallback(createRenderer(mimeType), createRenderer, savedIds);
+      rendermime.createRenderer = (mimeType) =>
+        addFallback(createRenderer(mimeType), createRenderer, savedIds, context.model);
     },
   });
 }

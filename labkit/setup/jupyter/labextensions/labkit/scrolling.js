@@ -62,6 +62,10 @@ export function stopFollowing() {
  */
 export function follow(notebook, parts) {
   stopFollowing();
+  // In this mode, the default in JupyterLab 4.2, a cell that is far off the screen isn't laid out and can't be measured.
+  if (notebook.notebookConfig.windowingMode === "full" && !notebook.activeCell?.inViewport) {
+    notebook.scrollToItem(notebook.activeCellIndex).catch(() => {});
+  }
   const listeners = new AbortController();
   function update() {
     if (!listeners.signal.aborted && !notebook.isDisposed && notebook.isVisible) reveal(notebook, parts());

@@ -1,4 +1,5 @@
 // Work through a lesson with Shift+Enter: show what each cell produces, and move on after an answer.
+import { currentLesson } from "./lessons.js";
 import { clearOutdatedOutcome } from "./outcomes.js";
 import { follow, inputOf, isOnScreen, outputOf, stopFollowing } from "./scrolling.js";
 
@@ -9,11 +10,6 @@ const SHORT_OUTPUT = 60; // pixels: a line or two, such as "Wrote worker.py"
 
 // The cell whose buttons or fields were used last. Using them selects the cell, but nobody means to run it again.
 let answeredCell = null;
-
-export function currentNotebook(app) {
-  const panel = app.shell.currentWidget;
-  return panel?.hasClass("jp-NotebookPanel") ? panel.content : null;
-}
 
 /** Follow the active cell, which is about to run. Returns the function to call when it has finished. */
 function followRun(notebook, advances) {
@@ -45,7 +41,7 @@ function skipAnsweredCell(notebook) {
 }
 
 function noticeAnswer(app, event) {
-  const notebook = currentNotebook(app);
+  const notebook = currentLesson(app);
   if (!notebook?.node.contains(event.target)) return; // such as the Run button in the toolbar
   const cell = notebook.widgets.find((candidate) => outputOf(candidate)?.contains(event.target));
   answeredCell = cell && event.target.closest(CONTROLS) ? cell : null;
@@ -57,7 +53,7 @@ export function addStepping(app) {
   // JupyterLab has no signal for a command that is about to run, and by the time it has run, it has scrolled.
   const execute = app.commands.execute.bind(app.commands);
   app.commands.execute = (command, args) => {
-    const notebook = currentNotebook(app);
+    const notebook = currentLesson(app);
     if (!notebook?.activeCell || ![RUN, RUN_AND_ADVANCE].includes(command)) {
       if (command.startsWith("notebook:")) stopFollowing();
       return execute(command, args);
@@ -74,9 +70,9 @@ export function addStepping(app) {
   document.addEventListener("keydown", (event) => {
     if (event.key.startsWith("Arrow") && !event.target.closest(CONTROLS)) answeredCell = null;
     // A button that is disabled or removed after a click leaves the focus nowhere, where no shortcut applies.
-    const focusIsLost = event.target === document.body && currentNotebook(app);
+    const focusIsLost = event.target === document.body && currentLesson(app);
     if (focusIsLost && event.shiftKey && event.key === "Enter") {
-      currentNotebook(app).activate();
+      currentLesson(app).activate();
       app.commands.execute(RUN_AND_ADVANCE);
     }
   }, true);
