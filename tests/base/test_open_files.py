@@ -96,3 +96,8 @@ def test_a_script_can_start_60_workers(broker):
 )
 def test_a_team_that_exceeds_the_hard_limit_gets_advice(code, broker):
     assert "ulimit" in printed(IN_A_LAB.format(code), hard=256)
+
+
+def test_too_many_workers_for_the_hard_limit_get_advice(broker):
+    script = IN_A_LAB.format('lab.workers(60, lab.queue("tasks"), loads=False)')
+    assert "ulimit" in printed(script, hard=256)

@@ -9,6 +9,7 @@ import pytest
 
 from labkit.base import processes
 from labkit.bench import curves
+from labkit.commands import jupyter_servers
 from labkit.judge import working_process
 from labkit.lesson import notebook_paths
 from labkit.tap import names
@@ -57,3 +58,9 @@ def test_the_judge_and_the_benchmarks_skip_it(protected, monkeypatch):
     monkeypatch.setattr(psutil.Process, "children", lambda _: [protected])
     assert working_process._command_without_numbers(protected) == ""
     assert curves._total(lambda _: 1.0) == 1.0
+
+
+def test_the_launchers_search_for_leftover_servers_skips_it(protected, monkeypatch):
+    monkeypatch.setattr(psutil, "process_iter", lambda: [protected, protected])
+    assert list(jupyter_servers.running()) == []
+    assert protected.cmdline.call_count == 2

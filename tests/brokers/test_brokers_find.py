@@ -73,6 +73,9 @@ ELSEWHERE = {"LABKIT_AMQP_URL": "amqp://rabbit.example/"}
         ({"node": True}, {}, "node"),  # the one that runs is preferred to a new one
         ({"compose": True, "engine": NO_DOCKER}, {}, "compose"),
         ({}, {}, "compose"),
+        ({"compose": True}, {"JUPYTERHUB_USER": "student"}, "node"),  # all users would share the container
+        ({}, {"JUPYTERHUB_USER": "student", "LABKIT_BROKER": "compose"}, "compose"),
+        ({}, {"JUPYTERHUB_USER": "student", **ELSEWHERE}, "remote"),
         ({"engine": NO_DOCKER}, {}, "node"),
         ({"compose": True}, {**ELSEWHERE, "LABKIT_BROKER": "node"}, "node"),
         ({"node": True}, {**ELSEWHERE, "LABKIT_BROKER": "compose"}, "compose"),

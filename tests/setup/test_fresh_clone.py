@@ -10,10 +10,13 @@ import urllib.request
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import nbformat
 import psutil
 import pytest
 import requests
-from support.checkouts import clone_as_it_is
+from support import any_jupyter
+from support.checkouts import clone_as_it_is, pth_files_skipped
+from support.kernels import core
 from support.processes import dead, listening
 from support.terminal import BARE_PYTHON, Program, listen, variables
 from support.waiting import until
@@ -172,6 +175,19 @@ def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_va
     os.close(terminal)
     until(lambda: os.waitpid(pid, os.WNOHANG)[0] == pid, "the end of labkit", timeout=120)
     until(lambda: all(map(dead, family)), lambda: f"the end of {[one for one in family if not dead(one)]}")
+
+
+def test_a_lesson_and_its_terminal_work_while_python_skips_every_pth_file(clone_and_variables, page):
+    clone, _ = clone_and_variables
+    lesson = clone / "mine" / "00_start_here.ipynb"
+    nbformat.write(core(lesson), lesson)
+    any_jupyter.expose_app(clone / ".labkit" / "jupyter" / "config")
+    with pth_files_skipped(clone / ".venv"), start(clone_and_variables) as program:
+        any_jupyter.visit(page, addresses(program, COLD)[0])
+        any_jupyter.run_lesson(page)
+        any_jupyter.in_new_terminal(page, "python producer.py", "published email 2")
+        program.interrupt()
+        assert program.end(120) == 0
 
 
 def test_git_status_of_the_clone_stays_clean(clone_and_variables):

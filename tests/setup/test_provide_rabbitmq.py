@@ -1,13 +1,17 @@
 """When the lab fetches a RabbitMQ, which one, and what it says if it can't."""
 
 import sys
+from types import SimpleNamespace
 
 import pytest
+from support.checkouts import called, fake
 from support.fake_machine import downloaded, empty_machine, installed, node_with_data
 
+from labkit import Lab
 from labkit.commands import arguments
 from labkit.errors import BrokerNotInstalledError, SetupError
-from labkit.setup import conda_forge, node_version
+from labkit.lab import notebook_setup
+from labkit.setup import conda_forge, debian, node_version
 from labkit.setup.find_programs import find_rabbitmq
 
 pytestmark = pytest.mark.quick
@@ -121,6 +125,50 @@ def test_windows_users_get_commands_to_paste(channel, monkeypatch, has_chocolate
     with pytest.raises(BrokerNotInstalledError) as caught:
         arguments.install_rabbitmq()
     commands = [line.strip() for line in caught.value.do.splitlines() if line.startswith(" " * 6)]
-    assert commands[-1].endswith("install rabbitmq --yes")
+    assert commands[-4].endswith("install rabbitmq --yes")
+    assert commands[-2] == "scoop install rabbitmq" and "LABKIT_RABBITMQ_HOME" in commands[-1]
+    assert "untested" in caught.value.do
     assert commands[0].startswith("choco" if has_chocolatey else "winget")
+    assert channel.requests == []
+
+
+@not_on_windows
+@pytest.mark.parametrize("manager", ["brew", "dnf"])
+@pytest.mark.parametrize(
+    ("answer", "yes", "runs"),
+    [(None, False, 0), ("", False, 0), ("n", False, 0), ("y", False, 1), (None, True, 1)],
+)
+def test_a_package_manager_runs_only_with_consent(machine, channel, monkeypatch, manager, answer, yes, runs):
+    channel.answers = False
+    monkeypatch.setenv("PATH", fake(machine, manager))
+    monkeypatch.setattr("os.geteuid", lambda: 0)
+    monkeypatch.setattr("sys.stdin", SimpleNamespace(isatty=lambda: answer is not None))
+    monkeypatch.setattr("builtins.input", lambda _: answer)
+    with pytest.raises(BrokerNotInstalledError) as caught:  # the fake installs nothing
+        arguments.install_rabbitmq(yes)
+    assert len(called(machine)) == runs
+    assert runs or f"{manager} install" in caught.value.do
+
+
+@not_on_windows
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_notebook_never_turns_to_the_systems_packages_and_can_try_again(
+    machine, channel, monkeypatch, nodes
+):
+    monkeypatch.setattr(notebook_setup, "in_notebook", lambda: True)
+    monkeypatch.setenv("PATH", fake(machine, "brew", "dnf", "sudo", *debian.PROGRAMS))
+    channel.answers = False
+    with pytest.raises(BrokerNotInstalledError, match="conda-forge doesn't answer"):
+        notebook_setup.find_broker("01", nodes, print)
+    assert called(machine) == []
+    channel.answers = True
+    for _ in range(2):
+        broker = notebook_setup.find_broker("01", nodes, print)
+        assert (broker.require_program().version_text, len(broker.nodes)) == ("4.2.5", nodes)
+    assert len(channel.requests) == 2
+
+
+def test_a_script_downloads_nothing_and_is_told_how_to_get_a_broker(channel):
+    with pytest.raises(BrokerNotInstalledError, match="labkit broker start"):
+        Lab("script")
     assert channel.requests == []

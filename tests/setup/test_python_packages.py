@@ -1,20 +1,26 @@
 """Which packages are installed, and from which index."""
 
 import os
+import ssl
 import subprocess
 import sys
+from types import SimpleNamespace
 
+import pytest
+import trustme
+from hypothesis import given
+from hypothesis import strategies as st
 from packaging.requirements import Requirement
-from support.checkouts import pip_config
-from support.terminal import BARE_PYTHON, ROOT
+from support.checkouts import called, fake, pip_config
+from support.conda_mirror import serving
+from support.terminal import BARE_PYTHON
 
-from labkit.setup import bootstrap, python_packages
+from labkit.errors import SetupError
+from labkit.setup import bootstrap, debian, python_packages
 
 
-def test_pip_can_install_the_requirements_from_any_folder():
-    """They name packages on the index, and no files."""
-    lines = [line.partition(" #")[0].strip() for line in (ROOT / "requirements.txt").read_text().splitlines()]
-    wanted = [Requirement(line) for line in lines if line and not line.startswith("#")]
+def test_the_launcher_installs_only_pinned_packages_from_the_index():
+    wanted = list(map(Requirement, python_packages.requirements_in([bootstrap.REQUIREMENTS])))
     assert len(wanted) > 20
     assert not [one.name for one in wanted if one.url or len(one.specifier) != 1]
 
@@ -58,3 +64,52 @@ def test_uv_is_fetched_although_pip_is_configured_to_install_for_the_user(
     )
     python_packages.prepare_uv()
     assert python_packages.UV_PROGRAM.is_file()
+
+
+def test_an_untrusted_certificate_is_named_with_the_setting_that_fixes_it(installation, tmp_path):
+    python_packages.prepare_uv()
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    trustme.CA().issue_cert("127.0.0.1").configure_cert(tls)
+    with serving(tls) as index, pytest.raises(SetupError) as caught:
+        url = index.url.replace("//", "//user:s3cret@")
+        uv = python_packages.Uv([], {"UV_INDEX_URL": url, "UV_HTTP_RETRIES": "0", "NO_PROXY": "127.0.0.1"})
+        uv.install([f"--python={sys.executable}", f"--target={tmp_path}", "tabulate"], "Installing")
+    assert "UnknownIssuer" in caught.value.what and "PIP_CERT" in caught.value.do
+    assert "s3cret" not in str(caught.value)
+
+
+@given(st.lists(st.text("abc :", max_size=20), max_size=40))
+def test_uvs_cause_and_hint_are_kept_whatever_stands_between_them(noise):
+    lines = [
+        "Resolved 3 packages",
+        "error: Failed to build",
+        "  cause: no compiler",
+        *noise,
+        "hint: install one",
+    ]
+    reason = python_packages._failed("\n".join(lines)).what
+    assert "no compiler" in reason and "install one" in reason and "Resolved" not in reason
+    assert len(reason.splitlines()) <= python_packages.MAX_REASON_LINES + 1
+
+
+@pytest.mark.parametrize(
+    ("system", "own", "expected"),
+    [("win32", None, "copy"), ("win32", "clone", "clone"), ("linux", None, None)],
+)
+def test_uv_copies_files_on_windows_where_onedrive_refuses_hard_links(monkeypatch, system, own, expected):
+    monkeypatch.setattr(python_packages, "_pip_settings", lambda *_: "")
+    monkeypatch.setattr(python_packages, "sys", SimpleNamespace(platform=system, executable=sys.executable))
+    monkeypatch.delenv("UV_LINK_MODE", raising=False)
+    if own:
+        monkeypatch.setenv("UV_LINK_MODE", own)
+    assert python_packages.configured_uv().variables.get("UV_LINK_MODE") == expected
+
+
+def test_a_notebook_without_pip_does_not_get_it_from_apt(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", fake(tmp_path, *debian.PROGRAMS))
+    monkeypatch.setenv("LABKIT_HOME", str(tmp_path))
+    monkeypatch.setattr(python_packages, "_bundled_pip", lambda: None)
+    monkeypatch.setattr(python_packages, "in_notebook", lambda: True)
+    with pytest.raises(SetupError, match="pip"):
+        python_packages._wheel_of_pip()
+    assert called(tmp_path) == []

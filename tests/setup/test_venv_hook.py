@@ -10,6 +10,7 @@ import pika
 import pytest
 from jupyter_client import KernelManager
 from jupyter_client.kernelspec import KernelSpec
+from support.checkouts import pth_files_skipped
 from support.servers import free_port
 from support.terminal import ROOT, variables
 from support.waiting import PATIENCE
@@ -104,6 +105,15 @@ def test_the_users_own_address_wins_and_is_not_mixed_with_the_labs_metrics(run, 
     code += '\nprint(os.getenv("PROMETHEUS_URL"), os.environ["AMQP_URL"])'
     program = run(code, LABKIT_AMQP_URL="amqp://lab:lab@127.0.0.1:2/%2F", **settings)
     assert program.stdout == f"None {OWN_URL}\n", program.stderr
+
+
+def test_an_editors_programs_find_the_lab_without_pth_files(python, run):
+    code = "import labkit, sitecustomize; print(labkit.__file__, sitecustomize.__file__, type(os.environ), sep='|')"
+    with pth_files_skipped(python.parents[1]):
+        package, customization, environ = run(code).stdout.split("|")
+    assert package == str(ROOT / "labkit" / "__init__.py")
+    # Homebrew's and Debian's Python have a sitecustomize of their own.
+    assert ("LabEnviron" in environ) == customization.startswith(str(python.parents[1]))
 
 
 def test_a_program_that_does_not_ask_imports_nothing_more(run):

@@ -4,7 +4,7 @@ import contextlib
 import shutil
 import subprocess
 
-from labkit.setup import python_packages
+from labkit.setup import python_packages, venv_files
 from support.terminal import ROOT
 
 
@@ -60,3 +60,18 @@ def called(folder):
 def pip_config(*pip):
     """Return what ``pip config list`` prints."""
     return subprocess.run([*pip, "config", "list"], capture_output=True, text=True, check=True).stdout
+
+
+@contextlib.contextmanager
+def pth_files_skipped(venv):
+    """Make this environment's Python skip its .pth files, as it does when iCloud has hidden them."""
+    (packages,) = venv_files.site_folders(venv)
+    first = packages / "0-skip.pth"
+    first.write_text("import site; site.addpackage = lambda *_: None\n")
+    proof = packages / "1-proof.pth"
+    proof.write_text("import os; os._exit(99)\n")
+    try:
+        yield
+    finally:
+        proof.unlink()
+        first.unlink()

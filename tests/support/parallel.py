@@ -20,6 +20,7 @@ LONGEST = (
     "test_production_worker.py",
     "test_own_system.py",
     "test_browser.py",
+    "test_installed.py",
     "test_fresh_clone.py",
     "test_node_data.py",
     "test_leftovers.py",
@@ -58,6 +59,7 @@ WITH_BROWSER = {
             "test_playground_page.py",
             "test_report.py",
             "test_management_proxy.py",
+            "test_server_without_lab.py",
         ),
         ("test_playground.py", "test_live.py", "test_lesson_14.py", "test_clickable.py", "test_foreign.py"),
     )
