@@ -22,7 +22,7 @@ HEAVY = {"matplotlib", "pandas", "IPython", "ipywidgets", "anywidget", "tabulate
 ANYTHING = (
     *(
         "setup/",
-        *("base/file_lock.py", "base/streams.py"),  # modules that only one system has
+        *("base/file_lock.py", "base/open_files.py", "base/streams.py"),  # modules that only one system has
         "base/notebook_server.py",
         "commands/",
         "classroom/management_proxy.py",
