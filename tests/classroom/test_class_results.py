@@ -274,7 +274,7 @@ def test_a_learner_is_asked_to_wait_and_is_told_when_a_new_answer_no_longer_coun
         prediction._entries[0].value = option
 
     monkeypatch.setattr("labkit.lesson.asking.in_notebook", lambda: True)
-    monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_: None)
+    monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_, **options: None)
     with contextlib.closing(Dashboard(classroom.url(TEACHER))) as dashboard:
         classroom.wait_for_listeners(1)
         prediction = lesson.predict("Who waits?", options=["Cleo", "<Dan>"])

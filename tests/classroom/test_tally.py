@@ -230,7 +230,7 @@ def test_the_answers_to_a_table_are_counted_cell_by_cell(page, monkeypatch):
 
     monkeypatch.setattr(votes, "send", forward)
     monkeypatch.setattr("labkit.lesson.asking.in_notebook", lambda: True)
-    monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_: None)
+    monkeypatch.setattr("labkit.lesson.asking.show_widget", lambda *_, **options: None)
     column = "a long name " * 15
     rows = ["durable", "non-durable"]
     for choices in (["kept", "kept"], ["lost", "kept"], ["kept", "?"]):

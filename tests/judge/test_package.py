@@ -11,7 +11,7 @@ JUDGES = "pika requests psutil urllib3 filelock prometheus_client"  # what the j
 CODE = f"""
 import sys
 allowed = {{*"{JUDGES} certifi charset_normalizer idna".split()}}
-allowed.add("_labkit_venv_hook")  # the lab's .venv loads it when Python starts
+allowed.update(["_labkit_venv_hook", "sitecustomize"])  # the lab's .venv loads them when Python starts
 import labkit.judge, labkit.commands.judge_command
 found = {{name.partition(".")[0] for name, module in sys.modules.items()
          if "site-packages" in (getattr(module, "__file__", None) or "")}}
