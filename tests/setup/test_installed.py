@@ -62,7 +62,7 @@ def uv(installation):
 
 @pytest.fixture(scope="module")
 def wheel(uv, tmp_path_factory):
-    """The wheel of a used copy of this checkout, in which the build leaves nothing."""
+    """The wheel of a used copy of this checkout, in which the build leaves nothing but its hook's bytecode."""
     checkout = tmp_path_factory.mktemp("used")
     for name in [*tracked(), *LEFTOVERS]:
         (checkout / name).parent.mkdir(parents=True, exist_ok=True)
@@ -73,7 +73,8 @@ def wheel(uv, tmp_path_factory):
     before = set(checkout.rglob("*"))
     folder = tmp_path_factory.mktemp("wheel")
     uv("build", "--wheel", f"--out-dir={folder}", str(checkout))
-    assert set(checkout.rglob("*")) == before
+    bytecode = [*checkout.glob("labkit/setup/__pycache__"), *checkout.rglob("build_hook.*.pyc")]
+    assert set(checkout.rglob("*")) == before.union(bytecode)
     return next(folder.glob("labkit-*.whl"))
 
 
