@@ -19,7 +19,7 @@ pytestmark = pytest.mark.timeout(900)  # mypy has no cache in a fresh clone, and
 PRODUCTION_PROGRAMS = ("notebooks/production/producer.py", "notebooks/production/worker.py")
 SET_UP = "from labkit import charts, tasks\nfrom labkit.lab import Lab\nlab = Lab('x')\nrun = lab.finish()\n"
 WRONG = {  # code, and what mypy has to say about it
-    "from labkit.nowhere import it": 'module named "labkit.nowhere"',
+    "from labkit.nowhere import it": '"labkit.nowhere"',
     "from labkit.lab import Bench": 'Module "labkit.lab" has no attribute "Bench"',
     "charts.pie(run)": "has no attribute",
     "lab.hire(3)": '"Lab" has no attribute "hire"',
@@ -97,7 +97,9 @@ def complaints(errors):
     old_names.update(renamed.MODULES, re.findall(r"^    def (\w+)", restored, re.MULTILINE))
     old_names.update(module.rpartition(".")[2] for module in renamed.MODULES)
     old_names.update(re.findall(r'"(\w+)"', "".join(re.findall(r"replaces\(.*", restored))))
-    of_a_name, found = r"has no attribute|Unexpected keyword argument|module named \"labkit", {}
+    # If site-packages has labkit.py (checkout_import.py), mypy reports a missing module as one that it has skipped.
+    of_a_name = r"has no attribute|Unexpected keyword argument|(?:module named|Skipping analyzing) \"labkit"
+    found = {}
     for name, line in re.findall(rf"[/\\]code_(\w+)\.py:\d+: error: (.*(?:{of_a_name}).*)", errors):
         owner, missing = (re.findall(r'"([\w.]+)"', line) * 2)[:2]
         if "argument" in line:
