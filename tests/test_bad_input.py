@@ -122,7 +122,10 @@ BY_THE_LAB = {
     "workers with a fractional priority": (lambda b: b.lab.workers(1, b.queue, priority=1.5), UsageError, "priority"),
     "workers with a negative latency": (lambda b: b.lab.workers(1, b.queue, latency=-1), UsageError, "latency"),
     "workers without a queue": (lambda b: b.lab.workers(1, None), UsageError, "queue"),
-    "workers with a timeout of 0": (lambda b: b.lab.workers(1, b.queue, timeout=0), WaitTimeoutError, "to subscribe"),
+    # This worker does start, so it could take one of the waiting tasks before it's stopped.
+    "workers with a timeout of 0": (
+        lambda b: b.lab.workers(1, b.lab.queue("empty"), timeout=0), WaitTimeoutError, "to subscribe",
+    ),
     "workers with a timeout in a string": (lambda b: b.lab.workers(1, b.queue, timeout="5"), UsageError, "timeout"),
     "a wait without a condition": (lambda b: b.lab.wait("done", "it"), UsageError, "condition"),
     "a finish with a timeout of NaN": (lambda b: b.lab.finish(timeout=math.nan), UsageError, "timeout"),
