@@ -21,7 +21,7 @@ USES_THE_SYSTEM = re.compile(
     re.MULTILINE,
 )
 # mypy reports these wrongly when it doesn't follow imports.
-NEED_IMPORTS = ("has-type", "misc", "no-any-return", "unused-ignore")
+NEED_IMPORTS = ("has-type", "misc", "no-any-return", "untyped-decorator", "unused-ignore")
 NOT_FOLLOWED = "does not explicitly export"  # what it says about a submodule that it skipped
 MISTAKE = """import os, sys
 if sys.platform == "{platform}":

@@ -75,11 +75,16 @@ def errors(mypy, tmp_path_factory):
     folder = tmp_path_factory.mktemp("sources") / "notebook_code"  # pyproject.toml has settings for it
     folder.mkdir()
     (folder / "__init__.py").touch()
+    written = set()
     for name, cells in sources().items():
         code = "\n\n".join(cell for cell in cells if not cell.startswith(("%%", WRITES)))
         code = re.sub(r"^[%!].*", "pass", code, flags=re.MULTILINE)
-        (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
-    command = [*mypy, "labkit", *PRODUCTION_PROGRAMS, folder]
+        if code not in written:  # many notebooks are the same in several releases
+            written.add(code)
+            (folder / f"code_{name}.py").write_text(code, encoding="utf-8")
+    new_module = folder.with_name("new_module.py")
+    new_module.write_text("def untyped(argument): ...\n", encoding="utf-8")
+    command = [*mypy, "labkit", *PRODUCTION_PROGRAMS, folder, new_module]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, errors="replace")
     assert done.stdout.rstrip().endswith("source files)"), done.stdout[-2000:] + done.stderr
     return done.stdout
@@ -113,6 +118,18 @@ def complaints(errors):
 
 def test_the_types_of_the_package_are_right(errors):
     assert [line for line in errors.splitlines() if line.startswith("labkit")] == []
+
+
+def test_a_module_that_the_settings_do_not_mention_is_checked_strictly(errors):
+    assert re.findall(r"new_module\.py:1: error: .*\[(.+)\]", errors) == ["no-untyped-def"]
+
+
+def test_only_single_modules_that_exist_are_exempt_from_strict_checks():
+    settings = (ROOT / "pyproject.toml").read_text("utf-8")
+    overrides = settings.partition("[[tool.mypy.overrides]]")[2].partition("[tool.importlinter]")[0]
+    exempt = re.findall(r'"(labkit\b.*?)"', overrides)
+    assert exempt and not any(name.startswith(("labkit.watch", "labkit.course")) for name in exempt)
+    assert [name for name in exempt if not (ROOT / f"{name.replace('.', '/')}.py").is_file()] == []
 
 
 def test_the_production_programs_pass_strict_type_checking(errors):
