@@ -202,7 +202,8 @@ def environment(
         "ERL_EPMD_ADDRESS": LOOPBACK,
         "ERL_CRASH_DUMP_SECONDS": "0",  # no crash dump
         "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": f"{loopback_only} {PRELOAD_FLAG}",
-        "RABBITMQ_CTL_ERL_ARGS": loopback_only,
+        # Unlike the server, rabbitmqctl busy-waits by default, which makes it several times slower on a busy machine.
+        "RABBITMQ_CTL_ERL_ARGS": f"{loopback_only} +sbwt none +sbwtdcpu none +sbwtdio none",
         # By default each node binds its threads to cores, and most work of all nodes is then done by the first core.
         # https://www.rabbitmq.com/docs/runtime#scheduler-bind-type
         "RABBITMQ_SCHEDULER_BIND_TYPE": "u",
