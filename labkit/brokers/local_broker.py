@@ -38,7 +38,7 @@ class LocalBroker(Broker):
     _usual_ports: Mapping[str, int]
     _login = "guest:guest"
     _start_empty: str  # a sentence: how the user gets a broker without its old data
-    _running_interval = 0.1  # seconds between looks whether a starting node still runs
+    _running_interval = 0.5  # seconds between looks whether a starting node still runs
 
     @property
     def nodes(self) -> tuple[str, ...]:

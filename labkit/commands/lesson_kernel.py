@@ -6,6 +6,7 @@ any other Jupyter, ``lessons.js`` loads it before it runs a lesson's cell.
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 import time
@@ -50,6 +51,8 @@ def _prepare_for(shell: Any, notebook: Path) -> None:
     if not notebook.is_file() or b"labkit" in notebook.read_bytes():  # a renamed notebook is found later
         from labkit.lesson import votes  # importing the package registers what runs before a cell
 
+        # These modules stay for good. Without them, a full garbage collection pauses the workers for half as long.
+        gc.freeze()
         if votes.CLASS in os.environ:
             _report_presence(shell)
 

@@ -125,7 +125,12 @@ def dots(cost: int, text: str = "task") -> Task:
             text,
             "Remove the dots, because each dot adds simulated work time. Set the number of dots with cost=… instead.",
         )
-    return Task(fresh_id(), f"{text} {'.' * cost}".strip().encode(), float(cost))
+    return text_task(fresh_id(), cost, text)
+
+
+def text_task(task_id: str, cost: int, text: str) -> Task:
+    """Create the same task as ``dots``, from arguments that have already been checked."""
+    return Task(task_id, f"{text} {'.' * cost}".strip().encode(), float(cost))
 
 
 def timed(cost: float, *, key: str = "", task_class: str = "", priority: int = 0, delay: float = 0.0) -> Task:

@@ -18,8 +18,8 @@ from labkit.tasks.task import (
     Task,
     checked_group,
     checked_priority,
-    dots,
     restart_numbering,
+    text_task,
     timed,
 )
 from labkit.tasks.typed_costs import SECONDS_PER_DOT, looks_like_costs, parse_costs, parse_option
@@ -51,8 +51,11 @@ def workload(items: Iterable[Task | float]) -> list[Task]:
     run = token_hex(3)  # new for each workload, so that no id ever repeats
     tasks = []
     for number, item in enumerate(items, start=1):
-        task = _checked(item) if isinstance(item, Task) else _task_costing(item, number)
-        tasks.append(replace(task, id=f"{run}-{number}"))
+        task_id = f"{run}-{number}"
+        if isinstance(item, Task):
+            tasks.append(replace(_checked(item), id=task_id))
+        else:
+            tasks.append(_task_costing(item, number, task_id))
     # Tasks that are created from now on belong to another workload, whose first label should be 1.
     restart_numbering()
     return tasks
@@ -70,12 +73,12 @@ def _checked(task: Task) -> Task:
     )
 
 
-def _task_costing(cost: float, number: int) -> Task:
+def _task_costing(cost: float, number: int, task_id: str) -> Task:
     """Make a text task if the cost can be written as dots, and a JSON task if it is a fraction."""
     cost = checks.number("cost", cost, most=MAX_COST, unit="dots")
     if cost == int(cost):
-        return dots(int(cost), f"task {number}")
-    return timed(cost)
+        return text_task(task_id, int(cost), f"task {number}")
+    return replace(timed(cost), id=task_id)
 
 
 @remembered
