@@ -16,6 +16,7 @@ from labkit.compare.studies import checking, running, sampling
 from labkit.compare.studies.design import design_study
 from labkit.errors import UsageError
 from labkit.results.curves.chance import critical_t
+from labkit.results.curves.curves import WORK
 
 WAIT = "waiting_mean_seconds"
 FINISH = "finish_mean_seconds"
@@ -111,18 +112,67 @@ class Mirrored(Strategy):
         return int(random.random() * 1000) % len(loads)
 
 
-def test_across_200_studies_the_bands_hold_the_truth_and_equals_rarely_win():
-    utilizations = [0.4, 0.7]
-    hits = []
-    winners = 0
-    for repeat in range(200):
-        workload = f"{LONG},count=300,seed={10 * repeat}"
-        result = study(["random", Mirrored(prefetch=1)], workload, 2, vary={"utilization": utilizations})
-        for load, (point, _) in zip(utilizations, result.points, strict=True):
-            hits.append(point.estimates[FINISH].low <= MEAN / (1 - load) <= point.estimates[FINISH].high)
-        winners += np.any(marks(result, "wins"))
-    assert 0.92 <= np.mean(hits) <= 0.98
-    assert winners <= 0.06 * 200
+UTILIZATIONS = [0.4, 0.7]
+
+
+def study_of_equals(repeat):
+    workload = f"{LONG},count=300,seed={10 * repeat}"
+    return study(["random", Mirrored(prefetch=1)], workload, 2, vary={"utilization": UTILIZATIONS})
+
+
+def hits_and_winners(results):
+    """Return the share of the bands that hold the M/M/1 time to finish, and how many studies name a winner."""
+    hits = [
+        point.estimates[FINISH].low <= MEAN / (1 - point.value) <= point.estimates[FINISH].high
+        for result in results
+        for point, _ in result.points
+    ]
+    return np.mean(hits), sum(np.any(marks(result, "wins")) for result in results)
+
+
+def randomly_routed(shape, warm_up, count):
+    """Return the average waits and durations of two workers' tasks, by study, utilization, strategy and seed.
+
+    This is Lindley's recursion on all runs at once. As in a study, the strategies get the same tasks for a seed.
+    """
+    random = np.random.default_rng(0)
+    per_seed = (shape[0], 1, 1, shape[3])
+    mean_gaps = MEAN / (2 * np.reshape(UTILIZATIONS, (-1, 1, 1)))
+    backlogs = np.zeros((2, *shape))
+    waits = np.zeros(shape)
+    work = np.zeros(shape)
+    for task in range(warm_up + count):
+        backlogs = np.maximum(backlogs - mean_gaps * random.exponential(1, per_seed), 0)
+        durations = random.exponential(MEAN, per_seed)
+        is_first = random.random(shape) < 0.5
+        chosen = np.array([is_first, ~is_first])
+        if task >= warm_up:
+            waits += (backlogs * chosen).sum(axis=0)
+            work += durations
+        backlogs += durations * chosen
+    return waits / count, work / count
+
+
+def test_across_1000_studies_the_bands_hold_the_truth_and_equals_rarely_win():
+    template = study_of_equals(0)
+    warm_up = design_study("random", f"{LONG},count=300,utilization=0.7", 2).setup(0, 0).warm_up
+    waits, durations = randomly_routed((1000, *template.samples[WAIT].shape), warm_up, 300)
+    results = [
+        replace(template, samples={**template.samples, WAIT: wait, WORK: work, FINISH: wait + work})
+        for wait, work in zip(waits, durations, strict=True)
+    ]
+    hit_share, winners = hits_and_winners(results)
+    assert template.quantity.column == WAIT
+    assert 0.92 <= hit_share <= 0.98
+    assert winners <= 0.06 * 1000
+
+
+def test_whole_studies_of_equals_are_independent_and_hold_the_truth():
+    results = [study_of_equals(repeat) for repeat in range(12)]
+    waits = np.array([result.samples[WAIT] for result in results])
+    hit_share, winners = hits_and_winners(results)
+    assert len(np.unique(waits)) == waits.size
+    assert hit_share >= 0.75 and winners <= 2  # twelve studies can only show a gross error
 
 
 def test_a_difference_that_depends_on_the_seed_has_no_winner():
