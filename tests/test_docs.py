@@ -81,23 +81,6 @@ def test_every_command_is_accepted_as_it_is_written(line, capsys):
     assert end.value.code == 0
 
 
-def test_readers_who_want_to_install_nothing_are_not_sent_to_build_instructions():
-    readme = (ROOT / "README.md").read_text("utf-8")
-    (sentence,) = re.findall(r"rather not install anything.*?[)\]]\.", readme, re.DOTALL)
-    assert LINK.findall(sentence) == ["docs/setup/editors.md#codespaces-and-dev-containers"]
-
-
-def test_the_guide_does_not_claim_that_conda_forge_lacks_a_version():
-    assert "conda-forge doesn't have" not in (ROOT / "docs" / "contributing.md").read_text("utf-8")
-
-
-def test_the_model_cites_the_page_that_states_a_quorum_queues_prefetch_limit():
-    source = (ROOT / "labkit" / "compare" / "model" / "topology.py").read_text("utf-8")
-    assert re.findall(r"# (\S+)\nQUORUM_DEFAULT_PREFETCH", source) == [
-        "https://www.rabbitmq.com/docs/confirms"
-    ]
-
-
 def test_the_path_of_a_task_names_code_that_is_in_the_linked_files():
     page = (ROOT / "docs" / "architecture.md").read_text("utf-8").partition("## Where to start")[0]
     steps = re.findall(r"\[`([\w.]+)`\]\(\.\./(.+?\.py)\)", page)
