@@ -101,7 +101,9 @@ def requirements_in(files: Iterable[str]) -> list[str]:
     for file in files:
         for line in (ROOT / file).read_text(encoding="utf-8").splitlines():
             requirement = line.partition(" #")[0].strip()
-            if requirement and requirement != "-e ." and not requirement.startswith("#"):
+            if requirement.startswith("-r "):
+                requirements += requirements_in([str(Path(file).parent / requirement.removeprefix("-r "))])
+            elif requirement and requirement != "-e ." and not requirement.startswith("#"):
                 requirements.append(requirement)
     return requirements
 

@@ -42,7 +42,7 @@ def resolve(requirements, *options):
 @pytest.mark.parametrize("platform", PLATFORMS)
 def test_every_package_that_the_lab_installs_has_a_wheel(installation, platform, python):
     target = (f"--python-platform={platform}", f"--python-version={python}")
-    requirements = "".join((bootstrap.ROOT / file).read_text(encoding="utf-8") for file in FILES)
+    requirements = "\n".join(python_packages.requirements_in(FILES))
     # Two steps, because with --only-binary uv would settle for older versions than a real installation gets.
     pinned = resolve(requirements, *target)
     resolve(pinned, *target, "--no-deps", "--only-binary=:all:")
