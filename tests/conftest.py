@@ -11,16 +11,24 @@ from pathlib import Path
 import hypothesis
 import pika.exceptions
 import pytest
-from support.needs import needs_of
-from support.parallel import SHARE_BROKER, order, pytest_xdist_make_scheduler  # noqa: F401 (a hook)
+from support.needs import how_to_install, missing, missing_broker
+from support.run_settings import KEEP_BROKERS, SHARE_BROKER
+
+pytest_plugins = ["support.durations", "support.parallel", "support.selection", "support.undecided"]
+pytest.register_assert_rewrite("support.core_load_charts")
 
 ROOT = Path(__file__).resolve().parents[1]
 gc.set_threshold(50_000)  # objects between two collections; with Python's 700 these take a tenth of the time
+# Container images set this. Every kernel and program that a test starts would then compile its modules again.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+# NumPy's idle threads spin for a tenth of a second in each of them.
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 if (
     signal.getsignal(signal.SIGINT) is signal.SIG_IGN
 ):  # begun in the background: what we start would inherit that
     signal.signal(signal.SIGINT, signal.default_int_handler)
 process = os.environ.pop("PYTEST_XDIST_WORKER", None)  # ours, and not that of the programs that we start
+keeps_broker = process and os.environ.pop(KEEP_BROKERS, None)
 if process and os.environ.pop(SHARE_BROKER, None):
     process = None
 if process:  # of a parallel run: each has a broker of its own, which ``labkit test`` ends if we cannot
@@ -40,7 +48,9 @@ from labkit.brokers.remote_broker import RemoteBroker  # noqa: E402
 from labkit.errors import LabError  # noqa: E402
 from labkit.lab import Lab  # noqa: E402
 from labkit.ledger import Ledger  # noqa: E402
-from labkit.setup import bootstrap, jupyter_settings, system_packages  # noqa: E402 (the home is read when it is imported)
+from labkit.setup import bootstrap, jupyter_settings, python_packages, system_packages  # noqa: E402 (the home is read when it is imported)
+from labkit.setup.docker_cli import engine_answers  # noqa: E402
+from labkit.setup.find_programs import find_rabbitmq  # noqa: E402
 from labkit.tap import Tap  # noqa: E402
 
 LEARNERS, NIGHT_LEARNERS = 3, 30
@@ -72,7 +82,6 @@ BROWSER_OPTIONS = [
     "--disable-quic",
     f"--disable-features={','.join(UNUSED_BROWSER_FEATURES)}",
 ]
-SHORT_FORM_OF = {"test_running.py": "test_learner.py"}  # which is left out where both would run
 
 # By default, Hypothesis fails a test whose examples are slow to generate or to run. It also draws other examples in
 # every run, so that a rare one would fail somebody else's change.
@@ -98,16 +107,6 @@ def pytest_addoption(parser):
     parser.addoption(
         "--learners", type=int, default=None, help="how many run a lesson in one class (tests/classroom)"
     )
-    parser.addoption(
-        "--night", action="store_true", help="also what is marked with night, 100 storms and 30 learners"
-    )
-    parser.addoption(
-        "--integration", action="store_true", help="only what runs on the broker of the surroundings"
-    )
-    parser.addoption(
-        "--unit", action="store_true", help="only what needs no broker, browser, installation or mypy"
-    )
-    parser.addoption("--save-needs", type=Path, help="write what the selected tests need to this file")
 
 
 def pytest_generate_tests(metafunc):
@@ -125,29 +124,9 @@ def pytest_configure(config):
         config.option.learners = NIGHT_LEARNERS if night else LEARNERS
     if config.option.storms is None and night:
         config.option.storms = NIGHT_STORMS
-    config.option.loadscopereorder = False  # xdist would begin with the files that have most tests
 
 
-def pytest_collection_modifyitems(config, items):
-    """Leave out what was not asked for, and put the rest into an order that suits several processes."""
-    files = {item.path.name for item in items}
-    twice = {SHORT_FORM_OF[name] for name in SHORT_FORM_OF.keys() & files}
-    wanted = [
-        item
-        for item in items
-        if (config.option.night or not item.get_closest_marker("night"))
-        and (uses_the_broker(item) or not config.option.integration)
-        and not (config.option.unit and needs_of(item))
-        and item.path.name not in twice
-    ]
-    known = set(wanted)
-    config.hook.pytest_deselected(items=[item for item in items if item not in known])
-    items[:] = sorted(wanted, key=order)
-
-
-def pytest_collection_finish(session):
-    if file := session.config.option.save_needs:
-        file.write_text(" ".join(set().union(*map(needs_of, session.items))), encoding="ascii")
+def pytest_collection_finish():
     gc.freeze()  # thousands of tests, which the garbage collector would look through again and again
 
 
@@ -160,29 +139,24 @@ def pytest_terminal_summary(terminalreporter):
         terminalreporter.line("\n".join(sorted(lines)))
 
 
-def uses_the_broker(item):
-    """Return True if a test uses the broker that ``find()`` returns, not one that it sets up itself."""
-    fixtures = getattr(item, "_fixtureinfo", None)
-    found = fixtures.name2fixturedefs.get("broker", ()) if fixtures else ()
-    shared = bool(found) and all(fixture.func.__module__ == "conftest" for fixture in found)
-    return shared and not item.get_closest_marker("own_broker")
-
-
-def not_to_be_had(error: LabError) -> None:
-    """Without a broker the tests say nothing: that fails in CI, and is a skipped test on a laptop."""
-    if os.environ.get("CI"):
-        pytest.fail(f"There is no broker to test with: {error}")
-    pytest.skip(f"There is no broker to test with: {error}")
-
-
 @pytest.fixture(scope="session")
 def rabbitmq():
-    """Declare that a test starts a broker of its own, or looks for one (support/needs.py)."""
+    """Declare that a test starts a broker of its own (support/needs.py). That takes RabbitMQ or Docker."""
+    try:
+        find_rabbitmq()
+    except LabError as error:
+        if not engine_answers():
+            missing_broker(error)
 
 
 @pytest.fixture(scope="session")
 def installation():
-    """Declare that a test installs packages or programs (support/needs.py)."""
+    """Declare that a test installs packages or programs (support/needs.py). All of them share one download of uv."""
+    try:
+        with bootstrap.exclusive_lock():
+            python_packages.prepare_uv()
+    except LabError as error:
+        missing(str(error))
 
 
 @pytest.fixture(scope="session")
@@ -202,8 +176,10 @@ def broker():
         was_running = found.running()
         found.start()
     except LabError as error:
-        not_to_be_had(error)
+        missing_broker(error)
     yield found
+    if process and keeps_broker:
+        return
     if process and found.can_restart:
         found.delete()
     elif not was_running and found.can_restart:
@@ -245,7 +221,7 @@ def shared_cluster(rabbitmq, tmp_path_factory):
     try:
         cluster.require_engine() if compose else cluster.require_program()
     except LabError as error:
-        not_to_be_had(error)
+        missing_broker(error)
     yield cluster
     cluster.delete(say=lambda _: None)
 
@@ -363,9 +339,7 @@ def browser():
     sync_api = pytest.importorskip("playwright.sync_api")
     chromium = system_packages.browser()
     if chromium is None:
-        if os.environ.get("CI"):
-            pytest.fail("There is no Chromium to test with.")
-        pytest.skip("There is no Chromium to test with.")
+        missing(how_to_install("chromium"))
     with sync_api.sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=str(chromium), args=BROWSER_OPTIONS)
         yield browser

@@ -1,38 +1,31 @@
 """What ``python3 -m labkit test`` runs when everything is installed: pytest, and which tests."""
 
-import contextlib
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
-import uuid
 from pathlib import Path
 
-import psutil
 from support import several_brokers
 from support.needs import BROKER, BROWSER
-from support.parallel import SHARE_BROKER
+from support.phases import FINISHED, INTERRUPTED, run_phases
+from support.run_settings import SHARE_BROKER
 
-from labkit.base import run_command
 from labkit.base.progress import say
-from labkit.brokers.compose_broker import ComposeBroker
 from labkit.commands import arguments
 from labkit.commands.test_command import selects_tests
 from labkit.errors import LabError, UsageError
 from labkit.setup import provide_rabbitmq, system_packages
 
 ROOT = Path(__file__).resolve().parents[1]
-FINISHED = (0, 1)  # pytest's exit statuses if it ran all tests, with or without failures
-INTERRUPTED = 2  # pytest's exit status after Ctrl-C
-CLEANUP_TIMEOUT = 60.0  # seconds that pytest has to clean up after Ctrl-C
+PROCESSES_PER_CORE = 2
 MOST_PROCESSES = 6  # at the same time: each has a broker, and often kernels and a browser
 OF_KERNELS = (
     "ipykernel.kernelapp, ipykernel.debugger, anywidget, pandas, labkit.setup.fast_jupyter, jupyterlab.labapp"
 )
 MORE = """
 Those were the quick tests. To run more:
-  python3 -m labkit test --unit         the linters and the tests that need no broker
+  python3 -m labkit test --unit         the linters and the fast tests that need no broker
   python3 -m labkit test --all          everything (about 50 minutes on two cores)
   python3 -m labkit test tests/ledger   one folder, file or test (accepts any pytest argument)"""
 
@@ -67,7 +60,7 @@ def run(args):
     if parallel:
         compile_once()
     if chosen:
-        return pytest([*_in_processes(3, parallel), *wanted])
+        return pytest([*_in_processes(parallel), *wanted])
     status = _run_all(wanted, parallel)
     if args.night and not args.pytest and status != INTERRUPTED:
         return several_brokers.run_at_night(pytest) or status
@@ -115,7 +108,7 @@ def _run_quick(wanted, parallel):
     say("Checking the lessons on your broker…")
     with arguments.broker_meanwhile():
         selection = ["-m", "quick and not restarts_broker", *quick]
-        status = pytest([*_in_processes(2), *wanted, *selection], {SHARE_BROKER: "1"})
+        status = pytest([*_in_processes(), *wanted, *selection], {SHARE_BROKER: "1"})
     if status not in FINISHED:
         return status
     say("Checking restarts on a temporary broker, so that yours keeps its messages…")
@@ -124,21 +117,22 @@ def _run_quick(wanted, parallel):
 
 
 def _run_all(wanted, parallel):
-    """Run the tests that keep the processors busy, and then those that depend on real time."""
-    wanted = ["--durations=40", *wanted]
-    say("Phase 1 of 2: the tests that don't depend on real time")
-    status = pytest([*_in_processes(3, parallel), "-m", "not realtime", *wanted])
-    if status not in FINISHED:
-        return status
-    say("Phase 2 of 2: the notebooks and the other tests that depend on real time")
-    selection = ["-m", "realtime", *files_marked("realtime")]
-    return pytest([*_in_processes(3, parallel), *wanted, *selection]) or status
+    """Run the tests that depend on real time, with processor time to spare, and then all the others."""
+    wanted = ["--durations=25", *wanted]
+    real_time = [*_in_processes(parallel), *wanted, "-m", "realtime", *files_marked("realtime")]
+    others = [*_in_processes(parallel), *wanted, "-m", "not realtime"]
+    return run_phases(
+        {
+            "Phase 1 of 2: the notebooks and the other tests that depend on real time": real_time,
+            "Phase 2 of 2: all other tests": others,
+        }
+    )
 
 
-def _in_processes(per_core, parallel=True):
-    """Return pytest's arguments for a parallel run. Most tests wait more than they work, so they share cores."""
-    processes = min(int(per_core * (os.cpu_count() or 1)), MOST_PROCESSES)
-    return [f"--numprocesses={processes}", "--dist=loadfile"] if parallel else []
+def _in_processes(parallel=True):
+    """Return pytest's arguments for a parallel run. Many tests spend time waiting, so they share cores."""
+    processes = min(PROCESSES_PER_CORE * (os.cpu_count() or 1), MOST_PROCESSES)
+    return [f"--numprocesses={processes}"] if parallel else []
 
 
 def files_marked(marker):
@@ -160,16 +154,7 @@ def compile_once():
 
 def pytest(wanted, variables=None):
     """Run pytest with these arguments and additional environment variables, and return its exit status."""
-    run_id = uuid.uuid4().hex[:8]
-    command = [sys.executable, "-m", "pytest", f"--testrunuid={run_id}", *wanted]
-    child = subprocess.Popen(command, cwd=ROOT, env={**os.environ, **(variables or {})})
-    try:
-        return child.wait()
-    except KeyboardInterrupt:  # pytest gets it from the terminal; a signal to this process alone is passed on
-        run_command.end(child, CLEANUP_TIMEOUT)
-        return INTERRUPTED  # whatever its status: one that ignores the signal, as under nohup, was killed
-    finally:
-        _clean_up(run_id)
+    return run_phases({"": wanted}, variables)
 
 
 def _provide(what):
@@ -180,23 +165,3 @@ def _provide(what):
             raise
         say(f"{error.what} The tests that need it are skipped.\n  → {error.do}")
     return None
-
-
-def _clean_up(run_id):
-    """End the brokers and programs that killed test processes have left.
-
-    conftest.py gives each test process a LABKIT_HOME of its own, which all that it starts inherits.
-    """
-    tests = Path(os.environ.get("LABKIT_HOME") or ROOT) / ".labkit" / "tests"
-    homes = {str(home) for home in tests.glob(f"{run_id}-*")}
-    for process in psutil.process_iter() if homes else ():
-        with contextlib.suppress(psutil.Error, OSError):  # it has ended, or is somebody else's
-            if process.environ().get("LABKIT_HOME") in homes:
-                process.kill()
-    for home in map(Path, homes):
-        project = f"{os.environ.get('COMPOSE_PROJECT_NAME', 'labkit-test')}-{home.name}"
-        for cluster in (False, True):
-            compose = ComposeBroker(root=home, cluster=cluster, project=project)
-            if compose.in_use():
-                compose.delete(on_progress=lambda _: None)
-        shutil.rmtree(home, ignore_errors=True)

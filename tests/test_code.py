@@ -13,6 +13,7 @@ CHECKS = {
 }
 
 
+@pytest.mark.lint
 @pytest.mark.parametrize("name", CHECKS)
 def test_a_check_of_the_code_finds_nothing(name):
     done = subprocess.run([sys.executable, *CHECKS[name]], cwd=ROOT, capture_output=True, text=True)

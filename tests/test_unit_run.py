@@ -70,14 +70,14 @@ def provided(monkeypatch):
     monkeypatch.setattr(run_tests.system_packages, "install_browser", lambda yes: installed.add("browser"))
     monkeypatch.setattr(run_tests.arguments, "install_rabbitmq", lambda *_, **__: installed.add("RabbitMQ"))
     monkeypatch.setattr(run_tests.arguments, "find_broker", Mock(return_value=Mock(kind="remote")))
-    monkeypatch.setattr(run_tests, "pytest", Mock(return_value=0))
+    monkeypatch.setattr(run_tests, "run_phases", Mock(return_value=0))
     monkeypatch.setattr(run_tests, "compile_once", Mock())
     monkeypatch.setattr(test_command.bootstrap, "ensure_environment", lambda argv, also, beside: beside())
     monkeypatch.setattr(sys, "path", list(sys.path))
 
     def run(*arguments):
         assert test_command.run(Mock(**vars(cli._parse(["test", *arguments])))) == 0
-        assert run_tests.pytest.called
+        assert run_tests.run_phases.called
         return installed
 
     return run

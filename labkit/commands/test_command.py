@@ -2,11 +2,14 @@
 
 Without arguments, this runs the quick tests, which check the five core lessons
 on your broker in under two minutes. --unit runs ruff, import-linter and every
-test that needs no broker, browser or installation, on all cores. --all runs
-every notebook from top to bottom, the other tests, and the type checks and
-linters. --night adds the tests that are too slow for everyday use: 100 storms
-of random failures, a class of 30 learners, and the lessons on RabbitMQ 3.10 and
-(with Docker) on other versions.
+test that needs no broker, browser or installation, on all cores, except for
+those marked slow. --all runs every notebook from top to bottom, the other
+tests, and the type checks and linters. --night adds the tests that take too
+long for everyday use: 100 storms of random failures, a class of 30 learners,
+and the lessons on RabbitMQ 3.10 and (with Docker) on other versions.
+
+If the computer was too busy to decide a check, that test is repeated once on
+its own. A test that has failed is never repeated.
 
 An installed package has no test suite, so there the command takes no arguments.
 It runs the core lessons with their self-checks instead.
@@ -60,7 +63,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "labkit test [-h] [--unit | --all | --night] [--yes] [--brokers B,… | --wine] [pytest arguments …]"
     )
     parser.add_argument(
-        "--unit", action="store_true", help="run the linters and the tests that need no broker or browser"
+        "--unit",
+        action="store_true",
+        help="run the linters and the fast tests that need no broker or browser",
     )
     parser.add_argument(
         "--all", action="store_true", help="run everything, including type checks and linters"

@@ -1,12 +1,12 @@
 """Which alerts two minutes of a queue's history raise, next to a busy and healthy queue: in Python and in PromQL."""
 
 import json
-import shutil
 import subprocess
 from typing import NamedTuple
 
 import pytest
 from prometheus_client.samples import Sample
+from support.needs import needs_program
 
 from labkit.alerts import RULES, Snapshot, Watcher, rules_for, watcher
 from labkit.alerts.queue_activity import ActivityTracker, QueueActivity
@@ -185,7 +185,7 @@ def series(queue, history, counted_by):
 
 
 @pytest.mark.night
-@pytest.mark.skipif(not shutil.which("promtool"), reason="no promtool on this machine")
+@needs_program("promtool")
 @pytest.mark.parametrize("counted_by", [["queue", "channel"], ["channel"]], ids=["4.x", "3.x"])
 def test_prometheus_raises_the_same_alerts(counted_by, tmp_path):
     # The other rules have no input here.

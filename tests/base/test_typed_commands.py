@@ -10,6 +10,7 @@ import sys
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from support.needs import needs_program
 
 from labkit.base import typed_commands
 from labkit.base.typed_commands import as_typed, join_command, lab_command
@@ -157,7 +158,7 @@ def test_commands_are_quoted_for_powershell_on_windows(monkeypatch, words, line)
 
 
 @pytest.mark.night
-@pytest.mark.skipif(not shutil.which("pwsh"), reason="needs PowerShell 7")
+@needs_program("pwsh")
 @settings(max_examples=5, derandomize=True, deadline=None)
 @given(
     st.lists(

@@ -40,7 +40,7 @@ def image(rabbitmq):
         pytest.skip(f"{error}")
     available = [each for each in IMAGES if docker("image", "inspect", each).returncode == 0]
     if not available:
-        pytest.skip("no image of RabbitMQ is on this machine")
+        pytest.skip(f"Docker has no RabbitMQ image. Run: docker pull {IMAGES[0]}")
     return available[0]
 
 

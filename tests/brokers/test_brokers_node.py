@@ -16,7 +16,7 @@ from types import SimpleNamespace
 
 import pika
 import pytest
-from conftest import not_to_be_had
+from support.needs import missing_broker
 from support.processes import dead, listening
 from support.waiting import until
 
@@ -37,6 +37,8 @@ from labkit.setup.find_programs import find_rabbitmq
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 START = "import sys; from labkit.brokers.private_broker import PrivateBroker; PrivateBroker(root=sys.argv[1]).start()"
+IS_MQTT_LOADED = "code:is_loaded(rabbit_mqtt)."
+AVAILABLE_PLUGINS = "[element(2, Plugin) || Plugin <- rabbit_plugins:list(rabbit_plugins:plugins_dir())]."
 
 
 def quiet(_sentence):
@@ -61,14 +63,17 @@ def shared(rabbitmq, folders):
     try:
         PrivateBroker(root=folders.root).require_program()
     except LabError as error:
-        not_to_be_had(error)
+        missing_broker(error)
     count = f'file:write_file("{folders.modules.as_posix()}", io_lib:format("~p", [code:all_loaded()])).\n'
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("tempfile.tempdir", str(folders.links))
         with pytest.MonkeyPatch.context() as first:
             first.setenv("HOME", str(folders.home))
             first.setattr(node_config, "DOT_ERLANG", node_config.DOT_ERLANG + count)
-            PrivateBroker(root=folders.root).start(on_progress=quiet)
+            new_node = PrivateBroker(root=folders.root)
+            new_node.start(on_progress=quiet)
+        # Later boots use another plugins folder, and any test may restart the node.
+        folders.first_boot = [new_node.ctl("eval", code) for code in (IS_MQTT_LOADED, AVAILABLE_PLUGINS)]
         yield folders
         PrivateBroker(root=folders.root).delete(on_progress=quiet)
 
@@ -108,13 +113,11 @@ def graceful_stops(node):
     return text.count("stopped TCP listener on")
 
 
-def test_a_new_node_boots_without_loading_disabled_plugins_but_can_still_find_them(node):
-    """This is the first test, because the node must still be running from its first boot."""
+def test_a_new_node_boots_without_loading_disabled_plugins_but_can_still_find_them(node, folders):
     if sys.platform == "win32" or node.require_program().version < first_boot.FIRST_WITH_KHEPRI:
         pytest.skip("This node boots with RabbitMQ's own plugins folder.")
-    assert node.ctl("eval", "code:is_loaded(rabbit_mqtt).") == "false"
-    available = "[element(2, Plugin) || Plugin <- rabbit_plugins:list(rabbit_plugins:plugins_dir())]."
-    assert "rabbitmq_mqtt" in node.ctl("eval", available)
+    is_loaded, available = folders.first_boot
+    assert is_loaded == "false" and "rabbitmq_mqtt" in available
 
 
 def test_it_listens_on_loopback_alone_with_epmd_and_distribution(node):

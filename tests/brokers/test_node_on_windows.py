@@ -9,8 +9,8 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-from conftest import not_to_be_had
 from support import stub_rabbitmq
+from support.needs import missing_broker
 from support.processes import dead
 from support.waiting import until
 
@@ -55,7 +55,7 @@ def start_broker(tmp_path):
         try:
             broker.require_program()
         except LabError as error:
-            not_to_be_had(error)
+            missing_broker(error)
         started.append(broker)
         broker.start(on_progress=quiet)
         return broker

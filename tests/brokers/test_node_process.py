@@ -13,9 +13,9 @@ from pathlib import Path
 
 import psutil
 import pytest
-from conftest import not_to_be_had
 from jupyter_client.manager import start_new_kernel
 from support import stub_rabbitmq
+from support.needs import missing_broker
 from support.processes import dead
 from support.waiting import PATIENCE, until
 
@@ -54,7 +54,7 @@ def shared(rabbitmq, root):
     try:
         found.require_program()
     except LabError as error:
-        not_to_be_had(error)
+        missing_broker(error)
     yield found
     found.delete(on_progress=quiet)
 

@@ -211,18 +211,23 @@ def bundled(name):
     return drawn(name)._repr_mimebundle_()
 
 
+def slow(names):
+    """Mark the tests of these charts as slow: whichever comes first spends half a second or more on drawing."""
+    return [pytest.param(name, marks=pytest.mark.slow) for name in names]
+
+
 # One of each kind, as a notebook displays it: its two pictures take time.
 @pytest.fixture(
-    params=[
+    params=slow([
         "loads over time, crash", "timeline, restart", "timeline, foreign, several", "timeline, 64 workers",
         "backlog, restart", "comparison, two", "timeline, none",
-    ]
+    ])
 )  # fmt: skip
 def shown_chart(request):
     return drawn(request.param), bundled(request.param)
 
 
-@pytest.fixture(params=CHARTS)
+@pytest.fixture(params=slow(CHARTS))
 def any_chart(request):
     return drawn(request.param)
 

@@ -15,6 +15,7 @@ from urllib.parse import urlsplit
 
 import pytest
 import trustme
+from support.needs import how_to_install
 from support.servers import free_port, without_proxy
 from support.terminal import ROOT, variables
 from support.waiting import PATIENCE, until
@@ -115,7 +116,7 @@ def test_a_shell_uses_the_labs_python_although_the_users_files_put_another_first
     pty = pytest.importorskip("pty")
     path = shutil.which(shell)
     if path is None:
-        pytest.skip(f"There is no {shell} here.")
+        pytest.skip(how_to_install(shell))
     (tmp_path / "python").write_text("#!/bin/sh\necho another python\n")
     (tmp_path / "python").chmod(0o755)
     for name, text in OWN_CONFIGURATION.items():

@@ -1,6 +1,7 @@
 """Workloads that invite a wrong verdict, on a real broker. Each expected number follows from the workload itself."""
 
 import pytest
+from support import undecided
 
 from labkit import Run, Strategy, tasks
 from labkit.compare import Fault
@@ -15,7 +16,7 @@ def compare(lab, strategies, workload, **options):
     comparison = lab.compare(strategies, workload, loads=False, **options)
     print(comparison)
     if doubt(comparison) == "busy":
-        pytest.skip("this computer is too busy to compare times")
+        undecided.give_up("the comparison of times")
     return comparison
 
 

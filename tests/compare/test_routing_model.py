@@ -51,6 +51,7 @@ def replayed(strategy, workload, speeds=(1.0,) * 4, latency=0.0, seed=1):
         ("two-choices,refresh=10", 2.24, 4.57),
     ],
 )
+@pytest.mark.slow
 def test_the_mean_time_to_finish_matches_the_reference(strategy, half_busy, mostly_busy):
     for utilization, expected, tolerance in ((0.5, half_busy, 0.03), (0.8, mostly_busy, 0.07)):
         workload = poisson(utilization)

@@ -3,6 +3,7 @@
 from collections import Counter
 
 import pytest
+from support import undecided
 
 from labkit.compare import SCENARIOS, plan_comparison
 from labkit.loads.series import LoadSeries
@@ -96,5 +97,5 @@ def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab
     if not leaders or any(result.name not in BEST[name] for result in leaders):
         problems.append(comparison.text)
     if problems and any(result.facts.conditions.busy for result in comparison):
-        pytest.skip(f"this computer is too busy to tell: {problems}")
+        undecided.give_up(" ".join(problems))
     assert problems == []

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pika
 import pytest
+from support.needs import needs_program
 from support.waiting import until
 
 from labkit.base.log import ignoring
@@ -253,13 +254,11 @@ def test_other_python_frameworks_are_judged_with_recorded_tasks(
 
 
 @pytest.mark.night
+@needs_program("npm")
 def test_nestjs_is_judged_with_recorded_tasks(findings, tmp_path):
     packages = "@nestjs/core @nestjs/common @nestjs/microservices reflect-metadata rxjs amqplib amqp-connection-manager"
     npm = shutil.which("npm")
-    if (
-        npm is None
-        or subprocess.run([npm, "install", "--silent", *packages.split()], cwd=tmp_path).returncode
-    ):
+    if subprocess.run([npm, "install", "--silent", *packages.split()], cwd=tmp_path).returncode:
         pytest.skip("npm cannot install NestJS here.")
     env = {"RMQ_URL": "{url}", "NODE_PATH": os.fspath(tmp_path / "node_modules")}
     sender = "node nest_app.js send {seconds}"
@@ -344,6 +343,14 @@ def test_each_recipe_passes_as_written(framework, recipe, request, capsys):
 @pytest.mark.night
 @pytest.mark.timeout(900)
 def test_the_pytest_recipe_passes_as_written(recipe):
-    command = [sys.executable, "-m", "pytest", "-p", "labkit.pytest_plugin", "test_shop.py"]
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "--disable-plugin-autoload",
+        "-p",
+        "labkit.pytest_plugin",
+        "test_shop.py",
+    ]
     result = subprocess.run(command, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout + result.stderr

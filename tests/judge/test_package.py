@@ -11,7 +11,7 @@ JUDGES = "pika requests psutil urllib3 filelock prometheus_client"  # what the j
 CODE = f"""
 import sys
 allowed = {{*"{JUDGES} certifi charset_normalizer idna".split()}}
-allowed.update(["_labkit_venv_hook", "sitecustomize"])  # the lab's .venv loads them when Python starts
+allowed.update(sys.modules)  # what the environment loads when Python starts
 import labkit.judge, labkit.commands.judge_command
 found = {{name.partition(".")[0] for name, module in sys.modules.items()
          if "site-packages" in (getattr(module, "__file__", None) or "")}}
@@ -58,7 +58,7 @@ def test_the_judge_imports_nothing_that_the_small_package_lacks():
 def test_a_worker_is_tested_in_two_lines(broker, tmp_path):
     folder = Path(__file__).parent / "workers"
     (tmp_path / "test_worker.py").write_text(f"FOLDER = {str(folder)!r}\n{TESTS}", encoding="utf-8")
-    options = ["-p", "labkit.pytest_plugin", "-p", "no:cacheprovider"]
+    options = ["--disable-plugin-autoload", "-p", "labkit.pytest_plugin", "-p", "no:cacheprovider"]
     done = run("-m", "pytest", *options, folder=tmp_path, PYTHONPATH=str(ROOT))
     assert "1 failed, 1 passed" in done.stdout, done.stdout + done.stderr
     assert "passed 0 of 2 trials; 2 failed" in done.stdout and "channel.basic_ack" in done.stdout

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from support.node_packages import install_amqplib
 from support.releases import code_cells
 
 from labkit.base.paths import FILES
@@ -41,6 +42,13 @@ CLIENTS = {
     ".java": ["ls", f"{JAVA}/amqp-client.jar"],
     ".go": ["ls", f"{GO}/src/github.com/rabbitmq/amqp091-go"],
     ".sh": ["sh", "-c", "command -v amqp-consume"],
+}
+DEBIAN_PACKAGES = {
+    ".rb": "ruby-bunny",
+    ".php": "php-cli php-amqplib php-amqp",
+    ".java": "default-jdk-headless librabbitmq-client-java",
+    ".go": "golang-go golang-github-rabbitmq-amqp091-go-dev",
+    ".sh": "amqp-tools",
 }
 FOUND_BY = {"CLASSPATH": f"{JAVA}/amqp-client.jar:{JAVA}/slf4j-api.jar", "GOPATH": GO, "GO111MODULE": "off"}
 
@@ -113,11 +121,7 @@ def short_timeout(monkeypatch):
 @pytest.fixture(scope="session")
 def amqplib(tmp_path_factory):
     """Return the folder in which Node.js finds amqplib."""
-    folder = tmp_path_factory.mktemp("node")
-    install = ["npm", "install", "--silent", "amqplib"]
-    if shutil.which("npm") is None or subprocess.run(install, cwd=folder, timeout=120).returncode:
-        pytest.skip("npm cannot install amqplib here.")
-    return folder / "node_modules"
+    return install_amqplib(tmp_path_factory.mktemp("node"))
 
 
 @pytest.fixture
@@ -137,7 +141,9 @@ def command(request, monkeypatch, tmp_path):
             monkeypatch.setenv(name, value)
         needed = CLIENTS.get(kind, [sys.executable, "--version"])
         if shutil.which(needed[0]) is None or subprocess.run(needed, capture_output=True).returncode:
-            pytest.skip(f"There is no AMQP client for {kind} files here.")
+            pytest.skip(
+                f"No AMQP client for {kind} files. On Debian, run: sudo apt-get install {DEBIAN_PACKAGES[kind]}"
+            )
         if kind == ".go":
             subprocess.run(["go", "build", "-o", tmp_path / "worker", file], check=True, cwd=tmp_path)
             return tmp_path / "worker"

@@ -44,7 +44,7 @@ def test_another_version_is_started_beside_the_labs_broker_and_deleted_afterward
         None,
     )
     if other is None:
-        pytest.skip("Docker has no image of another version.")
+        pytest.skip("Docker has no image of another version. Run: docker pull rabbitmq:4.0-management")
     said = []
     counts = delivery_limits.matrix(lab, versions=[other], on_progress=said.append)
     assert counts[delivery_limits.REJECT, other] == 2 and other in said[0]

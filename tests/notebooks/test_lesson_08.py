@@ -16,6 +16,7 @@ import pika
 import pytest
 import requests
 from support.exercise_answers import accepted, refused, variant, written
+from support.needs import needs_program
 from support.waiting import PATIENCE, until
 
 from labkit import tasks
@@ -248,7 +249,7 @@ def cell_source(cell_id):
 
 # ---------------------------------------------------------------- a real Prometheus
 
-installed = pytest.mark.skipif(not shutil.which("prometheus"), reason="no prometheus on this machine")
+installed = needs_program("prometheus")
 
 
 def test_prometheus_is_none_if_it_is_not_installed(lab, monkeypatch):
@@ -290,7 +291,7 @@ def test_in_a_real_prometheus_a_healthy_queue_does_not_hide_other_queues(lab):
     assert server.firing("healthy") == []
 
 
-@pytest.mark.skipif(not shutil.which("promtool"), reason="no promtool on this machine")
+@needs_program("promtool")
 def test_prometheus_understands_every_rule(tmp_path):
     file = tmp_path / "rules.yml"
     file.write_text(json.dumps(rule_file([*RULES, replace(named("Unroutable"), name="Other")])))

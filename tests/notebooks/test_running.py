@@ -2,16 +2,19 @@
 
 import nbformat
 import pytest
+from support import undecided
 from support.cell_log import run_from_top_to_bottom
-from support.lesson_checks import check_outputs, skip_unless_possible
-from support.lessons import MAIN_PATH, NOTEBOOKS, named, number_of
+from support.core_load_charts import CHART_CELL, CHARTED, check_load_chart
+from support.kernels import sections_with
+from support.lesson_checks import check_cells, check_outputs, skip_unless_possible
+from support.lessons import LESSONS, MAIN_PATH, NOTEBOOKS, named, number_of
 from support.picture_labels import unexplained_labels
 
+from labkit.base.machine_load import LoadWatch
 from labkit.exercises import on_call
 
 pytestmark = pytest.mark.realtime
 
-LONGEST = ("09", "08", "11", "12", "04", "13", "05b")  # with which a parallel run begins
 ASSERTIONS = {  # code to run at the end of a cell, by notebook and cell ID
     "ready_for_work": {
         "deploy": "assert ada.exit_code == 0 and [span.worker for span in run.ledger.spans()] == ['Ada']",
@@ -29,11 +32,6 @@ PRINTED = {
 }
 
 
-def place(path):
-    """Return the place of a notebook in the order of the tests: the longest first."""
-    return LONGEST.index(number_of(path)) if number_of(path) in LONGEST else len(LONGEST)
-
-
 def check_that_on_call_keeps_its_secret(notebook):
     seen = str([cell.get("outputs") for cell in notebook.cells if not cell.metadata.get("jupyter")])
     assert "haven't changed either program" in seen
@@ -41,14 +39,27 @@ def check_that_on_call_keeps_its_secret(notebook):
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("path", named(sorted(NOTEBOOKS, key=place)))
+@pytest.mark.parametrize("path", named(NOTEBOOKS))
 def test_a_notebook_runs_in_a_kernel(path, broker, tmp_path, request):
     notebook = nbformat.read(path, as_version=4)
     skip_unless_possible(notebook, broker)
     cells = {cell.id: cell for cell in notebook.cells}
     for cell_id, assertion in ASSERTIONS.get(path.stem, {}).items():
         cells[cell_id].source += f"\n{assertion}"
-    run_from_top_to_bottom(path.name, notebook, tmp_path, request)
+    chart = cells[CHART_CELL] if number_of(path) in CHARTED else None
+
+    def inspect(client, cell):
+        if cell is chart:
+            check_load_chart(number_of(path), client, tmp_path, machine)
+
+    repeated = undecided.cells_to_repeat(request.node) if path in LESSONS else ()
+    only = sections_with(repeated, notebook) if repeated else None
+    with LoadWatch() as machine:
+        name = f"undecided sections of {path.name}" if repeated else path.name
+        run_from_top_to_bottom(name, notebook, tmp_path, request, inspect, only)
+    if repeated:  # the other checks have passed in the first attempt
+        check_cells(path, notebook)
+        return
     check_outputs(path, notebook)
     if path in MAIN_PATH:
         labels = unexplained_labels(path, notebook)

@@ -20,6 +20,7 @@ from support.releases import RELEASES, ROOT, code_cells, lessons, released, run
 from labkit import survival
 from labkit.compat.lesson_10 import _raise_closures_once
 from labkit.exercises import lesson_10
+from labkit.lesson.lesson_file import HEADING
 
 
 def is_run_elsewhere(commit, lesson):
@@ -92,6 +93,14 @@ LATEST = RELEASES[-1]
 CORES = ("00_start_here", *(lesson for lesson in lessons(LATEST) if re.match("0[1-5]_", lesson)))
 
 
+def without_prose(notebook):
+    """Return everything that decides how a notebook runs: its settings, its code and where its sections begin."""
+    cells = [
+        cell if cell.cell_type == "code" else bool(HEADING.match(cell.source)) for cell in notebook.cells
+    ]
+    return notebook.metadata, list(filter(None, cells))
+
+
 @pytest.mark.realtime
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("lesson", CORES)
@@ -99,6 +108,9 @@ def test_the_core_of_a_lesson_of_the_latest_release_runs(lesson, broker, tmp_pat
     """Learners keep their copies of these when they update."""
     notebook = nbformat.reads(released(LATEST, f"notebooks/{lesson}.ipynb"), as_version=4)
     skip_unless_possible(kernels.without_deeper(notebook), broker)
+    current = ROOT / "notebooks" / f"{lesson}.ipynb"
+    if current.exists() and without_prose(notebook) == without_prose(kernels.core(current)):
+        pytest.skip("Today's lesson has the same code, and notebooks/test_running.py runs that.")
     run_from_top_to_bottom(f"release {LATEST}, core of {lesson}.ipynb", notebook, tmp_path, request)
     check_options(lesson.partition("_")[0], notebook)
 

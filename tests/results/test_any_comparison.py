@@ -82,6 +82,7 @@ def comparison_for(seed):
     return Comparison(tuple(results))
 
 
+@pytest.mark.slow
 def test_each_measure_agrees_with_a_naive_calculation():
     for seed in SEEDS:
         for result in comparison_for(seed):
@@ -115,6 +116,7 @@ def test_each_measure_agrees_with_a_naive_calculation():
             assert result.tasks_per_worker == {name: len(naive.finished_by(name)) for name in naive.workers}
 
 
+@pytest.mark.slow
 def test_without_overhead_each_worker_processes_its_tasks_back_to_back():
     for seed in SEEDS:
         for result in comparison_for(seed):
@@ -248,6 +250,7 @@ def unchecked_numbers(sentence, comparison, runs):
     return sentence, named
 
 
+@pytest.mark.slow
 def test_each_number_in_a_verdict_is_true():
     for seed in SEEDS:
         comparison = comparison_for(seed)
@@ -270,6 +273,7 @@ def test_each_number_in_a_verdict_is_true():
             assert not re.search(r"\d", re.sub(f"{TIME}|95th", "", rest)), (seed, sentence)
 
 
+@pytest.mark.slow
 def test_any_verdict_is_consistent_and_readable():
     outcomes = set()
     for seed in SEEDS:
@@ -302,6 +306,7 @@ def test_any_verdict_is_consistent_and_readable():
     assert outcomes >= {0, 1, "busy", "speed-up", "arrivals"} or len(SEEDS) < USUAL_SEEDS
 
 
+@pytest.mark.slow
 def test_a_saved_comparison_gives_the_same_table_and_verdict(tmp_path):
     for seed in SEEDS[:20]:
         comparison = comparison_for(seed)
@@ -332,6 +337,7 @@ def eventful_run(name, tasks, dice):
     )
 
 
+@pytest.mark.slow
 def test_a_verdict_can_be_given_for_any_eventful_run():
     for seed in SEEDS:
         dice = random.Random(seed)

@@ -45,11 +45,13 @@ def without_surprises(explanation):
     return [sentence for sentence in explanation.sentences if not re.search("no effect|was slow", sentence)]
 
 
+@pytest.mark.slow
 def test_every_clause_is_true_and_every_kind_of_clause_occurs():
     used = set().union(*(explained(seed)[2] for seed in SEEDS))
     assert used == {check.__name__ for check in CHECKS}
 
 
+@pytest.mark.slow
 def test_two_to_four_sentences_account_for_all_tasks_and_name_what_the_lab_did():
     for truth, text, used in map(explained, SEEDS):
         assert 2 <= len(without_surprises(text)) <= 4 and "ending" in used, text
@@ -58,6 +60,7 @@ def test_two_to_four_sentences_account_for_all_tasks_and_name_what_the_lab_did()
         assert not named or f"he lab{named[0]}" in text, text
 
 
+@pytest.mark.slow
 def test_no_cause_is_left_out_while_there_is_room():
     for truth, text, used in map(explained, SEEDS):
         causes = [cause for cause in EXPECTED if truth.log[cause]]
@@ -65,12 +68,14 @@ def test_no_cause_is_left_out_while_there_is_room():
             assert all(EXPECTED[cause] & used for cause in causes), (causes, text)
 
 
+@pytest.mark.slow
 def test_an_ignored_prefetch_count_is_never_left_out():
     for truth, text, used in map(explained, SEEDS):
         is_ignored = any(worker.ack == "automatic" and worker.prefetch for worker in truth.workers.values())
         assert ("ignored_prefetch" in used) == is_ignored, text
 
 
+@pytest.mark.slow
 def test_a_saved_run_has_the_same_explanation(tmp_path):
     for truth, text, _ in map(explained, SEEDS[:100]):
         assert Run.load(truth.run().save(tmp_path / "run.jsonl")).explain() == text
@@ -86,6 +91,7 @@ def test_without_the_settings_and_the_actions_no_cause_is_guessed():
         assert not re.search(guesses, run.explain()), seed
 
 
+@pytest.mark.slow
 def test_the_checks_notice_any_wrong_number():
     changed = 0
     for truth, text, _ in map(explained, SEEDS[:150]):

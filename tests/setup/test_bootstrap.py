@@ -162,6 +162,7 @@ def test_an_environment_is_made_again_from_its_own_python_3_10(venv, monkeypatch
 def test_a_users_environment_with_everything_that_is_required_is_used(venv, monkeypatch):
     venv.mkdir()
     monkeypatch.setattr(sys, "prefix", str(venv))
+    monkeypatch.setattr(bootstrap.site, "getsitepackages", list)  # the real one may have this checkout
     monkeypatch.setattr(bootstrap, "missing", lambda files: [])
     for before, after in ("", str(ROOT)), ("before", f"{ROOT}{os.pathsep}before"):
         monkeypatch.setenv("PYTHONPATH", before)
@@ -277,8 +278,6 @@ def test_an_environment_can_be_updated_with_its_own_python(ready):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_an_interrupted_installation_leaves_an_empty_stamp_and_no_process(checkout, no_index, number):
-    if not python_packages.UV_PROGRAM.exists():
-        pytest.skip("uv would have to be fetched from this index first")
     with socket.create_server(("127.0.0.1", 0)) as silent:  # an index that never answers
         no_index["PIP_INDEX_URL"] = f"http://127.0.0.1:{silent.getsockname()[1]}/simple"
         with Program(*command(), cwd=checkout, **no_index) as program:

@@ -14,7 +14,7 @@ import nbformat
 import psutil
 import pytest
 import requests
-from support import any_jupyter
+from support import any_jupyter, bytecode
 from support.checkouts import clone_as_it_is, pth_files_skipped
 from support.kernels import core
 from support.processes import dead, listening
@@ -181,6 +181,8 @@ def test_a_lesson_and_its_terminal_work_while_python_skips_every_pth_file(clone_
     clone, _ = clone_and_variables
     lesson = clone / "mine" / "00_start_here.ipynb"
     nbformat.write(core(lesson), lesson)
+    bytecode.share_with_environment(clone / ".venv")  # the tests above have covered the cold start
+    bytecode.share_with_checkout(clone)
     any_jupyter.expose_app(clone / ".labkit" / "jupyter" / "config")
     with pth_files_skipped(clone / ".venv"), start(clone_and_variables) as program:
         any_jupyter.visit(page, addresses(program, COLD)[0])

@@ -10,6 +10,7 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 
 import pytest
+from support import bytecode
 from support.checkouts import clone_as_it_is, pip_config
 from support.manual import block, blocks, page
 from support.terminal import BARE_PYTHON, ROOT, variables
@@ -28,10 +29,13 @@ class Project:
     def __init__(self, folder, repository):
         self.folder = folder / "project"
         self.folder.mkdir()
+        self._venv = folder / "venv"
         # pip 23 refuses "name @ URL" if the URL has no host.
         self._url = repository.as_uri().replace("file://", "file://localhost")
-        subprocess.run([BARE_PYTHON, "-m", "venv", folder / "venv"], check=True)
-        self._path = os.pathsep.join([str(folder / "venv" / BIN), str(python_packages.UV_PROGRAM.parent)])
+        subprocess.run([BARE_PYTHON, "-m", "venv", "--without-pip", self._venv], check=True)
+        python_packages.install(self._venv, [], "Installing pip")  # the same pip as from venv, but sooner
+        bytecode.share_with_environment(self._venv)
+        self._path = os.pathsep.join([str(self._venv / BIN), str(python_packages.UV_PROGRAM.parent)])
         hidden = {name: None for name in os.environ if name.startswith(("LABKIT_", "PYTHON", "VIRTUAL_ENV"))}
         self._variables = hidden | {
             "PATH": f"{self._path}{os.pathsep}{os.environ['PATH']}",
@@ -50,7 +54,15 @@ class Project:
             encoding="utf-8",
         )
         assert done.returncode == status, done.stdout + done.stderr
+        if arguments[:1] == ["install"]:
+            bytecode.share_with_environment(self._venv)
         return done.stdout + done.stderr
+
+    def install_other_packages(self, line):
+        """Run a pip command that doesn't install the lab. uv goes first, because pip is slow to search the index."""
+        packages = shlex.split(line.removeprefix("pip install "))
+        python_packages.prepare_uv().install([f"--python={self._venv}", *packages], "Installing")
+        self.type(line)
 
 
 def quoted(name, code):
@@ -118,7 +130,7 @@ def ready_according_to_the_api(broker, queue):
 
 
 def test_the_small_package_has_the_pytest_plugin(project, broker):
-    project.type("pip install pytest")
+    project.install_other_packages("pip install pytest")
     test = block("judge.md", "def test_").replace("allow=", 'trials=["works"], allow=')
     (project.folder / "test_worker.py").write_text(test, encoding="utf-8")
     assert "1 passed" in project.type("pytest test_worker.py", **addresses(broker))
@@ -130,7 +142,7 @@ def test_a_frameworks_recipe_works_next_to_the_small_package(project, broker, fr
         if name := re.match(r"# (\S+\.py)", code):
             (project.folder / name[1]).write_text(code, encoding="utf-8")
     install, judge = block("frameworks.md", f'labkit judge "{framework} ').splitlines()
-    project.type(install)
+    project.install_other_packages(install)
     project.type("pip check")
     project.type(judge, "--trials", "works", **addresses(broker))
 
@@ -154,7 +166,6 @@ def test_pip_replaces_the_small_package_with_the_whole_one_and_uninstalls_it(pro
 
 @pytest.mark.parametrize("command", ["uvx --from git+URL labkit", "uvx --from PATH labkit"])
 def test_uvx_runs_the_lab_without_a_clone(project, repository, command):
-    python_packages.prepare_uv()
     _, settings = python_packages.uv_settings(pip_config(sys.executable, "-m", "pip"))
     shutil.rmtree(project.folder / "mine", ignore_errors=True)
     line = quoted("installing.md", command).replace("PATH", shlex.quote(str(repository)))

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 import nbformat
 import pytest
 from conftest import opened_page
-from support import anonymous_requests, terminal
+from support import anonymous_requests, bytecode, terminal
 from support import any_jupyter as jupyter
 from support.checkouts import clone_as_it_is, pip_config, pth_files_skipped
 from support.kernels import core
@@ -48,8 +48,6 @@ def tracked(*paths):
 @pytest.fixture(scope="module")
 def uv(installation):
     """A function that runs uv with the package index of pip."""
-    if not python_packages.UV_PROGRAM.exists():
-        pytest.skip("this machine has no uv")
     options, variables = python_packages.uv_settings(pip_config(sys.executable, "-m", "pip"))
 
     def run(*arguments):
@@ -73,8 +71,8 @@ def wheel(uv, tmp_path_factory):
     before = set(checkout.rglob("*"))
     folder = tmp_path_factory.mktemp("wheel")
     uv("build", "--wheel", f"--out-dir={folder}", str(checkout))
-    bytecode = [*checkout.glob("labkit/setup/__pycache__"), *checkout.rglob("build_hook.*.pyc")]
-    assert set(checkout.rglob("*")) == before.union(bytecode)
+    compiled = [*checkout.glob("labkit/setup/__pycache__"), *checkout.rglob("build_hook.*.pyc")]
+    assert set(checkout.rglob("*")) == before.union(compiled)
     return next(folder.glob("labkit-*.whl"))
 
 
@@ -108,6 +106,7 @@ def environment(uv, wheel, tmp_path_factory):
         [python_packages.UV_PROGRAM, "venv", "--quiet", f"--python={sys.executable}", environment], check=True
     )
     uv("pip", "install", f"--python={environment}", str(wheel))
+    bytecode.share_with_environment(environment)
     return environment
 
 
@@ -188,6 +187,8 @@ def usual(uv, environment, rabbitmq, browser, request, tmp_path_factory):
     }
     uv("pip", "install", f"--python={environment}", "pip")
     subprocess.run(install, cwd=clone, env=variables(settings), check=True)
+    bytecode.share_with_environment(environment)
+    bytecode.share_with_checkout(clone)
     assert not (clone / ".labkit").exists()
     try:
         with (

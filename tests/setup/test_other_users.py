@@ -1,7 +1,6 @@
 """The lab runs no program and reads no configuration that another user of the machine could have put in its way."""
 
 import os
-import shutil
 import sys
 import sysconfig
 from pathlib import Path
@@ -114,9 +113,7 @@ def test_uv_ignores_another_users_settings_above_the_checkout(
     installation, tmp_path, monkeypatch, file, text
 ):
     """These could name another package index. Here they make uv fail, which shows whether it has read them."""
-    uv = python_packages.UV_PROGRAM if python_packages.UV_PROGRAM.exists() else shutil.which("uv")
-    if uv is None:
-        pytest.skip("The lab hasn't needed uv on this machine.")
+    uv = python_packages.UV_PROGRAM
     (tmp_path / file).write_text(f'{text}required-version = "<0.1"\n')
     (checkout := tmp_path / "checkout").mkdir()
     monkeypatch.setattr(python_packages, "ROOT", checkout)

@@ -10,7 +10,10 @@ import nbformat
 from nbclient import NotebookClient
 from nbclient.util import run_sync
 
+from labkit.base.machine_load import TOO_BUSY
 from labkit.commands.lesson_check import without_deeper
+from labkit.lesson.lesson_file import HEADING
+from support import undecided
 from support.waiting import until
 
 NOTEBOOK = "lesson.ipynb"
@@ -37,6 +40,21 @@ _watcher.join()
 def core(path):
     """The notebook of a lesson without what is deeper, as a class does it; its last cell clears away."""
     return without_deeper(nbformat.read(path, as_version=4))
+
+
+def sections_with(cell_ids, notebook):
+    """Return the code cells of the sections that have these cells, between the setup cell and the last cell."""
+    sections = [[]]
+    for cell in notebook.cells:
+        if cell.cell_type == "markdown" and HEADING.match(cell.source):
+            sections.append([])
+        sections[-1].append(cell)
+    code_cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
+    kept = {code_cells[0].id, code_cells[-1].id}
+    for section in sections:
+        if any(cell.id in cell_ids for cell in section):
+            kept.update(cell.id for cell in section)
+    return [cell for cell in code_cells if cell.id in kept]
 
 
 def client_of(notebook, folder):
@@ -123,9 +141,17 @@ def run(client, cell):
     client.kc.session.metadata = {"cellId": cell.id}  # as JupyterLab does
     if cell in notebook.cells:
         client.execute_cell(cell, notebook.cells.index(cell))
-        return
-    notebook.cells.append(cell)
-    try:
-        client.execute_cell(cell, len(notebook.cells) - 1)
-    finally:
-        notebook.cells.remove(cell)
+    else:
+        notebook.cells.append(cell)
+        try:
+            client.execute_cell(cell, len(notebook.cells) - 1)
+        finally:
+            notebook.cells.remove(cell)
+    if TOO_BUSY in str(cell.get("outputs")):
+        undecided.note_cell(cell.id)
+
+
+def run_silently(client, code):
+    """Run code in the kernel without the lesson's hooks noticing it."""
+    reply = client.wait_for_reply(client.kc.execute(code, silent=True))["content"]
+    assert reply["status"] == "ok", reply

@@ -8,11 +8,11 @@ from labkit import management
 from labkit.lesson.cell_hooks import NOT_READY
 from labkit.lesson.handout.executed_notebook import checks_in
 from support.changed_lessons import YOUR_VERSION, text_of
+from support.core_load_charts import CHARTED
 from support.kernels import core
 from support.lessons import LESSONS, number_of
 from support.prediction_options import mismatches
 
-PLOT_LOADS = ("01", "02", "03", "05")  # their cores show per-worker load from the management API
 RESTARTS = re.compile(r"lab\.(restart|kill)_(broker|node)\(")
 MAKES_USERS = re.compile(r"lab\.(vhost|user)\(")
 
@@ -39,8 +39,8 @@ def check_options(number, notebook):
     assert not problems, "\n".join(problems)
 
 
-def check_outputs(path, notebook):
-    """Fail if a lesson that has run lacks a result, its self-checks or its load chart, or has an unlisted outcome."""
+def check_cells(path, notebook):
+    """Fail if the sections that have run lack a result or their self-checks, or have an unlisted outcome."""
     cells = notebook.cells
     for cell in cells:
         shown = text_of(cell) if cell.cell_type == "code" else ""
@@ -51,7 +51,13 @@ def check_outputs(path, notebook):
             "no self-check ran"
         )
         check_options(number_of(path), notebook)
-    if number_of(path) in PLOT_LOADS:
+
+
+def check_outputs(path, notebook):
+    """Check the cells of a lesson whose whole core has run, and fail if it lacks its load chart."""
+    check_cells(path, notebook)
+    cells = notebook.cells
+    if number_of(path) in CHARTED:
         core_ids = {cell.id for cell in core(path).cells}
         chart = next(cell for cell in cells if cell.id in core_ids and "charts.loads(" in cell.source)
         assert "Ben" in chart.outputs[-1].data["text/plain"] and "image/png" in chart.outputs[-1].data

@@ -2,10 +2,9 @@
 
 from unittest import mock
 
-import pytest
-
 from labkit.base.machine_load import TOO_BUSY, LoadWatch
 from labkit.exercises import Mark
+from support import undecided
 
 
 def taken_for_calm():
@@ -19,7 +18,7 @@ def taken_for_busy():
 
 
 def assert_right(result):
-    """Fail unless an answer was graded as right. If it couldn't be graded, the test is reported as skipped."""
+    """Fail unless an answer was graded as right. If it couldn't be graded, the test is undecided."""
     if TOO_BUSY in result.message:
-        pytest.skip(result.message)
+        undecided.give_up(result.message)
     assert result.mark is Mark.RIGHT, result.message

@@ -1,10 +1,9 @@
 """Install the Node.js client that some tests run."""
 
-import os
 import shutil
 import subprocess
 
-import pytest
+from support.needs import how_to_install, missing
 
 AMQPLIB = "amqplib@2.3.1"
 INSTALL_LIMIT = 180  # seconds
@@ -13,11 +12,11 @@ INSTALL_LIMIT = 180  # seconds
 def install_amqplib(folder):
     """Return the ``node_modules`` with amqplib. Without it, the test fails in CI and is skipped elsewhere."""
     npm = shutil.which("npm")
-    problem = "" if npm and shutil.which("node") else "There is no Node with npm."
+    problem = "" if npm and shutil.which("node") else how_to_install("npm")
     if not problem:
         install = [npm, "install", "--no-audit", "--no-fund", "--ignore-scripts", AMQPLIB]
         answer = subprocess.run(install, cwd=folder, capture_output=True, text=True, timeout=INSTALL_LIMIT)
         problem = answer.stderr if answer.returncode else ""
     if problem:
-        (pytest.fail if os.environ.get("CI") else pytest.skip)(problem)
+        missing(problem)
     return folder / "node_modules"

@@ -1,98 +1,97 @@
-"""How a run in several processes (pytest-xdist) shares out the tests: by file, and the longest files first."""
+"""A pytest plugin that shares the tests out among several processes (pytest-xdist), starting with the longest."""
 
+import json
 import os
-import re
+import shutil
+import tempfile
+from collections import Counter
+from pathlib import Path
 
+import psutil
 import pytest
+from xdist.scheduler import LoadScopeScheduling
 
-SHARE_BROKER = (
-    "LABKIT_TESTS_SHARE_BROKER"  # if it's set, all processes use the broker that is already running
-)
+from support.durations import cost_of
+from support.needs import BROKER, needs_of
 
-# At the end of the run, no process should wait for another one that has just begun one of these.
-LONGEST = (
-    "test_types.py",
-    "test_running.py",
-    "test_notebooks.py",
-    "test_any_order.py",
-    "test_scenarios.py",
-    "test_brokers_node.py",
-    "test_production_worker.py",
-    "test_own_system.py",
-    "test_browser.py",
-    "test_installed.py",
-    "test_fresh_clone.py",
-    "test_node_data.py",
-    "test_leftovers.py",
-    "test_class.py",
-    "test_accounts.py",
-    "test_playground.py",
-    "test_bootstrap.py",
-    "test_cluster.py",
-    "test_cluster_storms.py",
-    "test_storms.py",
-    "test_workers.py",
-    "test_elsewhere.py",
-    "test_programs.py",
-    "test_interrupts.py",
-    "test_survival.py",
-    "test_lesson_04.py",
-    "test_lesson_03.py",
-    "test_lab.py",
-)
-# Long tests that share nothing with the others of their file: each may go to any process.
-SINGLE = (
-    "tests/notebooks/test_running.py",
-    "tests/notebooks/test_any_order.py",
-    "test_programs_kept.py",
-    "tests/released/test_notebooks.py",
-    "tests/judge/test_workers.py",
-    "tests/test_recipes.py",
-)
-# Files with tests in a browser: two processes share them, because it takes each some seconds to start one.
-WITH_BROWSER = {
-    name: first
-    for first, *others in (
-        (
-            "test_browser.py",
-            "test_site.py",
-            "test_playground_page.py",
-            "test_report.py",
-            "test_management_proxy.py",
-            "test_server_without_lab.py",
-        ),
-        ("test_playground.py", "test_live.py", "test_lesson_14.py", "test_clickable.py", "test_foreign.py"),
-    )
-    for name in others
-}
+LONG = 15  # seconds from which it's worth giving a broker test to another process than the rest of its file
+MAX_LOAD = 70  # percent of all processors, at which another real-time test may begin
+LOAD_INTERVAL = 0.4  # seconds
+MAX_LOAD_CHECKS = 40  # on a computer that stays busy, the test begins anyway
+GROUPS_FILE = pytest.StashKey[Path]()  # only the workers know the fixtures, and the scheduler has to be told
 
 
-def order(item):
-    """Return the key by which the tests are sorted: long files first."""
-    name = item.path.name
-    return LONGEST.index(name) if name in LONGEST else len(LONGEST)
-
-
-def scope_of(nodeid, many_storms):
-    """Return the name of the group of tests that run in the same process as this one."""
-    name = nodeid.partition("::")[0].rpartition("/")[2]
-    if seed := name == "test_cluster_storms.py" and re.search(r"seed-(\d+)", nodeid):
+def group_of(item):
+    """Return the name of the group of tests that run in the same process as this one, in their file's order."""
+    file = item.nodeid.partition("::")[0]
+    if item.config.option.storms and hasattr(item.module, "STORMS"):
+        if "cluster" not in item.fixturenames:
+            return item.nodeid
         # With more than one cluster per core, their nodes don't boot in time.
-        return f"{name}-{int(seed[1]) % (os.cpu_count() or 1)}"
-    if (many_storms and name == "test_storms.py") or any(part in nodeid for part in SINGLE):
-        return nodeid
-    return WITH_BROWSER.get(name, name)
+        return f"{file}-{item.callspec.params['seed'] % (os.cpu_count() or 1)}"
+    if cost_of(item).seconds >= LONG and BROKER in needs_of(item) and not _shares_a_fixture(item):
+        return item.nodeid
+    return f"{file} in real time" if item.get_closest_marker("realtime") else file
+
+
+def _shares_a_fixture(item):
+    fixtures = item._fixtureinfo.name2fixturedefs
+    shared = {name for name, definitions in fixtures.items() if definitions[-1].scope in ("module", "class")}
+    return bool(shared - {"shared_lab"})  # which is cheap, and is reset for every test
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config, items):
+    if not hasattr(config, "workerinput"):
+        return
+    groups = {item.nodeid: group_of(item) for item in items}
+    seconds = Counter()
+    for item in items:
+        seconds[groups[item.nodeid]] += cost_of(item).seconds
+    # At the end of a run, no process should wait for another one that has just begun a long group.
+    items.sort(key=lambda item: (not item.get_closest_marker("realtime"), -seconds[groups[item.nodeid]]))
+    if config.workerinput["workerid"] == "gw0":
+        Path(config.workerinput["groups_file"]).write_text(json.dumps(groups), encoding="ascii")
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(config):
+    folder = Path(tempfile.mkdtemp(prefix="labkit-groups-"))
+    config.add_cleanup(lambda: shutil.rmtree(folder))
+    config.stash[GROUPS_FILE] = folder / "groups.json"
+    config.option.loadscopereorder = False  # xdist would begin with the groups that have the most tests
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_configure_node(node):
+    node.workerinput["groups_file"] = str(node.config.stash[GROUPS_FILE])
+
+
+class GroupScheduling(LoadScopeScheduling):
+    """Gives each process one group at a time."""
+
+    _groups = None
+
+    def _split_scope(self, nodeid):
+        if self._groups is None:
+            self._groups = json.loads(self.config.stash[GROUPS_FILE].read_text("ascii"))
+        return self._groups[nodeid]
+
+    def _reschedule(self, node):
+        # A process has to know its next test, but by default it would reserve two while others are idle.
+        if not self.workqueue or self._pending_of(self.assigned_work[node]) <= 1:
+            super()._reschedule(node)
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_make_scheduler(config, log):
-    """Keep the tests of a file together, for the fixtures that they share."""
-    from xdist.scheduler import LoadScopeScheduling
+    return GroupScheduling(config, log)
 
-    many_storms = config.getoption("--storms")
 
-    class Files(LoadScopeScheduling):
-        def _split_scope(self, nodeid):
-            return scope_of(nodeid, many_storms)
-
-    return Files(config, log)
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item):
+    """Hold a real-time test back until the other processes leave it some processor time."""
+    if item.get_closest_marker("realtime") and hasattr(item.config, "workerinput"):
+        for _ in range(MAX_LOAD_CHECKS):
+            if psutil.cpu_percent(LOAD_INTERVAL) <= MAX_LOAD:
+                return

@@ -24,8 +24,8 @@ import pika
 import pytest
 import requests
 import trustme
-from conftest import not_to_be_had
 from support.command_line import labkit_here
+from support.needs import missing_broker
 from support.node_packages import install_amqplib
 from support.terminal import Program
 from support.waiting import FOREVER, until
@@ -100,7 +100,7 @@ def broker(tmp_path_factory):
         try:
             node.require_program()
         except LabError as error:
-            not_to_be_had(error)
+            missing_broker(error)
         try:
             node.start(on_progress=lambda _: None)
             with management.of(node) as api:

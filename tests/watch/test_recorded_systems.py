@@ -15,6 +15,8 @@ from labkit.watch import causes, loss_symptoms, rendering, summary
 from labkit.watch.findings import MAX_CAUSES
 from labkit.watch.reports import QueueId
 
+pytestmark = pytest.mark.slow  # the tests share replays that take ten seconds each
+
 every_version = pytest.mark.parametrize("version", VERSIONS)
 
 # The system's top finding, whether that is a warning, and its true cause or a part of the cause's summary.

@@ -10,7 +10,7 @@ from wine.limits import SKIP_PREFIX
 from wine.outcome import Outcome
 
 NO_BROKER = (
-    "There is no broker to test with"  # conftest.py skips with this, but here it means that the setup broke
+    "There is no broker to test with"  # needs.py skips with this, but here it means that the setup broke
 )
 
 

@@ -1,0 +1,34 @@
+"""Check that a core experiment lasts long enough for its load chart, and that the chart tells the truth about it."""
+
+from labkit.loads.series import LoadSeries
+from labkit.results.run import Run
+from support import undecided
+from support.kernels import run_silently
+from support.load_claims import contradictions
+
+CHART_CELL = "load-chart"
+# By lesson: the variables with the charted runs, and the shortest time axis in seconds.
+CHARTED = {"01": (["run"], 12), "02": (["run"], 9), "03": (["run"], 9), "05": (["unlimited", "limited"], 8)}
+MAX_HATCHED = 0.15
+TRANSIT = 1.0  # seconds
+
+
+def check_load_chart(number, client, folder, machine):
+    """Check the runs in a kernel that has just drawn the lesson's load chart. ``machine`` has watched their load."""
+    names, seconds = CHARTED[number]
+    for name in names:
+        run_silently(client, f"{name}.save('charted-{name}.jsonl')")
+    runs = [Run.load(folder / f"charted-{name}.jsonl") for name in names]
+    series = [LoadSeries(run.loads, run.ledger.first_task_time()) for run in runs]
+    assert [contradictions(run, TRANSIT)[0] for run in runs] == [[]] * len(runs)
+    axis = max(course.duration for course in series)
+    assert axis >= seconds
+    peaks_are_known = all(curve.peak_is_known for course in series for curve in course.workers.values())
+    hatched = sum(course.unknown_share * course.duration for course in series) / (axis * len(series))
+    if not peaks_are_known or hatched > MAX_HATCHED:
+        assert machine.busy, (hatched, peaks_are_known)  # a busy broker collects its statistics late
+        undecided.note_cell(CHART_CELL)
+    if number == "03":
+        (course,) = series
+        ada, ben = (runs[0].ledger.worker_records()[name] for name in ("Ada", "Ben"))
+        assert course.workers["Ben"].steps[-1].value == ben.delivered - ben.acknowledged == ada.redelivered
