@@ -8,11 +8,9 @@ from random import Random
 
 import nbformat
 import pytest
-from support.kernels import client_of, core, interrupt, kernel_of, problems, run
+from support.kernels import client_of, core, interrupt, kernel_of, problems, run, sections_of
 from support.lesson_checks import check_outputs, skip_unless_possible
 from support.lessons import LESSONS, number_of
-
-from labkit.lesson.lesson_file import HEADING
 
 pytestmark = pytest.mark.realtime
 
@@ -51,13 +49,8 @@ def in_any_order(cells, seed, all_twice):
 
     What takes long is run once, unless ``all_twice`` is set.
     """
-    random, sections = Random(seed), [[]]
-    for cell in cells:
-        if cell.cell_type == "code":
-            sections[-1].append(cell)
-        elif HEADING.match(cell.source):
-            sections.append([])
-    sections = [section for section in sections if section]
+    random = Random(seed)
+    sections = sections_of(cells)
     quick = [each for each in sections if not any(LONG.search(cell.source) for cell in each)]
     sections.append(random.choice(quick))
     random.shuffle(sections)

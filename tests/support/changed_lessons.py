@@ -6,8 +6,7 @@ import contextlib
 import nbformat
 
 from labkit.lesson.changed_card import TITLE
-from labkit.lesson.lesson_file import HEADING
-from support.kernels import client_of, kernel_of, problems, run
+from support.kernels import client_of, kernel_of, problems, run, sections_of
 from support.lessons import LESSONS, number_of
 from support.releases import released
 
@@ -67,14 +66,10 @@ class Learner:
         return self.value(expression)
 
     def _section_up_to(self, cell_id):
-        section = []
-        for cell in self.client.nb.cells:
-            if cell.cell_type == "code":
-                section.append(cell)
-            elif HEADING.match(cell.source):
-                section = []
-            if cell.id == cell_id:
-                return section
+        for section in sections_of(self.client.nb.cells):
+            cell_ids = [cell.id for cell in section]
+            if cell_id in cell_ids:
+                return section[: cell_ids.index(cell_id) + 1]
         raise AssertionError(f"There is no cell {cell_id}.")
 
 

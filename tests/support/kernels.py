@@ -42,16 +42,22 @@ def core(path):
     return without_deeper(nbformat.read(path, as_version=4))
 
 
+def sections_of(cells):
+    """Return the code cells under each heading that has any."""
+    sections = [[]]
+    for cell in cells:
+        if cell.cell_type == "code":
+            sections[-1].append(cell)
+        elif HEADING.match(cell.source):
+            sections.append([])
+    return [section for section in sections if section]
+
+
 def sections_with(cell_ids, notebook):
     """Return the code cells of the sections that have these cells, between the setup cell and the last cell."""
-    sections = [[]]
-    for cell in notebook.cells:
-        if cell.cell_type == "markdown" and HEADING.match(cell.source):
-            sections.append([])
-        sections[-1].append(cell)
     code_cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     kept = {code_cells[0].id, code_cells[-1].id}
-    for section in sections:
+    for section in sections_of(notebook.cells):
         if any(cell.id in cell_ids for cell in section):
             kept.update(cell.id for cell in section)
     return [cell for cell in code_cells if cell.id in kept]
