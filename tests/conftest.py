@@ -14,7 +14,13 @@ import pytest
 from support.needs import how_to_install, missing, missing_broker
 from support.run_settings import KEEP_BROKERS, SHARE_BROKER
 
-pytest_plugins = ["support.durations", "support.parallel", "support.selection", "support.undecided"]
+pytest_plugins = [
+    "support.durations",
+    "support.parallel",
+    "support.selection",
+    "support.threads",
+    "support.undecided",
+]
 pytest.register_assert_rewrite("support.core_load_charts")
 
 ROOT = Path(__file__).resolve().parents[1]

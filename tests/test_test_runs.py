@@ -77,6 +77,18 @@ def test_cheap(): pass
 def test_costly(): work()
 def test_on_a_broker(broker): pass
 """
+LEAKING_TESTS = """
+import threading, pytest
+from support.threads import new_threads
+
+@pytest.mark.parametrize("turn", [1, 2])
+def test_leaks(turn):
+    assert new_threads() == []
+    for name in ("worker-1", "producer"):
+        threading.Thread(target=threading.Event().wait, name=name, daemon=True).start()
+    assert [thread.name for thread in threading.enumerate()].count("worker-1") == turn
+    assert new_threads("worker") == ["worker-1"]
+"""
 
 
 @pytest.fixture
@@ -155,6 +167,12 @@ def test_long_groups_begin_first_and_tests_that_share_a_fixture_stay_together(su
     (suite / "durations.json").write_text(json.dumps(costs))
     assert phases.run_phases({"": ["-n1", "-v"]}) == 0
     assert "".join(re.findall(r"PASSED \S+::test_(\w)", capfd.readouterr().out)) == "eabdc"
+
+
+def test_a_test_sees_its_own_threads_but_not_those_of_earlier_tests(suite):
+    (suite / "test_sample.py").write_text(LEAKING_TESTS, encoding="utf-8")
+    assert phases.run_phases({"": ["-p", "support.threads"]}) == 0
+    assert attempts(suite) == {"leaks[1]": 1, "leaks[2]": 1}
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,11 @@
 """Alerts: raised by what is wrong on the real broker, silent before, and each rule by what its sentence says."""
 
-import threading
 import time
 from dataclasses import replace
 
 import pytest
 from support.servers import server
+from support.threads import new_threads
 from support.waiting import until
 
 from labkit import tasks
@@ -220,9 +220,9 @@ def test_an_alert_names_the_queues_that_it_is_about():
 
 def test_a_watcher_leaves_no_thread(lab, home):
     with Watcher(home) as watcher:
-        assert watcher.is_alive()
+        assert new_threads("alerts")
     watcher.stop()
-    assert not [thread for thread in threading.enumerate() if thread.name == "alerts"]
+    assert not new_threads("alerts")
 
 
 def test_the_snapshot_before_has_the_age_that_the_rule_needs():

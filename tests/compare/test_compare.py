@@ -1,7 +1,6 @@
 """Strategies compared on the real broker: the same tasks, one run each, and what the table says about them."""
 
 import contextlib
-import threading
 import time
 from types import SimpleNamespace
 
@@ -9,6 +8,7 @@ import numpy as np
 import pika.exceptions
 import pytest
 from hypothesis import settings
+from support.threads import new_threads
 
 from labkit import brokers, tasks
 from labkit.compare import Comparison, Strategy, compare, measure
@@ -301,9 +301,10 @@ def test_closing_a_tcp_proxy_cuts_its_connections_and_ends_its_thread(broker):
     parameters = broker.parameters("test relay")
     proxy = TcpProxy(parameters, 0.0)
     connection = brokers.connect(proxy.parameters_to(parameters))
+    assert new_threads("tcpproxy")
     proxy.close()
     proxy.close()
-    assert "tcpproxy" not in {thread.name for thread in threading.enumerate()}
+    assert not new_threads("tcpproxy")
     with pytest.raises(pika.exceptions.AMQPError):
         connection.channel()
 

@@ -2,10 +2,10 @@
 
 import importlib
 import pkgutil
-import threading
 from contextlib import suppress
 
 import pytest
+from support.threads import new_threads
 from support.waiting import until
 
 from labkit import brokers, exercises, management
@@ -122,7 +122,7 @@ def test_an_endless_function_is_ended():
                 pass
 
     assert "0.3 seconds" in checked(endless, timeout=0.3).message
-    assert not [each for each in threading.enumerate() if each.name == "learner's function"]
+    assert not new_threads("learner's function")
 
 
 @pytest.mark.parametrize("rude", [SystemExit, KeyboardInterrupt, GeneratorExit, RecursionError])

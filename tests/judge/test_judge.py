@@ -2,12 +2,12 @@
 
 import json
 import sys
-import threading
 from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from support.threads import new_threads
 
 from labkit import brokers, management
 from labkit.brokers.remote_broker import RemoteBroker
@@ -307,7 +307,7 @@ def test_an_interrupted_judge_leaves_no_program(at, broker, monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         finding_of(WORKER, "works", broker=broker)
     assert len(started) == at and all(one.ended for one in started)
-    assert not [one for one in threading.enumerate() if one.name.startswith("trial")]
+    assert not new_threads("trial")
 
 
 @pytest.mark.parametrize(

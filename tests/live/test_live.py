@@ -4,7 +4,6 @@ import json
 import re
 import subprocess
 import sys
-import threading
 from importlib import import_module
 from types import SimpleNamespace
 
@@ -12,6 +11,7 @@ import pytest
 from support import tapped_runs
 from support.live_frames import Replay, bins, labels, looks, statuses, workers
 from support.made_up_runs import done, ledger_of, some_history
+from support.threads import new_threads
 from support.waiting import FOREVER, until
 
 from labkit import live, tasks
@@ -181,7 +181,7 @@ def test_a_long_film_is_thinned_out_and_keeps_its_beginning_and_its_results():
 
 
 def wait_until_ended(thread):
-    until(lambda: thread not in {one.name for one in threading.enumerate()}, f"the end of the {thread}")
+    until(lambda: not new_threads(thread), f"the end of the {thread}")
 
 
 def shown_end(run):

@@ -1,10 +1,10 @@
 """The hands-on panel shows each core lesson on a real broker, stays small, and leaves nothing behind."""
 
 import json
-import threading
 from dataclasses import replace
 
 import pytest
+from support.threads import new_threads
 from support.waiting import FOREVER, until
 
 from labkit.errors import FeatureRefusedError
@@ -66,8 +66,7 @@ def switch(panel, name, label, setting):
 
 
 def own_threads():
-    names = ("hands-on", "load sampler", *EVERYTHING.names)
-    return [thread.name for thread in threading.enumerate() if thread.name.startswith(names)]
+    return new_threads(("hands-on", "load sampler", *EVERYTHING.names))
 
 
 def own_resources(lab):

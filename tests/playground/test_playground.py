@@ -14,6 +14,7 @@ import pytest
 from conftest import opened_page
 from support.browsing import READY, RUN, keep_notebooks_as_they_are, open_notebook, run_all
 from support.live_frames import Replay
+from support.threads import new_threads
 from support.waiting import until
 
 from labkit import management, tasks
@@ -75,11 +76,7 @@ def left_behind(broker):
         names = [row.get("user_provided_name") or "" for row in api.get("connections")]
         queues = [row["name"] for row in api.get("queues") if "playground" in row["vhost"] + row["name"]]
         vhosts = [name for name in api.vhosts() if name.startswith("lab-playground")]
-    threads = [
-        one.name
-        for one in threading.enumerate()
-        if one.name.startswith(("worker-", "producer", "live", "load", "scheduled", "playground"))
-    ]
+    threads = new_threads(("worker-", "producer", "live", "load", "scheduled", "playground"))
     connections = [name for name in names if name.startswith(("worker-", "producer", "lab playground"))]
     return threads + connections + queues + vhosts
 

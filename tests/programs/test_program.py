@@ -15,6 +15,7 @@ import psutil
 import pytest
 from support.processes import dead
 from support.terminal import Program as Terminal
+from support.threads import new_threads
 from support.waiting import PATIENCE, until
 
 from labkit.errors import ProgramError, UsageError, WaitTimeoutError
@@ -311,10 +312,9 @@ def test_a_file_that_the_system_cannot_start_raises_an_error(tmp_path):
     broken = tmp_path / "broken.exe"
     broken.write_bytes(b"\x00\x01")
     broken.chmod(0o755)
-    threads = threading.active_count()
     with pytest.raises(ProgramError, match="couldn't be started"):
         Program("broken", [str(broken)], dict(os.environ))
-    until(lambda: threading.active_count() == threads, "the reader's end")
+    until(lambda: not new_threads(), "the reader's end")
 
 
 def open_files():
@@ -329,14 +329,13 @@ def open_files():
 def test_ended_programs_leave_no_process_thread_or_open_file(start):
     # Only new ones count: the garbage collector may close what earlier tests left behind at any time.
     me = psutil.Process()
-    threads = set(threading.enumerate())
     files = open_files()
     children = set(me.children(recursive=True))
     for _ in range(5):
         start(WAITS).kill()
         start("print('ready')").wait(60)
     assert not set(me.children(recursive=True)) - children, "zombies would be among them"
-    assert not set(threading.enumerate()) - threads
+    assert not new_threads()
     assert not open_files() - files
 
 

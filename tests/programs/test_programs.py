@@ -51,11 +51,16 @@ def child_processes():
 
 
 @pytest.fixture(autouse=True)
-def no_process_left(lab):
-    before = child_processes()
-    yield
+def new_processes(lab):
+    """A function that returns the processes that this test has started. None of them may outlive the experiment."""
+    earlier = child_processes()  # such as joblib's, which stay until Python exits
+
+    def new_processes():
+        return [process for process in child_processes() if process not in earlier]
+
+    yield new_processes
     lab.begin()
-    assert not set(child_processes()) - set(before), "a program is left, or a zombie"
+    assert not new_processes(), "a program is left, or a zombie"
 
 
 @pytest.fixture
@@ -285,14 +290,14 @@ def test_the_output_of_an_ended_program_is_complete(lab, script, monkeypatch):
 
 
 @pytest.mark.usefixtures("waits_for_exit")
-def test_a_program_that_fails_at_once_raises_an_error_with_its_output(lab, script):
+def test_a_program_that_fails_at_once_raises_an_error_with_its_output(lab, script, new_processes):
     file = script("import time, sys; n = sys.argv[1]\nif n: sys.exit('oh no')")
     with pytest.raises(ProgramError, match=r"worker\.py exited immediately, with exit status 1") as error:
         lab.program(file, 2, arguments=["1"])
     assert "oh no" in error.value.do
     assert (error.value.exit_code, error.value.output) == (1, "oh no\n")
     assert lab.programs == {}
-    assert child_processes() == []
+    assert new_processes() == []
 
 
 def test_a_program_that_ends_before_it_consumes_is_an_error_even_with_exit_status_0(lab, script):
@@ -307,7 +312,7 @@ def test_a_start_that_takes_a_while_shows_what_it_waits_for(lab, monkeypatch, ca
     assert "Starting the program" in capfd.readouterr().err
 
 
-def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, monkeypatch):
+def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, monkeypatch, new_processes):
     await_consumers = program_launcher.Programs._await_consumers
 
     def once_it_has_printed(programs, started, *rest):
@@ -320,7 +325,7 @@ def test_a_program_that_never_consumes_is_ended_after_the_timeout(lab, script, m
         lab.program(file, consumers=lab.queue("q"), timeout=1.5)
     assert error.value.limit == 1.5 and "sleeps" in error.value.do
     assert lab.programs == {}
-    assert child_processes() == []
+    assert new_processes() == []
 
 
 def test_an_error_says_what_to_change_in_the_tutorials_worker(lab, script, own_port):
