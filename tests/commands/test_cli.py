@@ -41,7 +41,7 @@ for subcommand in cli.COMMANDS:
     except SystemExit as end:
         print("status", end.code)"""
     answer = subprocess.run([*BARE[:2], "-c", ask], cwd=ROOT, capture_output=True, text=True)
-    assert re.findall("^usage: .*?labkit (.*?) ", answer.stdout, re.M) == list(cli.COMMANDS), answer.stderr
+    assert re.findall(r"^usage: .*?labkit (\S+)", answer.stdout, re.M) == list(cli.COMMANDS), answer.stderr
     assert answer.stdout.count("status 0\n") == len(cli.COMMANDS)
 
 
