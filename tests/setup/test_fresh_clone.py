@@ -62,6 +62,12 @@ def start(clone_and_variables, *arguments):
     )
 
 
+def stop(program):
+    if program.process.poll() is None:
+        program.process.send_signal(signal.SIGTERM)
+        program.end(120)
+
+
 def addresses(program, timeout):
     jupyter = program.wait_for(r"JupyterLab +(http://\S+)", timeout)[1]
     management = program.wait_for(r"Management UI +(http://\S+)")[1]
@@ -93,9 +99,13 @@ def running(broker, clone_and_variables):
         program.jupyter, program.management = jupyter, management
         program.base, program.token = jupyter.partition("/lab/")[0], jupyter.partition("token=")[2]
         yield program
-        if program.process.poll() is None:  # a test before the last one failed
-            program.process.send_signal(signal.SIGTERM)
-            program.end(120)
+        stop(program)
+
+
+@pytest.fixture
+def after_first_start(running):
+    """Make sure that the lab has been started once and has ended, whichever other tests were selected."""
+    stop(running)
 
 
 def test_one_command_installs_everything_and_opens_the_first_notebook(running):
@@ -155,6 +165,7 @@ def test_ctrl_c_ends_jupyterlab_its_kernels_and_the_broker(running, clone_and_va
     until(lambda: not processes_of(clone_and_variables[0]), "the end of every process of the clone")
 
 
+@pytest.mark.usefixtures("after_first_start")
 def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_variables):
     """A closed terminal sends SIGHUP, and nothing more can be printed to it."""
     pty = pytest.importorskip("pty")
@@ -177,6 +188,7 @@ def test_a_second_start_installs_nothing_and_ends_with_its_terminal(clone_and_va
     until(lambda: all(map(dead, family)), lambda: f"the end of {[one for one in family if not dead(one)]}")
 
 
+@pytest.mark.usefixtures("after_first_start")
 def test_a_lesson_and_its_terminal_work_while_python_skips_every_pth_file(clone_and_variables, page):
     clone, _ = clone_and_variables
     lesson = clone / "mine" / "00_start_here.ipynb"
@@ -192,6 +204,7 @@ def test_a_lesson_and_its_terminal_work_while_python_skips_every_pth_file(clone_
         assert program.end(120) == 0
 
 
+@pytest.mark.usefixtures("after_first_start")
 def test_git_status_of_the_clone_stays_clean(clone_and_variables):
     answer = subprocess.run(
         ["git", "status", "--short"], cwd=clone_and_variables[0], capture_output=True, text=True, check=True
