@@ -19,6 +19,20 @@ class Depth(NamedTuple):
     unacknowledged: int
 
 
+class QueueSample(NamedTuple):
+    """One queue in one sample of the management API.
+
+    Attributes:
+        name: The queue's name.
+        depth: Its ``ready`` and ``unacknowledged`` messages, or None if it hasn't reported them.
+        consumers: The workers that it delivers to, which excludes those on standby.
+    """
+
+    name: str
+    depth: Depth | None
+    consumers: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
 class Sample:
     """The broker's counts at one point in time.
@@ -34,6 +48,8 @@ class Sample:
         online: The nodes that have a running replica of that queue.
         api_depth: The ready and unacknowledged messages according to the management API, or None if a queue hasn't
             reported yet.
+        queues: Each queue's ``name``, ``depth`` and ``consumers``, from the management API. It is empty if the API
+            listed none, and in runs saved before release 0.8.
     """
 
     time: float
@@ -45,6 +61,7 @@ class Sample:
     committed: int = 0
     online: tuple[str, ...] = ()
     api_depth: Depth | None = None
+    queues: tuple[QueueSample, ...] = ()
 
 
 @dataclass
@@ -59,7 +76,7 @@ class Loads:
         problem: Why the last sample failed, or "" if it didn't.
         statistics_age: How old this broker's statistics can be, in seconds. It is None in runs saved by earlier
             releases, whose samples also have no ``api_depth``.
-        note: Anything else that a reader of these numbers has to know. A chart prints it below its title.
+        note: Anything else that a reader of these numbers has to know. It is part of a chart's description.
     """
 
     final: dict[str, Load] = field(default_factory=dict)
@@ -94,6 +111,7 @@ class Loads:
             "statistics_age": self.statistics_age,
             "note": self.note,
             "api_depths": [sample.api_depth for sample in self.samples],
+            "queues": [sample.queues for sample in self.samples],
             "balances": [[load.balance for load in sample.loads] for sample in self.samples],
             "samples": [
                 [
@@ -118,6 +136,8 @@ class Loads:
             depths = saved.get("api_depths", [None] * len(samples))
             if "balances" in saved:
                 samples = [_with_balances(*pair) for pair in zip(samples, saved["balances"], strict=True)]
+            if "queues" in saved:
+                samples = [_with_queues(*pair) for pair in zip(samples, saved["queues"], strict=True)]
             age = saved.get("statistics_age")
             return cls(
                 final={load.worker: load for load in finals},
@@ -154,6 +174,15 @@ def _sample(
 def _with_depth(sample: Sample, depth: Sequence[int] | None) -> Sample:
     """Return a sample of a saved run with its ``api_depth``."""
     return sample if depth is None else replace(sample, api_depth=Depth(*map(int, depth)))
+
+
+def _with_queues(sample: Sample, rows: Sequence[Sequence[Any]]) -> Sample:
+    """Return a sample of a saved run with its ``queues``."""
+    queues = tuple(
+        QueueSample(str(name), None if depth is None else Depth(*map(int, depth)), tuple(map(str, consumers)))
+        for name, depth, consumers in rows
+    )
+    return replace(sample, queues=queues)
 
 
 def _with_balances(sample: Sample, balances: Sequence[Sequence[int] | None]) -> Sample:

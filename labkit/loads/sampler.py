@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
@@ -28,15 +28,14 @@ from labkit.errors import (
 from labkit.ledger import Ledger
 from labkit.loads.common_prefix import common_prefix
 from labkit.loads.load import COUNTED, Load, RunningTotal, total
-from labkit.loads.loads import Depth, Loads, Sample
+from labkit.loads.loads import Depth, Loads, QueueSample, Sample
 from labkit.loads.reconcile import certain_deliveries, expected_loads
 from labkit.management import Management
-from labkit.management.api_objects import DEFAULT_AGE, Queue
+from labkit.management.api_objects import DEFAULT_AGE, Channel, Queue
 from labkit.management.prometheus import Raft
 
 SAMPLE_INTERVAL = 0.5  # seconds
 SETTLE_INTERVAL = 0.1  # seconds between samples while the final counts settle
-MAX_SINGLE_REQUESTS = 2  # more queues than this are read with one listing instead of a request each
 MIN_DOWNTIME = 2.0  # seconds without a sample in which the broker may have restarted
 LATE_TIMEOUT = 30.0  # seconds to wait for counts that are certain to come, from the broker of a busy machine
 
@@ -213,9 +212,10 @@ class LoadSampler(threading.Thread):
 
     def _read(self) -> Sample:
         self._queues += set(self.extra_queues()).difference(self._queues)
-        self._read_channels()
+        channels = self._management.channels()
+        self._count_channels({channel.name: channel for channel in channels})
         self._read_age()
-        queues, api_depth = self._read_queues()
+        queues = self._read_queues()
         for name, queue in queues.items():
             # Without the unacknowledged ones: the queues' count of them is the oldest of all.
             counted = Load(
@@ -232,57 +232,37 @@ class LoadSampler(threading.Thread):
         unacknowledged = sum(load.unacknowledged for load in loads)
         replicated = next((queue for queue in queues.values() if len(queue.members) > 1), None)
         ready = self._ready(queues)
-        if replicated is None:
-            return Sample(self._ledger.now(), loads, ready, unacknowledged, api_depth=api_depth)
-        members = self._raft(replicated.name) if self._raft is not None else {}
-        log = members.get(replicated.leader, Raft(0, 0))
-        leader, online = replicated.leader, replicated.online
-        return Sample(
+        sample = Sample(
             self._ledger.now(),
             loads,
             ready,
             unacknowledged,
-            leader,
-            log.term,
-            log.committed,
-            online,
-            api_depth,
+            api_depth=_depth(queues.values()),
+            queues=_queue_samples(queues, channels),
+        )
+        if replicated is None:
+            return sample
+        members = self._raft(replicated.name) if self._raft is not None else {}
+        log = members.get(replicated.leader, Raft(0, 0))
+        return replace(
+            sample,
+            time=self._ledger.now(),
+            leader=replicated.leader,
+            term=log.term,
+            committed=log.committed,
+            online=replicated.online,
         )
 
-    def _read_queues(self) -> tuple[dict[str, Queue], Depth | None]:
-        """Return the queues that exist, and their combined depth if all of them reported one."""
-        if len(self._queues) > MAX_SINGLE_REQUESTS:
-            queues, complete = self._list_queues()
-        else:
-            queues, complete = self._request_each_queue()
-        if not (queues and complete and all(queue.reported for queue in queues.values())):
-            return queues, None
-        ready = sum(queue.ready for queue in queues.values())
-        unacknowledged = sum(queue.unacknowledged for queue in queues.values())
-        return queues, Depth(ready, unacknowledged)
-
-    def _list_queues(self) -> tuple[dict[str, Queue], bool]:
-        """Return the queues that exist, and whether the broker answered."""
+    def _read_queues(self) -> dict[str, Queue]:
+        """Return the queues that exist, or none if the broker doesn't answer. Several are read with one listing."""
         try:
+            if len(self._queues) <= 1:
+                return {name: self._management.queue(name) for name in self._queues}
             listed = {queue.name: queue for queue in self._management.queues(common_prefix(self._queues))}
-        except (BrokerError, ManagementError):
-            logger.debug("Could not list the queues", exc_info=True)
-            return {}, False
-        return {name: listed[name] for name in self._queues if name in listed}, True
-
-    def _request_each_queue(self) -> tuple[dict[str, Queue], bool]:
-        """Return the queues that exist, and whether the broker answered for all of them."""
-        queues: dict[str, Queue] = {}
-        complete = True
-        for name in self._queues:
-            try:
-                queues[name] = self._management.queue(name)
-            except QueueMissingError:
-                logger.debug("Queue %r was deleted, or lost in a broker restart", name)
-            except (BrokerError, ManagementError):
-                logger.debug("Could not sample queue %r", name, exc_info=True)
-                complete = False
-        return queues, complete
+        except (QueueMissingError, BrokerError, ManagementError):
+            logger.debug("Could not sample the queues", exc_info=True)
+            return {}
+        return {name: listed[name] for name in self._queues if name in listed}
 
     def _has_restarted(self, node: str, age: float) -> bool:
         """Return True if this node restarted after the last counts of its queue, which are ``age`` seconds old."""
@@ -294,8 +274,7 @@ class LoadSampler(threading.Thread):
             return self._management.uptimes().get(node, age) < age
         return False
 
-    def _read_channels(self) -> None:
-        channels = {channel.name: channel for channel in self._management.channels()}
+    def _count_channels(self, channels: Mapping[str, Channel]) -> None:
         # A channel that opens later may reuse the name of one that has closed.
         self._channel_baselines = {
             name: baseline for name, baseline in self._channel_baselines.items() if name in channels
@@ -383,6 +362,24 @@ class LoadSampler(threading.Thread):
                 final[closed[0].worker] = _remainder(closed[0], queues, final.values())
             ordered = {name: final[name] for name in sorted(final, key=natural)}
             return Loads(ordered, list(self.samples), queues, settled, self.problem, statistics_age)
+
+
+def _queue_samples(queues: Mapping[str, Queue], channels: Iterable[Channel]) -> tuple[QueueSample, ...]:
+    consumers: dict[str, set[str]] = {}
+    for channel in channels:
+        for name in set(channel.queues).difference(channel.standby):
+            consumers.setdefault(name, set()).add(channel.worker)
+    return tuple(
+        QueueSample(name, _depth([queue]), tuple(sorted(consumers.get(name, ()))))
+        for name, queue in queues.items()
+    )
+
+
+def _depth(queues: Collection[Queue]) -> Depth | None:
+    """Return the queues' combined depth, if all of them have reported one."""
+    if not queues or not all(queue.reported for queue in queues):
+        return None
+    return Depth(sum(queue.ready for queue in queues), sum(queue.unacknowledged for queue in queues))
 
 
 def _worker_load(channels: list[Load]) -> Load:

@@ -341,6 +341,7 @@ class Channel:
         prefetch: The prefetch count, where 0 means no limit. If the consumers differ, this is the most generous one.
         reported: Whether the channel has reported statistics since it subscribed or started polling. Until then,
             ``unacknowledged`` is 0.
+        standby: The queues for which it only stands by, as with a single active consumer.
     """
 
     name: str
@@ -355,6 +356,7 @@ class Channel:
     unacknowledged: int
     prefetch: int
     reported: bool = True
+    standby: tuple[str, ...] = ()
 
     @property
     def consumer_count(self) -> int:
@@ -368,6 +370,7 @@ class Channel:
         client = connections.get(connection)
         chosen_tags = [one.tag for one in consumers if not GENERATED_TAG.fullmatch(one.tag)]
         queues = {consumer.queue for consumer in consumers}
+        standby = queues - {consumer.queue for consumer in consumers if consumer.active}
         automatic = _automatic(row)
         counts = _message_counts(row)
         counts["delivered"] += _fetched(row)
@@ -390,6 +393,7 @@ class Channel:
             # basic_qos sets the limit of a consumer; the channel's number is only the default for its next consumer.
             prefetch=_most_generous(consumers) if consumers else integer_at(row, "prefetch_count"),
             reported=reported,
+            standby=tuple(sorted(standby)),
             **counts,
         )
 

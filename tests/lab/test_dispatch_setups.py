@@ -9,7 +9,6 @@ from labkit import tasks
 from labkit.clients.producer import Route
 from labkit.errors import QueueMissingError, UsageError
 from labkit.lab import Lab, completion
-from labkit.loads.sampler import MAX_SINGLE_REQUESTS
 from labkit.management import Management
 
 SECONDS_PER_DOT = 0.01
@@ -54,7 +53,7 @@ def test_the_experiment_waits_for_a_polling_worker_that_is_asleep(lab, monkeypat
     assert lab.run(tasks.equal(2), queue).counts.done == 2
 
 
-@pytest.mark.parametrize("queue_count", [1, MAX_SINGLE_REQUESTS + 1])
+@pytest.mark.parametrize("queue_count", [1, 3])
 def test_the_load_of_a_polling_worker_that_crashed_comes_from_the_queues(lab, queue_count):
     queues = [lab.queue(f"polled-{queue_count}-{number}") for number in range(queue_count)]
     queue = queues[-1]
