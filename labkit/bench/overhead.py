@@ -10,6 +10,7 @@ from functools import partial
 from statistics import median
 
 from labkit import charts, tasks
+from labkit.bench import load_chart
 from labkit.bench.costs import alternate
 from labkit.bench.results import Measure, Section
 from labkit.lab import Lab
@@ -23,13 +24,18 @@ PARSED_TASKS = 50_000
 
 
 def measure(lab: Lab, scale: float, rounds: int) -> Section:
-    """Return the cost of a large timeline, of parsing a task and of ``--help``, each relative to its baseline."""
+    """Return the cost of two charts, of parsing a task and of ``--help``, each relative to its baseline."""
     # Not scaled: with fewer tasks, the fixed cost of a chart would dominate.
     count = TIMELINE_TASKS
     ledger = filled_ledger(count)
     # The first chart also loads the fonts.
     charts.timeline(Ledger()).png()
     drawing = _ratio(lambda: charts.timeline(ledger).png(), partial(filled_ledger, count), rounds)
+
+    runs = load_chart.two_runs()
+    displaying = _ratio(
+        partial(load_chart.display_chart, runs), partial(load_chart.display_plain, runs), rounds, calls=3
+    )
 
     (task,) = tasks.equal(1, cost=5)
     parsing = _ratio(
@@ -47,6 +53,7 @@ def measure(lab: Lab, scale: float, rounds: int) -> Section:
     return Section(
         [
             Measure(f"drawing a timeline of {count:,} tasks", drawing, "× recording them", 4),
+            Measure("displaying a load chart", displaying, "× plain matplotlib", 1.5),
             Measure("parsing a task", parsing, "× creating it", 3),
             Measure("labkit --help", helping, "× starting Python", 3),
         ]

@@ -37,7 +37,7 @@ NAME_WIDTH = 2.4  # inches that a name may take on the left
 HEAD_WIDTH = WIDTH - NAME_WIDTH - 0.5  # inches of a line above or below a panel, which has names on the left
 LABEL_GAP = 0.1  # inches between a bar and its label
 NO_LABEL_AT = {"x": (0.5, -0.15), "y": (-0.08, 0.5)}  # beside a panel, in case a user adds one
-LONG_TITLE_SIZE = 17  # points, for a title that would otherwise take three lines
+LONG_TITLE_SIZE = 17  # points
 FOOTER_LINE = 0.25  # inches
 DPI = 144  # sharp on a high-density screen
 PNG_COLOURS = 128
@@ -168,6 +168,8 @@ class Chart(Figure):
         sentence: The description, which includes the chart's numbers.
     """
 
+    _max_large_lines = 2  # a title that needs more gets smaller letters
+
     def __init__(
         self,
         title: str,
@@ -196,7 +198,8 @@ class Chart(Figure):
         self.title = title
         if self.compact:
             return self
-        size = LARGE if len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) <= 2 else LONG_TITLE_SIZE
+        is_long = len(fit(title, WIDTH - 3 * PAD, LARGE, bold=True)) > self._max_large_lines
+        size = LONG_TITLE_SIZE if is_long else LARGE
         lines = "\n".join(fit(title, WIDTH - 3 * PAD, size, bold=True))
         style: dict[str, Any] = {"fontsize": size, "weight": "bold", "color": INK, "family": FONT}
         self._heading = self.suptitle(lines, x=PAD / WIDTH, ha="left", parse_math=False, **style)

@@ -92,6 +92,12 @@ def run_names(runs: Sequence[ChartInput]) -> list[str]:
     return [called(run.name, 40) or f"run {number}" for number, run in enumerate(runs, 1)]
 
 
+def worker_names(runs: Sequence[ChartInput], names: Iterable[Iterable[str]]) -> list[str]:
+    """Return the workers of all runs in order, each once, given the ``names`` in each run."""
+    ordered = [run.in_order(workers) for run, workers in zip(runs, names, strict=True)]
+    return list(dict.fromkeys(name for workers in ordered for name in workers))
+
+
 def with_names(runs: Sequence[ChartInput], texts: Iterable[str]) -> list[str]:
     """Return the text about each run with the run's name before it."""
     return [f"{name}: {text}" for name, text in zip(run_names(runs), texts, strict=True)]

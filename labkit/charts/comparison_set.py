@@ -8,8 +8,9 @@ from functools import partial
 from labkit.charts.chart import Chart
 from labkit.charts.comparison_chart import comparison
 from labkit.charts.comparison_frame import ComparedRuns, as_comparison
-from labkit.charts.comparison_loads import comparison_loads, comparison_totals
 from labkit.charts.comparison_timeline import comparison_timeline
+from labkit.charts.comparison_totals import comparison_totals
+from labkit.charts.loads_chart import loads
 
 
 def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str, Callable[[], Chart]]:
@@ -35,7 +36,7 @@ def comparison_charts(results: ComparedRuns, compact: bool = False) -> dict[str,
     drawings: dict[str, Callable[[], Chart]] = {
         "Verdict": partial(comparison, compared, compact=compact),
         "Timeline": partial(comparison_timeline, compared, compact=compact),
-        "Worker load": partial(comparison_loads, compared, compact=compact),
+        "Worker load": partial(loads, compared, compact=compact),
         "Tasks per worker": partial(comparison_totals, compared, compact=compact),
     }
     if compared.simulated:

@@ -17,7 +17,7 @@ from labkit.loads.series import LoadSeries
 MIN_KNOWN = 1.0  # seconds for which some worker's load must be known to be worth drawing
 MIN_RUN = 5.0  # seconds that a run needs on a broker that refreshes its statistics every second
 MIN_RUN_IF_SLOW = 30.0  # seconds that it needs with RabbitMQ's default of a refresh every 5 s
-MAX_NAMED = 3  # workers or runs that a title names
+MAX_NAMED = 3  # workers that a title names
 
 
 def is_drawable(series: LoadSeries) -> bool:
@@ -94,39 +94,62 @@ def finding(run: ChartInput, series: LoadSeries) -> str:
         return title
     if not interruption(run) and (title := _redelivery(run, series)):
         return title
-    return _backlog_in_queue(run, series) or _imbalance(run, series) or _highest_load(run, series)
+    return (
+        _backlog_in_queue(run, series)
+        or _own_backlog(series)
+        or _imbalance(run, series)
+        or _highest_load(run, series)
+    )
 
 
 def comparison(runs: Sequence[ChartInput], series: Sequence[LoadSeries]) -> str:
-    """Return a title that compares how many tasks a single worker held in each run."""
+    """Return a title that compares the highest load of a single worker in each run."""
     names = [f"“{name}”" for name in run_names(runs)]
-    return loads_peaks.of_runs(list(zip(names, map(held_peak, runs, series), strict=True)), MAX_NAMED)
+    is_whole = all(course.queues for course in series)
+    peaks = map(_peak_load if is_whole else _held_peak, runs, series)
+    return loads_peaks.of_runs(list(zip(names, peaks, strict=True)), is_whole)
 
 
-def held_peak(run: ChartInput, series: LoadSeries) -> Peak:
+def acks_early(run: ChartInput) -> bool:
+    """Return True if the run's strategy acknowledges a task before working on it, which hides it from the API."""
+    return run.facts.conditions.strategy.get("ack_when") == "before"
+
+
+def _held_peak(run: ChartInput, series: LoadSeries) -> Peak:
     """Return the most tasks that one worker held. The API can't see the ones that are already acknowledged."""
     peak = series.real_worker_peak
-    acks_early = run.facts.conditions.strategy.get("ack_when") == "before"
-    return Peak(peak.at_least) if acks_early or total(run.loads.final.values()).automatic else peak
+    return Peak(peak.at_least) if acks_early(run) or total(run.loads.final.values()).automatic else peak
 
 
-def heading(name: str, series: LoadSeries) -> str:
-    """Return the name of one of several runs, and where its backlog waited if that is clear."""
-    if patterns.backlog_stayed_in_queue(series):
-        return f"{name}: the backlog stayed in the queue"
-    if patterns.backlog_went_to_workers(series):
-        return f"{name}: the backlog went to the workers"
-    return name
+def _peak_load(run: ChartInput, series: LoadSeries) -> Peak:
+    """Return the highest load of one worker. Nothing limits what its own queue held between two reports."""
+    held = _held_peak(run, series)
+    if not series.own:
+        return held
+    return Peak(max(held.at_least, *(series.load_of(name).peak for name in series.own)))
 
 
 def description(run: ChartInput, series: LoadSeries) -> str:
     """Return every curve in words, for readers who cannot see the picture."""
-    sentences = [_in_words(run, series.ready, "the queue", "The queue", "ready message")]
+    queues = {f"queue “{called(name)}”": curve for name, curve in series.shared.items()}
+    if len(series.queues) == len(queues) == 1:
+        queues = {"queue": series.shared[series.queues[0].name]}
+    queues |= {f"unconsumed queue “{called(name)}”": curve for name, curve in series.unconsumed.items()}
+    if not series.queues:
+        queues = {"sum of all queues": series.ready}
+    sentences = [
+        _in_words(run, curve, f"the {name}", f"The {name}", "ready message") for name, curve in queues.items()
+    ]
     for name in run.in_order(series.workers):
         holder = called(name)
         sentences.append(_in_words(run, series.workers[name], holder, holder, "unacknowledged message"))
+        if name in series.own:
+            queue = f"{holder}'s own queue"
+            sentences.append(_in_words(run, series.own[name], queue, queue, "ready message"))
     if not series.workers:
         sentences.append("There is no data for any worker.")
+    if not series.queues and series.ready.steps:
+        sentences.append("This run didn't record which workers the ready messages were waiting for.")
     return " ".join(sentences)
 
 
@@ -160,9 +183,7 @@ def _automatic_acks(run: ChartInput, series: LoadSeries) -> str:
     counted = total(run.loads.final.values())
     if not counted.automatic or counted.automatic < counted.delivered or series.worker_peak:
         return ""
-    return (
-        f"With auto_ack, RabbitMQ delivered {plural(counted.delivered, 'task')} and kept nothing to redeliver"
-    )
+    return f"With auto_ack, RabbitMQ delivered {plural(counted.delivered, 'task')} and kept none"
 
 
 def _redelivery(run: ChartInput, series: LoadSeries) -> str:
@@ -184,10 +205,20 @@ def _names(run: ChartInput, workers: Sequence[str]) -> str:
 def _backlog_in_queue(run: ChartInput, series: LoadSeries) -> str:
     if not patterns.backlog_stayed_in_queue(series):
         return ""
-    peak = held_peak(run, series)
+    peak = _peak_load(run, series)
+    place = f"The backlog stayed in the {'shared ' * bool(series.own)}queue{'s' * (len(series.shared) > 1)}"
     if not peak.is_exact:
-        return f"The backlog stayed in the queue, which held {loads_peaks.amount(series.ready.real_peak, 'task')}"
-    return f"The backlog stayed in the queue: no worker held more than {plural(peak.at_least, 'task')}"
+        longest = max(curve.peak for curve in series.shared.values())
+        return f"{place}, which held at least {plural(longest, 'task')}"
+    return f"{place}: no worker held more than {plural(peak.at_least, 'task')}"
+
+
+def _own_backlog(series: LoadSeries) -> str:
+    if not any(curve.peak for curve in series.own.values()):
+        return ""
+    worker = max(series.workers, key=lambda name: series.load_of(name).peak)
+    title = f"{called(worker)}'s load reached at least {plural(series.load_of(worker).peak, 'task')}"
+    return f"{title}, own queue included" if worker in series.own else title
 
 
 def _imbalance(run: ChartInput, series: LoadSeries) -> str:
@@ -203,11 +234,11 @@ def _imbalance(run: ChartInput, series: LoadSeries) -> str:
 
 
 def _highest_load(run: ChartInput, series: LoadSeries) -> str:
-    peak = held_peak(run, series)
+    peak = _peak_load(run, series)
     if peak.at_least and not series.worker_peak:
         return "No task was held long enough for the API to show it"
     if not peak.at_least or len(series.workers) > 1:
-        return loads_peaks.of_workers(peak)
+        return loads_peaks.of_workers(peak, is_whole=bool(series.queues))
     (worker,) = map(called, series.workers)
     if peak.is_exact:
         return f"{worker} held up to {plural(peak.at_least, 'task')} at a time"

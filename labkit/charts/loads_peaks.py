@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from labkit.base.words import listed, plural
-from labkit.loads.curve import Curve, Peak, highest
+from labkit.base.words import plural
+from labkit.loads.curve import Peak, highest
 
 NOTHING_HELD = "RabbitMQ never reported a worker holding a task"
 
@@ -15,11 +15,6 @@ def label(peak: Peak) -> str:
     if peak.is_exact:
         return f"{peak.at_least:,}"
     return f"≥{peak.at_least:,}" if peak.at_least else "?"
-
-
-def queue_label(ready: Curve) -> str:
-    """Return the queue's peak; "" if it never reported a ready message, which doesn't prove that there was none."""
-    return label(ready.real_peak) if ready.peak else ""
 
 
 def amount(peak: Peak, noun: str) -> str:
@@ -37,34 +32,28 @@ def in_range(peak: Peak) -> str:
     return f"between {peak.at_least:,} and {peak.at_most:,} tasks"
 
 
-def of_workers(peak: Peak, where: str = "") -> str:
-    """Return a title about the highest load of any worker."""
+def of_workers(peak: Peak, is_whole: bool, where: str = "") -> str:
+    """Return a title about the highest load of any worker, or only its unacknowledged part unless it ``is_whole``."""
     if not peak.at_least:
         return NOTHING_HELD
     if peak.is_exact:
-        return f"No worker held more than {plural(peak.at_least, 'task')} at a time{where}"
-    return f"The highest load on one worker{where} was {in_range(peak)}"
+        tasks = plural(peak.at_least, "task" if is_whole else "unacknowledged task")
+        return f"No worker held more than {tasks} at a time{where}"
+    return f"The highest load on one worker{where} was {in_range(peak) if is_whole else amount(peak, 'task')}"
 
 
-def of_runs(peaks: Sequence[tuple[str, Peak]], max_named: int) -> str:
+def of_runs(peaks: Sequence[tuple[str, Peak]], is_whole: bool) -> str:
     """Return a title that compares the highest load of a worker in several runs, whose names are in quotation marks.
 
     A run in which no worker is known to have held anything, as with automatic acknowledgement, has no say.
     """
     known = [(name, peak) for name, peak in peaks if peak.at_least]
     overall = highest(peak for _, peak in peaks)
-    if len({peak for _, peak in known}) < 2:
+    if len({peak.at_least for _, peak in known}) < 2:
         is_all = len(known) == len(peaks) and overall.is_exact
         where = (" in either run" if len(peaks) == 2 else " in any run") if is_all else ""
-        return of_workers(overall if is_all else Peak(overall.at_least), where)
-    if len(known) <= max_named:  # two of them fit on one line, which leaves the lanes their room
-        return f"Peak load: {listed([f'{label(peak)} with {name}' for name, peak in known])}"
-    high_name, high = max(known, key=lambda pair: pair[1].at_least)
-    limits = {name: peak.at_most for name, peak in known if peak.at_most is not None}
-    low_name = min(limits, key=limits.__getitem__, default="")
-    if not low_name or limits[low_name] >= high.at_least:
-        return f"A worker held {amount(high, 'task')} at once with {high_name}"
-    return (
-        f"A worker held {amount(high, 'task')} with {high_name},"
-        f" but never more than {limits[low_name]:,} with {low_name}"
-    )
+        return of_workers(overall if is_all else Peak(overall.at_least), is_whole, where)
+    high = max(known, key=lambda pair: pair[1].at_least)
+    low = min(known, key=lambda pair: (pair[1].at_least, not pair[1].is_exact))
+    first, second = (f"{label(peak)} with {name}" for name, peak in sorted([high, low], key=known.index))
+    return f"Peak {'load' if is_whole else 'unacknowledged'}: {first} and {second}"

@@ -5,9 +5,11 @@ from __future__ import annotations
 from labkit.base.words import called, listed, plural, some
 from labkit.charts.chart_input import ChartInput, value_range
 from labkit.loads import Load, Reconciliation, total
+from labkit.loads.series import LoadSeries
 
 MOST_NAMED = 4  # workers that a sentence names one by one
 MAX_IN_TITLE = 3  # workers that a title names one by one
+UNEQUAL_LOADS = 1.5  # the ratio between two workers' mean loads from which equal totals are misleading
 
 
 def loads_of(run: ChartInput) -> list[Load]:
@@ -162,3 +164,31 @@ def counted_by(run: ChartInput) -> str:
     if found is None:
         return "Messages, as counted by the broker"
     return f"Broker counts {'match' if found.agrees else 'differ from'} the lab's record"
+
+
+def telling_totals(run: ChartInput, series: LoadSeries) -> dict[str, list[str]]:
+    """Return each worker's totals as lines of text, but only if they tell something that the curves don't.
+
+    They do if tasks moved after a disconnect, if equal totals hide unequal loads, or if there are no curves.
+    """
+    known = [load for load in loads_of(run) if not is_unknown(run, load)]
+    areas = [series.load_of(name).area for name in series.workers]
+    has_curves = any(curve.steps for curve in series.workers.values())
+    is_even = len(known) == len(areas) and len({load.delivered for load in known}) == 1
+    is_deceptive = is_even and max(areas) > UNEQUAL_LOADS * min(areas)
+    handover = None if interruption(run) else series.handover
+    if has_curves and (len(known) > MOST_NAMED or not (handover or is_deceptive)):
+        return {}
+    totals = {}
+    for load in known:
+        lines = [f"{count_prefix(run)}{load.delivered:,} delivered"]
+        if handover and load.worker in handover.requeued:
+            lines += [
+                f"\N{MINUS SIGN} {load.acknowledged:,} acked",
+                f"= {handover.requeued[load.worker]:,} requeued",
+            ]
+        elif handover and load.redelivered:
+            new = load.delivered - load.redelivered
+            lines = [f"{new:,} new", f"+ {load.redelivered:,} redelivered", f"= {lines[0]}"]
+        totals[load.worker] = lines
+    return totals

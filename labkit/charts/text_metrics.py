@@ -17,8 +17,8 @@ from labkit.loads.common_prefix import common_prefix
 SMALL, NORMAL, LARGE = 14, 15, 20  # points: numbers and names, the sentence, the title
 FONT = ["DejaVu Sans"]  # comes with matplotlib, so that a chart is the same everywhere
 
-# A time stays on one line with its unit, and so does the number that ends a name such as “prefetch 2”.
-_WORD = re.compile(r"\S*\d (?:m?s|min|h|days)\b\S*|\S+ \d+”\S*|\S+")
+# A time stays on one line with its unit, and so does the number in “prefetch 2” or in "(7 lost)".
+_WORD = re.compile(r"\S*\d (?:m?s|min|h|days)\b\S*|\S+ \d+”\S*|\([\d,]+ \w+\)\S*|\S+")
 
 _paths = TextToPath()
 

@@ -9,6 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import MAX_SECONDS_SHOWN
+from labkit.charts.text_metrics import width_of
 from labkit.results.facts import RunFacts
 from labkit.results.phrases import SIMULATED_NOTE, speed_up_note
 
@@ -61,13 +62,30 @@ class TimeScale:
 
     def set_ticks(self, panel: Axes, end: float, max_ticks: int = MAX_TICKS, zero: str = "") -> None:
         """Put round ticks on an axis of ``end`` real seconds. ``zero`` replaces the first tick's label."""
+        ticks = self._ticks(end, max_ticks, zero)
+        panel.set_xticks(list(ticks), ticks.values())
+
+    def set_spaced_ticks(self, panel: Axes, end: float, width: float, size: float) -> None:
+        """Put as many round ticks on an axis as fit within its ``width`` in inches, at this font size."""
+        for max_ticks in range(MAX_TICKS, 1, -1):
+            ticks = self._ticks(end, max_ticks, zero="0")
+            widest = max(width_of(label, size) for label in ticks.values()) * end / width  # seconds
+            if min(filter(None, ticks), default=end) >= 1.6 * widest:
+                break
+        inside = [time for time in ticks if time + widest / 2 <= end]
+        if len(inside) < 2:
+            ticks = self._ticks(end, MAX_TICKS, zero="0")
+            inside = [0.0, min(ticks, key=lambda time: abs(time - 0.6 * end))]
+        panel.set_xticks(inside, [ticks[time] for time in inside])
+
+    def _ticks(self, end: float, max_ticks: int, zero: str) -> dict[float, str]:
         length = end * self.factor
         unit = next(unit for unit in UNITS if length >= unit.min_length)
         locator = MaxNLocator(max_ticks, steps=unit.steps, integer=unit.seconds > 1)
         last = length / unit.seconds
         values = [value for value in locator.tick_values(0, last) if 0 < value <= last]
-        labels = [zero or f"0 {unit.name}", *(_label(value, unit) for value in values)]
-        panel.set_xticks([0, *(value * unit.seconds / self.factor for value in values)], labels)
+        labels = {value * unit.seconds / self.factor: _label(value, unit) for value in values}
+        return {0.0: zero or f"0 {unit.name}", **labels}
 
 
 def _label(value: float, unit: TimeUnit) -> str:

@@ -8,14 +8,15 @@ import json
 import statistics
 import threading
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from labkit.base import checks
-from labkit.base.words import natural, plural
+from labkit.base.words import natural
 from labkit.live import front_end
 from labkit.loads import Loads
-from labkit.loads.curve import MIN_GAP, Curve
+from labkit.loads.curve import MIN_GAP, Step
+from labkit.loads.rows import Row, others_row, queue_rows, worker_row
 from labkit.loads.series import LoadSeries
 
 WINDOW = 30.0  # seconds
@@ -51,8 +52,8 @@ class LiveLoads:
     Args:
         window: How much time the chart shows, in seconds.
         title: The heading above the lanes.
-        max_lanes: The number of workers that get a lane. If there are more, the busiest ones are shown, and a note
-            summarizes the others.
+        max_lanes: The number of workers that get a lane. If there are more, the most loaded ones are shown, and one
+            more lane adds up the others.
         height: The chart's height in pixels. By default, it depends on the number of lanes.
 
     Attributes:
@@ -126,53 +127,58 @@ def loads_frame(loads: Loads, window: float, max_lanes: int, shown: Collection[s
     # The chart trails the latest sample by one interval, so its left edge needs the samples just before the window.
     origin = max(min(times, default=0.0), latest - window - 2 * interval)
     series = LoadSeries(loads, origin, scrolls=True)
-    curves = {
-        name: curve
+    peaks = {
+        name: series.load_of(name).peak
         for name, curve in series.workers.items()
-        if curve.gone_at is None or origin + curve.gone_at > latest - window
+        if curve.gone_at is None
+        or origin + curve.gone_at > latest - window
+        or (name in series.own and series.own[name].peak)
     }
-    by_load = sorted(curves, key=lambda name: (-curves[name].peak, name not in shown, natural(name)))
-    names = sorted(by_load[:max_lanes], key=natural)
-    worker_peak = max([MIN_TOP, *(curves[name].peak for name in names)])
-    ready_top = max(worker_peak, series.ready.peak)
-    worker_top = min(ready_top, max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak))
+    by_load = sorted(peaks, key=lambda name: (-peaks[name], name not in shown, natural(name)))
+    workers = [worker_row(series, name) for name in sorted(by_load[:max_lanes], key=natural)]
+    if len(peaks) > max_lanes:
+        workers.append(others_row(series, by_load[max_lanes:]))
+    (queues,) = queue_rows([series]) if series.queues else ([Row("queue", "queue", ready=[series.ready])],)
+    worker_peak = max([MIN_TOP, *peaks.values()])
+    shared_limit = max(MAX_SHARED_TOP, MAX_SCALE_RATIO * worker_peak)
+    top = max([worker_peak, *(min(row.total.peak, shared_limit) for row in queues)])
     automatic = _last_automatic_deliveries(loads, origin)
-    notes = [_source(series) if times else "Waiting for RabbitMQ's management API…"]
-    if ready_top != worker_top:
-        notes.append("The queue has its own scale.")
-    if len(curves) > max_lanes:
-        notes.append(_others(len(names), [curves[name] for name in by_load[max_lanes:]]))
     return {
         "latest": round(latest, 2) if times else None,
         "window": window,
         "interval": round(interval, 2),
         "overdue": round(max(MIN_GAP, 3 * interval), 2),
-        "queue": _lane("Queue", series.ready, origin, ready_top),
-        "workers": [
-            _lane(name, curves[name], origin, worker_top) | {"automatic": automatic.get(name)}
-            for name in names
-        ],
-        "note": " ".join(notes),
+        "queues": [_lane(row, origin, top, {}) for row in queues],
+        "workers": [_lane(row, origin, top, automatic) for row in workers],
+        "note": _source(series) if times else "Waiting for RabbitMQ's management API…",
     }
 
 
-def _lane(name: str, curve: Curve, origin: float, top: int) -> Frame:
+def _lane(row: Row, origin: float, top: int, automatic: Mapping[str, float]) -> Frame:
     def moment(seconds: float) -> float:
         return round(origin + seconds, 2)
 
-    certain = curve.certain_steps
-    current = None
-    if certain and certain[-1].end >= curve.times[-1]:
-        current = certain[-1].value
+    def moved(steps: Sequence[Step]) -> list[list[float]]:
+        return [[moment(step.start), moment(step.end), step.value] for step in steps]
+
+    certain = row.certain_steps
+    gone_at = row.unacknowledged.gone_at if row.kind == "worker" else None
+    zero = "no load" if row.held else "empty"
     return {
-        "name": name,
-        "top": top,
-        "steps": [[moment(step.start), moment(step.end), step.value] for step in curve.steps],
-        "gaps": [[moment(start), moment(end)] for start, end in curve.gaps],
-        "brief": [[moment(start), moment(end)] for start, end in curve.brief],
-        "automatic": None,
-        "gone": None if curve.gone_at is None else moment(curve.gone_at),
-        "current": current,
+        "name": row.name,
+        "kind": row.kind,
+        "top": max(top, row.total.peak),
+        "rescaled": row.total.peak > top,
+        "steps": moved(row.total.steps),
+        "unacked": moved(row.unacknowledged.steps),
+        "certain": moved(certain),
+        "has_ready": any(curve.peak for curve in row.ready),
+        "zero": "" if row.name in automatic or (automatic and row.kind == "others") else zero,
+        "gaps": [[moment(start), moment(end)] for start, end in row.gaps],
+        "brief": [[moment(start), moment(end)] for start, end in row.brief],
+        "automatic": automatic.get(row.name),
+        "gone": None if gone_at is None else moment(gone_at),
+        "current": certain[-1].value if certain and certain[-1].end >= row.total.times[-1] else None,
     }
 
 
@@ -189,16 +195,4 @@ def _last_automatic_deliveries(loads: Loads, origin: float) -> dict[str, float]:
 
 
 def _source(series: LoadSeries) -> str:
-    return f"Source: the management API, which lags by up to {series.lag.gauges:.0f}\N{NO-BREAK SPACE}s."
-
-
-def _others(shown: int, others: Sequence[Curve]) -> str:
-    """Return a summary of the workers that have no lane."""
-    busiest = "the busiest" if shown == 1 else f"the {shown} busiest"
-    text = f"Showing {busiest} of {shown + len(others):,} workers."
-    if not any(curve.steps for curve in others):
-        return f"{text} The API has no numbers for the rest."
-    peak = max(curve.peak for curve in others)
-    if not peak:
-        return f"{text} The API never caught the rest holding a message."
-    return f"{text} The highest load reported for the rest is {plural(peak, 'message')}."
+    return f"Source: management API, lag up to {series.lag.gauges:.0f}\N{NO-BREAK SPACE}s"

@@ -108,6 +108,39 @@ class Curve:
         """For how long the value is known."""
         return sum(step.end - step.start for step in self.steps)
 
+    @property
+    def area(self) -> float:
+        """The area under the curve, in messages times seconds."""
+        return sum((step.end - step.start) * step.value for step in self.steps)
+
+    def lacks(self, index: int) -> bool:
+        """Return True if this sample has no number, although the worker or queue may have been there."""
+        time = self.times[index]
+        is_gone = self.gone_at is not None and time > self.gone_at
+        return self.values[index] is None and time >= self.begins_at and not is_gone
+
+
+def summed(curves: Sequence[Curve]) -> Curve:
+    """Return the sum of whichever values are known, for curves that have the same times."""
+    if len(curves) <= 1:
+        return curves[0] if curves else Curve((), ())
+    values = [
+        None if all(value is None for value in parts) else sum(filter(None, parts))
+        for parts in zip(*(curve.values for curve in curves), strict=True)
+    ]
+    return Curve(curves[0].times, values)
+
+
+def merged(overlapping: Iterable[Period]) -> list[Period]:
+    """Return the periods in order, joining those that touch."""
+    joined: list[Period] = []
+    for start, end in sorted(overlapping):
+        if joined and start <= joined[-1][1]:
+            joined[-1] = (joined[-1][0], max(joined[-1][1], end))
+        else:
+            joined.append((start, end))
+    return joined
+
 
 def periods(times: Sequence[float]) -> list[Period]:
     """Return the period that each sample stands for: the time since the previous one, unless it was overdue."""

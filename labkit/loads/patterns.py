@@ -6,6 +6,7 @@ import bisect
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from labkit.loads.curve import summed
 from labkit.loads.series import LoadSeries
 
 
@@ -52,15 +53,16 @@ def _known(values: Sequence[int | None]) -> list[int]:
 
 
 def backlog_stayed_in_queue(series: LoadSeries) -> bool:
-    """Return True if more tasks waited in the queue than the workers held, for most of the time that they worked."""
+    """Return True if more tasks waited in shared queues than the workers held, for most of their working time."""
     curves = list(series.workers.values())
     held = sum(curve.real_peak.at_least for curve in curves)
-    if not held or series.ready.peak <= held:
+    shared = summed(list(series.shared.values()))
+    if not held or shared.peak <= held + sum(curve.peak for curve in series.own.values()):
         return False
     working = 0.0
     waiting = 0.0
     for index in range(1, len(series.times)):
-        ready = series.ready.values[index]
+        ready = shared.values[index]
         has_work = any(curve.values[index] or curve.ceilings[index] for curve in curves)
         if ready is not None and has_work:
             seconds = series.times[index] - series.times[index - 1]
@@ -68,9 +70,3 @@ def backlog_stayed_in_queue(series: LoadSeries) -> bool:
             waiting += seconds if ready else 0.0
     # For a moment, the queue may still report tasks that the workers have taken.
     return waiting > series.lag.gauges and waiting >= working / 2
-
-
-def backlog_went_to_workers(series: LoadSeries) -> bool:
-    """Return True if workers without a prefetch limit held several tasks, and the queue never reported any."""
-    has_limit = any(load.prefetch for load in series.loads.final.values())
-    return series.worker_peak > 1 and not has_limit and bool(series.ready.steps) and not series.ready.peak

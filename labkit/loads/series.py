@@ -10,17 +10,19 @@ from __future__ import annotations
 import bisect
 import itertools
 from collections.abc import Sequence
+from dataclasses import replace
 
-from labkit.loads.curve import Curve, Peak, Period, highest, periods
+from labkit.loads.curve import Curve, Peak, Period, highest, merged, periods, summed
 from labkit.loads.handover import find_handover
 from labkit.loads.load import Load, total
-from labkit.loads.loads import Loads, Sample
+from labkit.loads.loads import Depth, Loads, Sample
+from labkit.loads.ownership import QueueHistory, queue_histories
 from labkit.loads.readings import FAST_LAG, SLOW_LAG, Reading, limited, readings
 from labkit.management.api_objects import FRESH_AGE
 
 
 class LoadSeries:
-    """The load of one run over time: ``ready`` in the queue, and unacknowledged at each of the ``workers``.
+    """The load of one run over time: ``ready`` in all queues, and unacknowledged at each of the ``workers``.
 
     Args:
         loads: The samples and the final counts.
@@ -32,6 +34,10 @@ class LoadSeries:
         lag: How old the API's numbers can be.
         is_counted: True if every worker's curve is as fresh as the API's counters.
         handover: The tasks that were redelivered because workers disconnected, if there were any.
+        queues: Each queue with its consumers. If the run didn't record them, this and the next three are empty.
+        own: By worker, the ready messages that were waiting for it alone.
+        shared: By queue, the ready messages that any of its consumers could take.
+        unconsumed: By queue, the ready messages that had no consumer, if other queues had one.
     """
 
     def __init__(self, loads: Loads, origin: float | None = None, *, scrolls: bool = False) -> None:
@@ -59,6 +65,21 @@ class LoadSeries:
         by_name = [{load.worker: load for load in sample.loads} for sample in samples]
         names = dict.fromkeys(itertools.chain(loads.final, *by_name))
         self.workers = {name: self._worker_curve(name, [row.get(name) for row in by_name]) for name in names}
+        self.queues = queue_histories(samples)
+        self.own = self._own_curves()
+        self.shared: dict[str, Curve] = {}
+        self.unconsumed: dict[str, Curve] = {}
+        has_consumers = any(queue.consumers for queue in self.queues)
+        for queue in (queue for queue in self.queues if not queue.owners):
+            curve = self._depth_curve(queue.depths[self._skipped :])
+            if queue.consumers or not has_consumers:
+                self.shared[queue.name] = curve
+            elif curve.peak:
+                self.unconsumed[queue.name] = curve
+
+    def load_of(self, worker: str) -> Curve:
+        """Return a worker's whole load: its unacknowledged messages and the ready ones in its own queues."""
+        return summed([curves[worker] for curves in (self.workers, self.own) if worker in curves])
 
     @property
     def worker_peak(self) -> int:
@@ -72,18 +93,44 @@ class LoadSeries:
 
     @property
     def unknown_share(self) -> float:
-        """The share of all lanes for which the API had no data, from 0 to 1."""
+        """The share of all curves for which the API had no data, from 0 to 1."""
         curves = [self.ready, *self.workers.values()]
         unknown = sum(end - start for curve in curves for start, end in curve.gaps)
         return unknown / (self.duration * len(curves)) if self.duration else 1.0
 
     def _ready_curve(self, samples: Sequence[Sample]) -> Curve:
-        values: list[int | None] = [sample.ready for sample in samples]
         if self.ready_from_api:
-            depths = [sample.api_depth for sample in samples]
-            values = [None if depth is None else depth.ready for depth in depths]
-            values = self._after_warm_up(values, [depth is not None and any(depth) for depth in depths])
-        return Curve(self.times, values, real_peak=Peak(max(filter(None, values), default=0)))
+            return self._depth_curve([sample.api_depth for sample in samples])
+        return Curve(self.times, [sample.ready for sample in samples])
+
+    def _depth_curve(self, depths: Sequence[Depth | None]) -> Curve:
+        values = [None if depth is None else depth.ready for depth in depths]
+        is_fresh = [depth is not None and any(depth) for depth in depths]
+        return Curve(self.times, self._after_warm_up(values, is_fresh))
+
+    def _own_curves(self) -> dict[str, Curve]:
+        owned: dict[str, list[QueueHistory]] = {}
+        for queue in self.queues:
+            for owner in set(queue.owners):
+                owned.setdefault(owner, []).append(queue)
+        sharing = {name for queue in self.queues if not queue.owners for name in queue.consumers}
+        return {
+            name: self._own_curve(name, owned[name], shares=name in sharing)
+            for name in self.workers
+            if name in owned
+        }
+
+    def _own_curve(self, worker: str, queues: Sequence[QueueHistory], *, shares: bool) -> Curve:
+        held = self.workers[worker]
+        depths: list[Depth | None] = []
+        for index, holding in enumerate(held.values, self._skipped):
+            parts = [queue.depths[index] for queue in queues if queue.owners[index] == worker]
+            ready = sum(depth.ready for depth in parts if depth)
+            unacknowledged = sum(depth.unacknowledged for depth in parts if depth)
+            # A queue's report can be older than the worker's, and must not count the same message again.
+            taken = 0 if shares else min(max((holding or 0) - unacknowledged, 0), ready)
+            depths.append(None if None in parts else Depth(ready - taken, unacknowledged + taken))
+        return replace(self._depth_curve(depths), begins_at=held.begins_at)
 
     def _first_counted_delivery(self, samples: Sequence[Sample]) -> int:
         """Return the index of the first sample whose counters were collected after the first delivery."""
@@ -176,9 +223,8 @@ class LoadSeries:
             next_report = bisect.bisect_left(missed_at, end)
             is_missed = next_report < len(missed_at) and missed_at[next_report] - end < self.lag.counters
             if value == 0 and is_missed:
-                continues = bool(brief) and brief[-1][1] == start
-                brief.append((brief.pop()[0] if continues else start, end))
-        return brief
+                brief.append((start, end))
+        return merged(brief)
 
     def _real_peak(
         self, name: str, loads: Sequence[Load | None], found: Sequence[Reading | None], *, is_gone: bool

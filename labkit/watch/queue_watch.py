@@ -7,12 +7,13 @@ from dataclasses import replace
 
 from labkit.base.words import duration, plural, some
 from labkit.loads.load import Load
-from labkit.loads.loads import Depth, Loads, Sample
+from labkit.loads.loads import Depth, Loads, QueueSample, Sample
+from labkit.loads.ownership import UNLISTED
 from labkit.management import Queue
 from labkit.watch.balance import MessageBalance, balance, closing, deliveries, finished, opening
 from labkit.watch.diagnosis import QueueVerdict, diagnose, verdict_without_findings
 from labkit.watch.findings import FindingLog, QueueFinding
-from labkit.watch.readings import QueueReading, ReadingHistory
+from labkit.watch.readings import QueueReading, ReadingHistory, one_line
 from labkit.watch.reports import QueueReport
 from labkit.watch.setting_symptoms import deleted
 
@@ -50,6 +51,7 @@ class QueueWatch:
         self._load_count = 0
         self._dropped: dict[str, Load] | None = None  # each worker's counts in the samples that were dropped
         self._shared: set[str] = set()
+        self._addresses: dict[str, str] = {}
         self._log = FindingLog()
         self._verdict: QueueVerdict | None = None  # of the latest sample, once it has been asked for
         self._opening: list[QueueReading] = []
@@ -149,6 +151,8 @@ class QueueWatch:
         reading = self._history.add(seconds, report)
         loads = self.workers
         self._shared &= loads.keys()
+        self._addresses = {name: address for name, address in self._addresses.items() if name in loads}
+        self._addresses |= {name: worker.address for name, worker in reading.workers.items()}
         self._shared.update(name for name, worker in reading.workers.items() if worker.shared)
         depth = None
         if reading.queue is not None and reading.queue.reported:
@@ -156,7 +160,10 @@ class QueueWatch:
         held = sum(load.unacknowledged for load in loads.values())
         findings = [*filter(None, events), *diagnose(self.readings, self._longest_task)]
         self._log.update(seconds, findings, watched_since=self.readings[0].time)
-        self._keep(Sample(seconds, tuple(loads.values()), reading.ready or 0, held, api_depth=depth))
+        queues = (QueueSample(one_line(self.queue), depth, _consumers(reading)),)
+        self._keep(
+            Sample(seconds, tuple(loads.values()), reading.ready or 0, held, api_depth=depth, queues=queues)
+        )
         self._update_balance(reading)
         return reading
 
@@ -207,6 +214,22 @@ class QueueWatch:
             redelivered=load.redelivered - before.redelivered,
             automatic=load.automatic - before.automatic,
         )
+
+
+def clients_of(watch: QueueWatch) -> dict[str, tuple[str, bool]]:
+    """Return each worker's latest address, and whether its counts include other queues."""
+    return {name: (address, name in watch._shared) for name, address in watch._addresses.items()}
+
+
+def _consumers(reading: QueueReading) -> tuple[str, ...]:
+    """Return the workers that the queue delivers to. One with a low priority counts, but an inactive one doesn't."""
+    all_active = all(consumer.active for consumer in reading.subscriptions)
+    names = [
+        name
+        for name, worker in reading.workers.items()
+        if worker.subscribed and (all_active or not worker.standby)
+    ]
+    return (*names, *[UNLISTED] * min(reading.unlisted, 2))
 
 
 def _has_started_over(earlier: Queue, later: Queue) -> bool:

@@ -1,7 +1,7 @@
 """Write a watch as JSON, and save it as a page and as charts.
 
 The JSON has each queue's ``state``, ``verdict``, ``balance``, ``findings`` and ``workers``. The page,
-``report.html``, is a single file with the findings, the balance and the charts of the most urgent queues.
+``report.html``, is a single file with the findings, the balance, a chart of all queues, and the most urgent ones' own.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from labkit.watch.sampler import QueueSampler
 
 REPORT_FILE = "report.html"
 CHART_FILES = ("worker-load.png", "worker-load.svg")
-MAX_CHARTS = 5  # in the page
+MAX_CHARTS = 5  # of single queues in the page
 NO_CHARTS = (
     "There is no chart, because the small package doesn't include matplotlib. To get one, install"
     ' "labkit[plan] @ git+URL#subdirectory=labkit".'
@@ -58,7 +58,7 @@ def as_json(sampler: QueueSampler) -> str:
 
 
 def save(sampler: QueueSampler, folder: Path) -> list[Path]:
-    """Write the page, and the chart of the queue that needs attention most. Return the paths.
+    """Write the page, and the chart of all queues. Return the paths.
 
     Raises:
         UsageError: A file can't be written.
@@ -67,16 +67,21 @@ def save(sampler: QueueSampler, folder: Path) -> list[Path]:
     urgent = [watch for watch in watches if watch.verdict.health in summary.NEEDS_ATTENTION]
     contents: dict[str, bytes] = {}
     pictures = [] if can_draw() else [f"<p>{html.escape(NO_CHARTS)}</p>"]
-    for watch in (urgent or watches)[:MAX_CHARTS] if can_draw() else ():
+    if watches and can_draw():
         from labkit.charts.chart import to_bytes
-        from labkit.watch.chart import watch_chart
+        from labkit.watch.chart import joint_chart, watch_chart
 
-        chart = watch_chart(watch)
-        contents = contents or {name: to_bytes(chart, name.rpartition(".")[2]) for name in CHART_FILES}
-        source = f"data:image/png;base64,{base64.b64encode(chart.png()).decode()}"
-        pictures.append(
-            f'<p><img src="{source}" alt="{html.escape(f"{chart.title}. {chart.sentence}")}"></p>'
-        )
+        charts = [joint_chart(watches)]
+        if len(watches) > 1:
+            charts += map(watch_chart, (urgent or watches)[:MAX_CHARTS])
+        contents = {name: to_bytes(charts[0], name.rpartition(".")[2]) for name in CHART_FILES}
+        for chart in charts:
+            source = f"data:image/png;base64,{base64.b64encode(chart.png()).decode()}"
+            words = html.escape(f"{chart.title}. {chart.sentence}")
+            description = (
+                f"<details><summary>Chart description</summary>{html.escape(chart.sentence)}</details>"
+            )
+            pictures.append(f'<p><img src="{source}" alt="{words}"></p>{description}')
     title = f"Queue {summary.label(sampler.watch, sampler)}" if sampler.reader.is_single else "Queue report"
     started = f"{sampler.started:%Y-%m-%d %H:%M:%S} UTC, RabbitMQ {sampler.reader.access.overview.rabbitmq_version}."
     body = rendering.markup([f"{started} {summary.introduction(sampler)}", *summary.blocks(sampler)])

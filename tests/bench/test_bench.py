@@ -131,7 +131,12 @@ def test_the_cluster_section_fails_with_advice_on_a_remote_broker(bench, broker,
 def test_the_overhead_section_compares_each_part_with_its_baseline(bench, monkeypatch):
     monkeypatch.setattr(overhead, "TIMELINE_TASKS", 16)
     found = bench("overhead")["found"]
-    assert [result["unit"] for result in found] == ["× recording them", "× creating it", "× starting Python"]
+    assert [result["unit"] for result in found] == [
+        "× recording them",
+        "× plain matplotlib",
+        "× creating it",
+        "× starting Python",
+    ]
     assert all(result["value"] > 0 for result in found)
 
 

@@ -89,6 +89,8 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
 def test_every_chart_names_the_workload_and_its_source():
     drawers = charts.comparison_charts(simulated_runs.uneven(), compact=True)
     assert list(drawers) == TABS
+    loads = drawers.pop("Worker load")()
+    assert "management API" in all_text(loads) and "Uneven tasks" in loads.sentence
     for tab, draw in drawers.items():
         source = "the workers' own records" if tab in TABS[:2] else "RabbitMQ's management API"
         assert f"Uneven tasks (16 tasks, 4 workers) · Source: {source}" in words(draw())
@@ -122,8 +124,8 @@ def test_an_incomplete_run_gets_neither_a_short_bar_nor_a_star():
     assert {"10 lost", "6.0 s", "5 stranded"} <= set(timeline)
     assert "4.0 s" not in timeline
     for tab in TABS[2:]:
-        chart = charts.comparison_charts(comparison, compact=True)[tab]()
-        assert "Incomplete: auto-ack (10 lost); queue per worker (5 stranded)." in words(chart)
+        text = all_text(charts.comparison_charts(comparison, compact=True)[tab]())
+        assert "auto-ack (10 lost)" in text and "queue per worker (5 stranded)" in text
 
 
 def test_a_timeline_of_plain_runs_does_not_call_an_incomplete_one_fast():
@@ -193,7 +195,7 @@ def test_the_load_chart_says_so_if_runs_were_too_short_for_the_api():
     alone = charts.loads(Comparison((brief,)))
     assert "too short for the API's one-second statistics, so this chart shows totals" in all_text(alone)
     mixed = charts.loads(Comparison((brief, simulated("long", workload(6.0, 6.0), 2))))
-    assert "A run of 0.40 s is too short" in all_text(mixed)
+    assert "brief: This run was too short" in mixed.sentence
 
 
 def test_without_the_api_the_totals_come_from_the_workers_and_the_chart_says_so():
@@ -241,10 +243,4 @@ def test_workers_with_automatic_acknowledgement_do_not_get_a_peak_of_zero():
         loads.final[name] = replace(load, acknowledged=0, automatic=load.delivered)
     idle = tuple(loads.final.values())
     loads.samples[:] = [replace(sample, loads=idle) for sample in loads.samples]
-    assert words(charts.loads(Comparison((result,)))).count("auto") == 2
-
-
-def test_the_load_chart_of_16_workers_has_its_peaks():
-    result = simulated("round-robin", workload(*[2.0] * 48), 16, assign=lambda index, task: index % 16)
-    assert words(charts.loads(Comparison((result,)))).count("≥3") == 16
-    assert "max ≥3" in words(charts.loads(Comparison((result,)), compact=True))
+    assert words(charts.loads(Comparison((result,)))).count("auto-ack: 4 delivered") == 2

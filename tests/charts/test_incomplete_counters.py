@@ -40,11 +40,11 @@ def test_incomplete_counters_are_replaced_or_marked(trouble):
     run = undercounted(trouble)
     totals = totals_chart(run)
     assert [bar.get_width() for bar in totals.axes[0].patches] == [6, 6]
-    over_time = charts.loads(run)
-    assert {"≥5", "≥2"} <= set(words(over_time))
+    assert "incomplete" in charts.loads(run).sentence
     bars = charts.loads(replace(run, loads=Loads(run.loads.final)))
     assert "5" not in bars.title
-    for chart in (totals, over_time, bars):
+    assert {"≥5 delivered", "≥2 delivered"} <= set(words(bars))
+    for chart in (totals, bars):
         assert "incomplete" in " ".join(words(chart))
 
 
@@ -58,4 +58,4 @@ def test_a_reconnect_is_not_mistaken_for_slow_statistics():
 def test_an_undisturbed_run_shows_what_the_api_counted():
     run = undercounted([])
     assert [bar.get_width() for bar in totals_chart(run).axes[0].patches] == [5, 2]
-    assert {"5", "2"} <= set(words(charts.loads(run)))
+    assert "5 messages to Ada and 2 to Ben" in charts.loads(run).sentence

@@ -1,25 +1,24 @@
 """``charts.loads`` draws what the management API reported over time, and nothing where it reported nothing."""
 
-import math
+import re
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from matplotlib.colors import to_hex
 from support.chart_text import words
+from support.load_picture import baselines, drawn_at, heights, labels
 from support.sampled_runs import (
     GONE,
     SILENT,
     automatic,
     crash,
-    crowd,
     no_limit,
     prefetch_one,
     sampled,
 )
 
 from labkit import charts
-from labkit.charts.loads_lanes import READY, UNACKED
+from labkit.charts.loads_panel import BRIEF
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth
@@ -28,43 +27,36 @@ from labkit.management.api_objects import DEFAULT_AGE, FRESH_AGE
 from labkit.results.run import Run
 
 
-def drawn_at(panel, second):
-    """Return the height of each lane's curve at this time, from the top; None where no curve is drawn."""
-    heights = []
-    for line in panel.lines:
-        if to_hex(line.get_color()) in (READY.edge, UNACKED.edge):
-            corners = line.get_xydata()
-            level = [
-                start[1] % 1
-                for start, end in zip(corners, corners[1:], strict=False)
-                if start[0] <= second < end[0] and not math.isnan(start[1] + end[1])
-            ]
-            heights.append(level[0] if level else None)
-    return heights
-
-
-def test_each_lane_is_as_high_as_the_number_that_the_api_reported():
+def test_each_row_is_as_high_as_the_number_that_the_api_reported():
     (panel,) = charts.loads(no_limit()).axes
-    queue, ada, ben = drawn_at(panel, 2.5)
-    assert queue == 0 and ada == pytest.approx(ben)
-    assert drawn_at(panel, 6.5) == pytest.approx([0, ada / 2, 0])
+    assert list(baselines(panel)) == ["shared queue", "Ada", "Ben"]
+    assert drawn_at(panel, 2.5) == [0, 8, 8]
+    assert drawn_at(panel, 6.5) == [0, 4, 0]
 
 
 def test_ready_comes_from_the_management_api_and_not_from_amqp():
     assert "The queue peaked at 13 ready messages" in charts.loads(prefetch_one()).sentence
 
 
-def test_the_totals_are_beside_the_curves():
-    written = words(charts.loads(crash()))
-    table = written[written.index("delivered") :]
-    assert table[:9] == ["delivered", "6", "10", "acked", "2", "10", "redelivered", "0", "4"]
+def test_the_totals_of_a_crash_add_up_beside_the_rows():
+    (panel,) = charts.loads(crash()).axes
+    assert re.findall(r"\d+", labels(panel, "Ada")[-1]) == ["6", "4", "10"]
+    assert re.findall(r"\d+", labels(panel, "Ben")[-1]) == ["6", "2", "4"]
+
+
+@pytest.mark.parametrize(
+    ("run", "totals"),
+    [(no_limit, ["8", "8"]), (automatic, ["10"]), (prefetch_one, []), (lambda: [no_limit(), no_limit()], [])],
+)
+def test_totals_appear_only_where_the_curves_do_not_tell_the_story(run, totals):
+    assert re.findall(r"(\d+) delivered", " ".join(words(charts.loads(run())))) == totals
 
 
 @pytest.mark.parametrize(
     ("run", "title"),
     [
         (no_limit, "Despite equal totals, Ada held at least 4 tasks while Ben held none"),
-        (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept nothing to redeliver"),
+        (automatic, "With auto_ack, RabbitMQ delivered 10 tasks and kept none"),
         (crash, "Ben disconnected, and 4 tasks were redelivered to Ada"),
         (prefetch_one, "The backlog stayed in the queue: no worker held more than 1 task"),
         (lambda: [no_limit(), prefetch_one()], "Peak load: 8 with “no limit” and 1 with “prefetch 1”"),
@@ -99,7 +91,8 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     run = with_brief_tasks(sampled(Ada=[7] * 8, Ben=[0] * 8, ready=[3] * 8), "Ben", 7)
     chart = charts.loads(run)
     assert LoadSeries(run.loads, 0).workers["Ben"].real_peak == (1, 7)
-    assert "0" not in words(chart)[: words(chart).index("peak")] and "≥1" in words(chart)
+    assert labels(chart.axes[0], "Ben") == []
+    assert list(heights(chart.axes[0], BRIEF, 4.5)) == ["Ben"]
     assert "Ben" not in chart.title
 
 
@@ -132,7 +125,7 @@ def test_a_queue_without_workers_is_drawn():
     samples = [Sample(second, (), 0, 0, api_depth=Depth(second, 0)) for second in range(8)]
     chart = charts.loads(Loads(samples=samples, statistics_age=FRESH_AGE, note="Only the last 8 s."))
     assert chart.title == "RabbitMQ reported no workers, and up to 7 ready messages"
-    assert "Only the last 8 s." in words(chart)
+    assert "Only the last 8 s." in chart.sentence
 
 
 def test_the_zeros_before_the_first_statistics_are_not_drawn():
@@ -185,7 +178,7 @@ def test_totals_that_were_never_reported_are_not_shown_as_zero():
     run = sampled(Ada=[2] * 6)
     run.loads.final["Ben"] = Load("Ben", late=True)
     run.loads.total = None
-    assert words(charts.loads(run)).count("?") == 3
+    assert labels(charts.loads(run).axes[0], "Ben") == ["no data"]
     bars = charts.loads(Loads(run.loads.final))
     assert bars.title == "RabbitMQ reported no totals for Ben"
     assert "no data" in words(bars) and "0 delivered" not in words(bars)
@@ -199,31 +192,9 @@ def test_a_worker_that_never_reported_got_nothing_if_the_others_got_everything()
     )
 
 
-def test_several_runs_share_their_axes():
-    first, second = charts.loads([no_limit(), prefetch_one()]).axes
-    assert first.get_xlim() == second.get_xlim()
-    assert first.bbox.intervalx == pytest.approx(second.bbox.intervalx)
-    assert first.bbox.height == pytest.approx(second.bbox.height)
-    assert drawn_at(first, 2.5)[1] == pytest.approx(8 * drawn_at(second, 2.5)[1])
-
-
 def test_a_short_run_is_compared_only_if_the_api_reported_some_load():
     assert charts.loads([no_limit(), sampled("short", Ada=[0, 1])]).title.endswith("1 with “short”")
     assert "short" not in charts.loads([no_limit(), sampled("short", Ada=[0, 0])]).title
-
-
-def test_each_of_several_runs_says_where_its_backlog_waited():
-    headings = [panel.get_title("left") for panel in charts.loads([no_limit(), prefetch_one()]).axes]
-    assert headings == [
-        "no limit: the backlog went to the workers",
-        "prefetch 1: the backlog stayed in the queue",
-    ]
-
-
-def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
-    twenty = charts.loads(crowd(20))
-    assert len(drawn_at(twenty.axes[0], 3.5)) == 21 and "peak" in words(twenty)
-    assert "more than 20 workers" in " ".join(words(charts.loads(crowd(21))))
 
 
 @pytest.mark.parametrize(
@@ -235,9 +206,8 @@ def test_twenty_workers_get_a_lane_each_and_more_get_their_totals():
         (lambda: [no_limit(), sampled("quick", Ada=[0, 0])], "quick: This run was too short"),
     ],
 )  # fmt: skip
-def test_the_picture_says_when_the_statistics_cannot_keep_up(run, caveat):
-    chart = charts.loads(run())
-    assert caveat in " ".join(" ".join(words(chart)).split()) and caveat in chart.sentence
+def test_the_description_says_when_the_statistics_cannot_keep_up(run, caveat):
+    assert caveat in charts.loads(run()).sentence
 
 
 def test_the_broker_is_not_blamed_for_the_missing_loads_of_a_program_that_polls():
@@ -264,4 +234,4 @@ def test_a_saved_run_gives_the_same_picture(tmp_path):
 def test_a_run_saved_by_an_earlier_release_is_drawn_and_names_its_other_source():
     chart = charts.loads(Run.load(Path(__file__).parents[1] / "released" / "run-format-3-tap.jsonl"))
     assert chart.title == "Ben disconnected, and 1 task was redelivered to Ada"
-    assert "The ready count was read over AMQP." in " ".join(" ".join(words(chart)).split())
+    assert "ready from AMQP" in " ".join(words(chart))

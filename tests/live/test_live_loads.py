@@ -3,8 +3,10 @@
 import json
 
 import pytest
-from support.sampled_runs import crash, crowd, no_limit, sampled
+from PIL import ImageColor
+from support.sampled_runs import crash, crowd, no_limit, sampled, swamped
 
+from labkit.charts.loads_panel import OWN, UNACKED
 from labkit.errors import UsageError
 from labkit.live import front_end
 from labkit.live.live_loads import LiveLoads, loads_frame
@@ -42,16 +44,15 @@ def test_a_worker_that_left_keeps_its_lane_until_it_has_scrolled_out():
     assert names(loads_frame(crash().loads, window=2, max_lanes=8)) == ["Ada"]
 
 
-def test_of_200_workers_the_busiest_get_lanes_and_the_rest_a_summary():
+def test_of_200_workers_the_busiest_get_lanes_and_the_rest_are_added_up():
     frame = loads_frame(crowd(200).loads, window=30, max_lanes=8)
-    assert names(frame) == [f"worker-{number}" for number in range(192, 200)]
-    assert "8 busiest of 200" in frame["note"]
-    assert "191 messages" in frame["note"]
+    assert names(frame)[:-1] == [f"worker-{number}" for number in range(192, 200)]
+    assert frame["workers"][-1]["top"] == sum(range(192))
 
 
 def test_equally_busy_workers_keep_their_lanes():
     loads = sampled(Ada=[1] * 9, Ben=[1] * 9, Cy=[1] * 9).loads
-    assert names(loads_frame(loads, window=30, max_lanes=1, shown=["Cy"])) == ["Cy"]
+    assert names(loads_frame(loads, window=30, max_lanes=1, shown=["Cy"]))[0] == "Cy"
 
 
 def test_a_lane_is_marked_while_an_automatic_delivery_is_in_the_window():
@@ -98,3 +99,20 @@ def test_a_browser_scrolls_the_lanes_and_hatches_the_time_without_samples(page):
     page.wait_for_function(
         "(was) => document.querySelector('.lk-load-gaps div').offsetWidth > was + 2", arg=width
     )
+
+
+def test_a_browser_draws_an_own_queue_as_the_still_chart_does(page):
+    chart = LiveLoads(window=6)
+    chart.update(swamped().loads, final=True)
+    chart.close()
+    show(page, chart.frame)
+    ada, ben = page.locator(".lk-load-lane").all()
+    measure = "(path) => [path.getBBox().height, getComputedStyle(path).fill]"
+    held, amber = ada.locator("path.unacked").evaluate(measure)
+    load, blue = ada.locator("path.own").evaluate(measure)
+    assert load / held == pytest.approx(9, rel=0.02)
+    assert list(map(ImageColor.getrgb, (amber, blue))) == list(
+        map(ImageColor.getrgb, (UNACKED.colour, OWN.colour))
+    )
+    assert ada.locator(".lk-load-scale span").all_inner_texts() == ["9", "0"]
+    assert ben.locator(".zero").inner_text() == "no load"

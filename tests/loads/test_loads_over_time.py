@@ -7,7 +7,10 @@ import requests
 from support.waiting import PATIENCE, until
 
 from labkit import charts, tasks
+from labkit.ledger import Ledger
+from labkit.loads import Loads, LoadSampler
 from labkit.loads.series import LoadSeries
+from labkit.management import Management
 
 # A learner's own program. It never acknowledges, so each state lasts until the test has seen it.
 HOARDER = """
@@ -81,3 +84,39 @@ def test_a_worker_that_stays_connected_does_not_carry_its_totals_into_the_next_r
             )
             (load,) = lab.finish().loads.final.values()
             assert (load.delivered, load.acknowledged) == (count, count)
+
+
+def test_each_queue_is_sampled_with_the_workers_that_it_delivers_to(lab):
+    ordered = lab.queue("ordered", arguments={"x-single-active-consumer": True})
+    teams = {lab.queue("own"): ["Ada"], lab.queue("both"): ["Ben", "Cleo"], ordered: ["Dev", "Eli"]}
+    workers = []
+    for count, (queue, names) in zip((5, 9, 3), teams.items(), strict=True):
+        for name in names:
+            workers += lab.workers(1, queue, names=[name], prefetch=1, ack="forgotten")
+        lab.publish(queue, tasks.equal(count, cost=0))
+
+    def latest():
+        series = LoadSeries(Loads(samples=list(lab.samples)))
+        return {name: curve.values[-1] for name, curve in (series.own | series.shared).items()}
+
+    until(lambda: latest() == {"Ada": 4, "both": 7, "Dev": 2}, "each queue's backlog")
+    workers[3].stop()
+    until(lambda: latest() == {"Ada": 4, "both": 7, "Dev": 0, "Eli": 2}, "the standby to take over")
+
+
+def test_the_number_of_requests_does_not_grow_with_the_queues(lab, monkeypatch):
+    queues = [lab.queue(f"shard-{number}") for number in range(20)]
+    until(lambda: all(queue.reported for queue in lab.management.queues("shard-")), "the queues' statistics")
+    paths = []
+    get = Management.get
+    monkeypatch.setattr(
+        Management, "get", lambda api, path, **more: paths.append(path) or get(api, path, **more)
+    )
+    counts = []
+    for size in (2, 20):
+        sampler = LoadSampler(lab.management, queues[:size], Ledger())
+        paths.clear()
+        assert len(sampler.sample().queues) == size
+        counts.append(len(paths))
+        sampler.stop()
+    assert 0 < counts[1] <= counts[0]

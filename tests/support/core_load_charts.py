@@ -1,14 +1,18 @@
 """Check that a core experiment lasts long enough for its load chart, and that the chart tells the truth about it."""
 
+import itertools
+
+from labkit import charts
 from labkit.loads.series import LoadSeries
 from labkit.results.run import Run
 from support import undecided
 from support.kernels import run_silently
 from support.load_claims import contradictions
+from support.load_picture import axes_share, labels, task_pixels
 
 CHART_CELL = "load-chart"
 # By lesson: the variables with the charted runs, and the shortest time axis in seconds.
-CHARTED = {"01": (["run"], 12), "02": (["run"], 9), "03": (["run"], 9), "05": (["unlimited", "limited"], 8)}
+CHARTED = {"01": (["run"], 12), "02": (["run"], 9), "03": (["run"], 28), "05": (["unlimited", "limited"], 8)}
 MAX_HATCHED = 0.15
 TRANSIT = 1.0  # seconds
 
@@ -28,7 +32,16 @@ def check_load_chart(number, client, folder, machine):
     if not peaks_are_known or hatched > MAX_HATCHED:
         assert machine.busy, (hatched, peaks_are_known)  # a busy broker collects its statistics late
         undecided.note_cell(CHART_CELL)
+    chart = charts.loads(runs)
+    assert task_pixels(chart) >= 12
+    assert axes_share(chart) >= 0.5
+    if number == "01":
+        assert [labels(chart.axes[0], name)[-1] for name in ("Ada", "Ben")] == ["4 delivered"] * 2
     if number == "03":
         (course,) = series
         ada, ben = (runs[0].ledger.worker_records()[name] for name in ("Ada", "Ben"))
         assert course.workers["Ben"].steps[-1].value == ben.delivered - ben.acknowledged == ada.redelivered
+        rises = [step.value for step in course.workers["Ada"].steps]
+        if (3, 6) not in itertools.pairwise(rises):
+            assert machine.busy, rises
+            undecided.note_cell(CHART_CELL)

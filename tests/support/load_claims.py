@@ -7,7 +7,7 @@ import re
 from labkit import charts
 from labkit.ledger import Kind
 from labkit.loads.series import LoadSeries
-from support.chart_text import written
+from support.load_picture import labels
 
 DELIVERIES = (Kind.DELIVERED, Kind.REDELIVERED)
 ANSWERS = (Kind.ACKNOWLEDGED, Kind.REQUEUED, Kind.REJECTED, Kind.DEAD_LETTERED)
@@ -83,7 +83,7 @@ def contradictions(run, transit=0.0):
     record = Record(run, transit)
     chart = charts.loads(run)
     claims = [(chart.title, _title_is_true(chart.title, record))]
-    claims += _table_claims(chart, record)
+    claims += _total_claims(chart, record)
     claims += curve_claims(run, record)
     return [claim for claim, is_true in claims if not is_true], len(claims)
 
@@ -101,30 +101,19 @@ def curve_claims(run, record):
         yield f"{name}: peak of at most {at_most}", at_most is None or at_most >= max(record.loads(name))
 
 
-def _table_claims(chart, record):
-    """Yield each cell of the table beside the lanes, as it is drawn."""
+def _total_claims(chart, record):
+    """Yield each total in or beside a worker's row, as it is drawn."""
     (panel, *_) = chart.axes
-    names = [label.get_text() for label in panel.get_yticklabels()]
-    texts = [text for text in written(chart) if text in panel.texts]
-    headings = [text for text in texts if text.get_text() in ("peak", "delivered", "acked", "redelivered")]
-    if "Queue" not in names:
+    if not panel.get_yticklabels(minor=True):
         return
-    for heading in headings:
-        cells = itertools.takewhile(lambda text: text not in headings, texts[texts.index(heading) + 1 :])
-        for cell in cells:
-            name = names[len(names) - 1 - int(cell.get_position()[1])]
-            if name != "Queue":
-                column, shown = heading.get_text(), cell.get_text().replace(",", "")
-                yield f"{name}: {column} {shown}", _cell_is_true(record, name, column, shown)
+    for name in record.workers:
+        text = " ".join(labels(panel, name)).replace(",", "")
+        for shown, column in re.findall(r"(≥?\d+) (delivered|acked|redelivered)", text):
+            yield f"{name}: {shown} {column}", _total_is_true(record, name, column, shown)
 
 
-def _cell_is_true(record, name, column, shown):
-    worker = record.workers[name]
-    if shown in ("?", "auto"):
-        return shown == "?" or worker.automatic > 0
-    if column == "peak":
-        return record.allows_peak([name], shown)
-    recorded = getattr(worker, "acknowledged" if column == "acked" else column)
+def _total_is_true(record, name, column, shown):
+    recorded = getattr(record.workers[name], "acknowledged" if column == "acked" else column)
     number = int(shown.lstrip("≥"))
     # The broker may have sent more to a worker than it read before it left.
     may_be_higher = name in record.left_at and column != "acked" and record.transit > 0
@@ -181,7 +170,7 @@ TITLES = {
     r"(?:For a time, |(Despite equal totals, ))"
     r"(\S+) held at least (\d+) tasks while (\S+) held (?:none|at most (\d+))": _is_imbalance,
     r"(.+) disconnected, and (\d+) tasks? w\w+ redelivered to (.+)": _is_handover,
-    r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept nothing to redeliver": _is_automatic,
+    r"With auto_ack, RabbitMQ delivered (\d+) tasks? and kept none": _is_automatic,
     r"(?:The backlog stayed in the queue: n|N)o worker held more than (\d+) tasks?(?: at a time)?": _is_limit,
     r"\S+ held up to (\d+) tasks? at a time": _is_limit,
     r".* highest load.* was (?:at least |between )?(\d+)(?: (?:or|and) (\d+))? tasks?": _is_highest,

@@ -5,7 +5,7 @@ from dataclasses import replace
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.load import Balance
-from labkit.loads.loads import Depth
+from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.run import Run
 
@@ -14,18 +14,35 @@ GONE = "gone"
 READY_OVER_AMQP = 999  # which the chart must not use
 
 
-def sampled(name="", *, ready=None, final=(), age=FRESH_AGE, prefetch=0, **held):
-    """Return a run in which each worker holds these numbers of messages, and the queue has ``ready``."""
+def sampled(name="", *, ready=None, own=None, final=(), age=FRESH_AGE, prefetch=0, **held):
+    """Return a run in which each worker holds these numbers of messages, and the shared queue has ``ready``.
+
+    ``own`` has the ready messages in workers' own queues. Those workers don't consume from the shared one.
+    """
+    own = own or {}
     samples = []
     courses = [list(_loads(worker, numbers, prefetch)) for worker, numbers in held.items()]
     for second, loads in enumerate(zip(*courses, strict=True)):
         unacknowledged = sum(load.unacknowledged for load in loads)
         in_queue = ready[second] if ready else 0
-        depth = None if in_queue == SILENT else Depth(in_queue, unacknowledged)
-        samples.append(Sample(second + 1, loads, READY_OVER_AMQP, unacknowledged, api_depth=depth))
+        queues = [
+            _queue(load.worker, own[load.worker][second], [load]) for load in loads if load.worker in own
+        ]
+        if sharing := [load for load in loads if load.worker not in own]:
+            queues.append(_queue("tasks", in_queue, sharing))
+        depths = [queue.depth for queue in queues]
+        depth = None if None in depths else Depth(sum(each.ready for each in depths), unacknowledged)
+        samples.append(
+            Sample(second + 1, loads, READY_OVER_AMQP, unacknowledged, api_depth=depth, queues=tuple(queues))
+        )
     totals = {load.worker: load for load in final or samples[-1].loads}
     ledger = Ledger.from_events([(0.0, Kind.PUBLISHED, "task-1", None, None)])
     return Run(name, ledger, Loads(totals, samples, total(totals.values()), statistics_age=age))
+
+
+def _queue(name, ready, loads):
+    depth = None if ready == SILENT else Depth(ready, total(loads).unacknowledged)
+    return QueueSample(name, depth, tuple(load.worker for load in loads if not load.stale))
 
 
 def _loads(worker, numbers, prefetch):
@@ -50,6 +67,11 @@ def prefetch_one():
     return sampled(
         "prefetch 1", Ada=[0, 0, 1, 1, 1, 0], Ben=[0, 0, 1, 1, 1, 0], ready=[0, 0, 13, 9, 5, 0], prefetch=1
     )
+
+
+def swamped():
+    own = {"Ada": [2, 4, 6, 8, 6, 4], "Ben": [0] * 6}
+    return sampled("random", Ada=[1] * 6, Ben=[1, 1, 1, 0, 0, 0], own=own, prefetch=1)
 
 
 def automatic():

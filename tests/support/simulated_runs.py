@@ -6,7 +6,7 @@ from itertools import accumulate
 
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample
-from labkit.loads.loads import Depth
+from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.comparison import Comparison, Result
 from labkit.results.run import Run
@@ -131,9 +131,9 @@ def _sampled(names, holdings, end):
         ready = sum(arrived <= time < delivered for _, arrived, delivered, _ in holdings)
         late = time < API_LAG
         loads = tuple(Load(name, unacknowledged=0 if late else held.count(name), late=late) for name in names)
-        samples.append(
-            Sample(time, loads, ready, len(held), api_depth=None if late else Depth(ready, len(held)))
-        )
+        depth = None if late else Depth(ready, len(held))
+        queues = (QueueSample("tasks", depth, tuple(names)),)
+        samples.append(Sample(time, loads, ready, len(held), api_depth=depth, queues=queues))
     totals = {name: sum(worker == name for worker, *_ in holdings) for name in names}
     final = {name: Load(name, total, total) for name, total in totals.items()}
     return Loads(final, samples, statistics_age=FRESH_AGE)

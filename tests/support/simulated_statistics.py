@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from labkit.ledger import Kind, Ledger
 from labkit.loads import Load, Loads, Sample, total
 from labkit.loads.load import Balance
-from labkit.loads.loads import Depth
+from labkit.loads.loads import Depth, QueueSample
 from labkit.management.api_objects import FRESH_AGE
 from labkit.results.run import Run
 
@@ -131,7 +131,8 @@ def _samples(workers, depths, end, chance):
         reported = _last_tick(collected, queue_timer)
         depth = next((depth for since, depth in reversed(depths) if since <= reported), None)
         loads = tuple(latest.values())
-        samples.append(Sample(time, loads, 0, total(loads).unacknowledged, api_depth=depth))
+        queues = (QueueSample("tasks", depth, tuple(load.worker for load in loads if not load.stale)),)
+        samples.append(Sample(time, loads, 0, total(loads).unacknowledged, api_depth=depth, queues=queues))
     return samples
 
 

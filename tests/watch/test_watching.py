@@ -4,6 +4,7 @@ import csv
 import json
 import re
 import sys
+from dataclasses import replace
 from types import SimpleNamespace
 from urllib.parse import quote
 
@@ -11,6 +12,7 @@ import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
 from support.command_line import labkit_here
+from support.load_picture import baselines, drawn_at, labels
 from support.recorded_api import NAMES, RecordedApi, fake_api, made_up_broker, recording, replay
 from support.servers import Server, saying
 from support.simulated_api import channel, report
@@ -20,7 +22,7 @@ from labkit.errors import UsageError
 from labkit.management.api_objects import DEFAULT_AGE
 from labkit.watch import notebook_view, queue_watch, readings, rendering, summary
 from labkit.watch.address import management_api
-from labkit.watch.chart import watch_chart
+from labkit.watch.chart import joint_chart, watch_chart
 from labkit.watch.queue_watch import QueueWatch
 from labkit.watch.sampler import QueueSampler
 from labkit.watch.screen import LoadsScreen
@@ -95,8 +97,8 @@ def test_disabled_statistics_are_named_as_the_cause(capsys, overview, setting):
 # ---- the totals -----------------------------------------------------------------------------------
 
 
-def watched(reports):
-    watch = QueueWatch("jobs", DEFAULT_AGE)
+def watched(reports, queue="jobs"):
+    watch = QueueWatch(queue, DEFAULT_AGE)
     for index, sample in enumerate(reports):
         watch.add(2 * index, sample)
     return watch
@@ -228,14 +230,27 @@ def test_the_title_of_the_chart_is_the_most_important_finding():
     assert watch_chart(sampler.watch).title == f"ttl_drops: {sampler.watch.findings[0].title}"
 
 
-def test_the_chart_of_a_large_pool_shows_the_highest_and_the_lowest_loads():
+def test_the_chart_of_a_large_pool_shows_the_highest_loads_and_adds_up_the_rest():
     channels = [channel(f"w{held}", port=held, held=held, delivered=held, prefetch=0) for held in range(200)]
-    chart = watch_chart(watched([report(*channels)] * 4))
-    assert {int(number) for number in re.findall(r"\bw(\d+)", chart.sentence)} == {
-        *range(4),
-        *range(192, 200),
-    }
-    assert "200 workers" in chart.sentence
+    (panel,) = watch_chart(watched([report(*channels)] * 4)).axes
+    _, *named, others = baselines(panel)
+    assert named == [f"w{held}" for held in range(195, 200)]
+    assert labels(panel, others) == [f"{sum(range(195)):,}"]
+
+
+def test_four_shards_are_in_one_chart_even_if_their_workers_have_the_same_name():
+    shards = [
+        watched([report(channel("app", port=ready, held=1, delivered=1), ready=ready)] * 4, f"shard-{ready}")
+        for ready in (1, 2, 3, 9)
+    ]
+    assert drawn_at(joint_chart(shards).axes[0], 5) == [2, 3, 4, 10]
+
+
+def test_a_channel_that_serves_two_watched_queues_is_counted_once():
+    one = channel("Ada", held=3, delivered=3, prefetch=0)
+    both = replace(one, counts=replace(one.counts, queues=("jobs", "mail")))
+    watches = [watched([report(both, ready=2)] * 4, queue) for queue in ("jobs", "mail")]
+    assert drawn_at(joint_chart(watches).axes[0], 5) == [2, 2, 3]
 
 
 def test_an_interrupted_notebook_cell_keeps_the_report_and_replaces_the_live_chart(monkeypatch):

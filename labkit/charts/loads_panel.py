@@ -1,0 +1,279 @@
+"""Draw the rows of one run on matplotlib axes. The y-axis counts a worker's messages, and other lengths are inches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection, PolyCollection
+from matplotlib.transforms import ScaledTranslation
+
+from labkit.charts.chart import Style
+from labkit.charts.chart_input import ChartInput
+from labkit.charts.colours import ALARM, BLUE, COAL, GREY, INK, LIGHT_BLUE, OCHRE, ORANGE, PAPER, SHADE, SKY
+from labkit.charts.loads_findings import acks_early
+from labkit.charts.loads_scale import Band, Scale
+from labkit.charts.loads_text import count_prefix
+from labkit.charts.text_metrics import FONT, SMALL, width_of
+from labkit.loads.curve import Period, Step
+from labkit.loads.rows import Row
+from labkit.loads.series import LoadSeries
+
+UNACKED = Style("unacknowledged", ORANGE, edge=OCHRE)
+OWN = Style("ready in its own queue", SKY, edge=BLUE)
+READY = Style("ready", LIGHT_BLUE, edge=BLUE)
+NO_DATA = Style("no data", "none", "///", edge=SHADE)
+BRIEF = Style("tasks too brief to measure", "none", "....", edge=OCHRE)
+TEXT_GAP = 0.06
+MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
+MIN_NUMBERED_PANEL = 3.0  # and so do narrower panels
+MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
+
+_Shape = list[tuple[float, float]]
+
+
+@dataclass(frozen=True)
+class Look:
+    """The size, font and colors of a panel's text, and the color behind it."""
+
+    size: float = SMALL
+    font: Sequence[str] = tuple(FONT)
+    ink: str = INK
+    muted: str = GREY
+    alarm: str = ALARM
+    paper: str = PAPER
+    ready: Style = READY
+
+    @property
+    def line(self) -> float:
+        """The height of a line of text."""
+        return 1.13 * self.size / 72
+
+    def text_style(self, **style: Any) -> dict[str, Any]:
+        """Return the keyword arguments of a matplotlib text."""
+        own = {"fontsize": self.size, "family": list(self.font), "color": self.ink, "linespacing": 1.1}
+        return {**own, "parse_math": False, **style}
+
+
+def styles_in(rows: Sequence[Row], look: Look) -> list[Style]:
+    """Return the styles that a legend has to explain for these rows."""
+    is_used = {
+        UNACKED: any(row.held for row in rows),
+        OWN: any(curve.peak for row in rows if row.held for curve in row.ready),
+        look.ready: any(row.total.peak for row in rows if not row.held),
+        BRIEF: any(end - start >= MIN_EXPLAINED for row in rows for start, end in row.brief),
+        NO_DATA: any(row.gaps or not row.total.times for row in rows if row.held or row.ready),
+    }
+    return [style for style in is_used if is_used[style]]
+
+
+class LoadPanel:
+    """Axes with a ``scale`` for their rows and a time axis of ``seconds``."""
+
+    def __init__(self, axes: Axes, scale: Scale, seconds: float, look: Look) -> None:
+        self._axes = axes
+        self._scale = scale
+        self._seconds = seconds
+        self._look = look
+        self._seconds_per_inch = seconds * axes.figure.dpi / axes.bbox.width
+        self._is_wide = axes.bbox.width >= MIN_NUMBERED_PANEL * axes.figure.dpi
+        self._labeled: dict[Band, list[Period]] = {band: [] for band in scale.bands}
+        axes.set(xlim=(0, seconds), ylim=(0, scale.height / scale.unit))
+
+    def draw(self, run: ChartInput, series: LoadSeries, rows: Sequence[Row]) -> None:
+        """Draw the rows, with whichever labels have room."""
+        end = series.duration or self._seconds
+        shapes: dict[Style, list[_Shape]] = {
+            NO_DATA: [],
+            BRIEF: [],
+            self._look.ready: [],
+            OWN: [],
+            UNACKED: [],
+        }
+        baselines = []
+        for row, band in zip(rows, self._scale.bands, strict=True):
+            if not row.held and not row.ready:
+                self._remark(band, (0, end), ["not in this run", "none"], style="italic")
+                continue
+            gaps = row.gaps if series.duration else [(0, end)]
+            shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
+            shapes[BRIEF] += self._boxes(band, row.brief, self._look.line / 2)
+            shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)
+            if any(curve.peak for curve in row.ready):
+                shapes[OWN if row.held else self._look.ready] += self._areas(band, row.total.steps)
+            baselines += [self._level(band.base, step.start, step.end) for step in row.certain_steps]
+            self._label_row(run, series, row, band)
+        levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.bands)}
+        self._add_lines(
+            [self._level(height, 0, end) for height in levels], linewidth=0.7, alpha=0.2, zorder=2
+        )
+        self._add_lines(baselines, linewidth=1.2, zorder=0.9)
+        for style, polygons in shapes.items():
+            outline = {**style.patch_style(), "linewidth": 0 if style.hatch else 1.4}
+            if polygons:
+                areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
+                self._axes.add_collection(areas, autolim=False)
+        if self._remark(self._scale.bands[0], (end, self._seconds), ["run ended", ""], at=end):
+            self._axes.axvline(end, color=self._look.muted, linestyle=":", linewidth=1.2)
+
+    def label_y_axis(self, names: Sequence[str]) -> None:
+        """Number the y-axis, and name each row to the left of the numbers."""
+        scale = self._scale
+        ticks = scale.ticks(self._look.line)
+        numbers = [f"{value:,}" for value in ticks.values()]
+        muted = self._look.text_style(color=self._look.muted)
+        self._axes.tick_params(axis="y", length=3, pad=2, color=self._look.muted)
+        self._axes.tick_params(axis="y", which="minor", length=0, pad=72 * numbers_width(scale, self._look))
+        self._axes.set_yticks([height / scale.unit for height in ticks], numbers, **muted)
+        middles = [
+            band.base + max(band.top * band.unit, (name.count("\n") + 1) * self._look.line) / 2
+            for band, name in zip(scale.bands, names, strict=True)
+        ]
+        self._axes.yaxis.remove_overlapping_locs = False
+        style = self._look.text_style(va="center")
+        self._axes.set_yticks([middle / scale.unit for middle in middles], names, minor=True, **style)
+        spines = [[(0.0, self._y(band, 0)), (0.0, self._y(band, band.top))] for band in scale.bands]
+        self._add_lines(spines, linewidth=1, zorder=2)
+
+    def write_totals(self, rows: Sequence[Row], totals: Mapping[str, list[str]]) -> None:
+        """Write the workers' totals to the right of their rows."""
+        place = self._axes.transData + ScaledTranslation(2 * TEXT_GAP, 0, self._axes.figure.dpi_scale_trans)
+        for row, band in zip(rows, self._scale.bands, strict=True):
+            if row.kind == "worker" and row.name in totals:
+                style = self._look.text_style(va="bottom", transform=place, linespacing=1.15)
+                self._axes.text(self._seconds, self._y(band, 0), "\n".join(totals[row.name]), **style)
+
+    # --- shapes ------------------------------------------------------------------------------
+
+    def _y(self, band: Band, messages: int) -> float:
+        return (band.base + messages * band.unit) / self._scale.unit
+
+    def _level(self, height: float, start: float, end: float) -> _Shape:
+        return [(start, height / self._scale.unit), (end, height / self._scale.unit)]
+
+    def _boxes(self, band: Band, periods: Iterable[Period], height: float) -> list[_Shape]:
+        return [
+            self._level(band.base, start, end) + self._level(band.base + height, end, start)
+            for start, end in periods
+        ]
+
+    def _areas(self, band: Band, steps: Iterable[Step]) -> list[_Shape]:
+        """Return a polygon for each stretch of steps above zero."""
+        base = self._y(band, 0)
+        areas: list[_Shape] = []
+        for start, end, value in (step for step in steps if step.value):
+            if areas and areas[-1][-1][0] == start:
+                areas[-1].pop()
+            else:
+                areas.append([(start, base)])
+            areas[-1] += [(start, self._y(band, value)), (end, self._y(band, value)), (end, base)]
+        return areas
+
+    def _add_lines(self, lines: Sequence[_Shape], **style: Any) -> None:
+        collection = LineCollection(lines, colors=self._look.muted, clip_on=False, **style)
+        self._axes.add_collection(collection, autolim=False)
+
+    # --- labels ------------------------------------------------------------------------------
+
+    def _label_row(self, run: ChartInput, series: LoadSeries, row: Row, band: Band) -> None:
+        """Write the row's labels, the most important first."""
+        if row.kind == "worker":
+            self._label_absence(series, row, band)
+        zero = _words_for_zero(run, series, row)
+        steps = sorted(row.certain_steps, key=lambda step: step.start - step.end)
+        peak = next((step for step in steps if 0 < step.value == row.total.peak), None)
+        # Without a number on the peak, a lower one would be mistaken for it.
+        has_numbers = peak is not None and self._number(row, band, peak) and self._is_wide
+        for step in steps:
+            if step.end - step.start < MIN_NUMBERED_STEP * self._seconds_per_inch:
+                break
+            if not step.value:
+                self._remark(band, (step.start, step.end), zero)
+            elif has_numbers:
+                self._number(row, band, step)
+        for gap in row.gaps:
+            if not any(step.value and step.start < gap[1] and gap[0] < step.end for step in row.total.steps):
+                self._remark(band, gap, [NO_DATA.label], bbox=self._backdrop())
+
+    def _label_absence(self, series: LoadSeries, row: Row, band: Band) -> None:
+        (curve,) = row.held
+        self._remark(band, (0, curve.begins_at), ["not connected", "absent"], style="italic")
+        if curve.gone_at is None:
+            return
+        options = ["✕ disconnected", "✕ gone", "✕"]
+        if series.handover and (requeued := series.handover.requeued.get(row.name)):
+            options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ {requeued:,} requeued"]
+        if any(step.value and step.end > curve.gone_at for step in row.total.steps):
+            options = ["✕"]  # words would cover what is stranded in its queue
+        start = min(curve.gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
+        style = {"color": self._look.alarm, "weight": "bold", "bbox": self._backdrop()}
+        self._remark(band, (start, self._seconds), options, at=start, **style)
+
+    def _backdrop(self) -> dict[str, Any]:
+        return {"facecolor": self._look.paper, "linewidth": 0, "pad": 0, "alpha": 0.85}
+
+    def _number(self, row: Row, band: Band, step: Step) -> bool:
+        """Write a step's value inside it, or else above it, wherever that crosses no line. False if neither works."""
+        text = f"{step.value:,}"
+        line = self._look.line
+        height = step.value * band.unit
+        fits = self._length(text) <= step.end - step.start
+        middle = (step.start + step.end) / 2
+        is_stack = bool(row.held) and any(curve.peak for curve in row.ready)
+        if fits and height >= line and not is_stack:
+            self._write(band, middle, height - 0.55 * line, text, color=COAL if row.held else self._look.ink)
+        elif band.height - height >= 1.05 * line and (fits or step.value == row.total.peak):
+            self._write(band, middle, height + 0.55 * line, text)
+        else:
+            return False
+        return True
+
+    def _remark(
+        self, band: Band, period: Period, options: Sequence[str], at: float | None = None, **style: Any
+    ) -> bool:
+        """Write the first option that fits into the period, centered or starting ``at`` a time. False if none does."""
+        start, end = period
+        for text in options:
+            length = self._length(text, bold="weight" in style)
+            if length <= end - start:
+                middle = (start + end) / 2 if at is None else at + length / 2
+                self._write(band, middle, 0.6 * self._look.line, text, **{"color": self._look.muted, **style})
+                return True
+        return False
+
+    def _length(self, text: str, bold: bool = False) -> float:
+        """Return how many seconds a text covers, with its margins."""
+        return (width_of(text, self._look.size, bold) + 1.5 * TEXT_GAP) * self._seconds_per_inch
+
+    def _write(self, band: Band, time: float, height: float, text: str, **style: Any) -> None:
+        """Write a text around this point of a row, unless the row already has one at that time."""
+        reach = 0.49 * self._length(text, bold="weight" in style)
+        time = min(max(time, reach), self._seconds - reach)
+        if text and not any(
+            start < time + reach and time - reach < end for start, end in self._labeled[band]
+        ):
+            self._labeled[band].append((time - reach, time + reach))
+            style = self._look.text_style(ha="center", va="center_baseline", in_layout=False, **style)
+            self._axes.text(time, (band.base + height) / self._scale.unit, text, **style)
+
+
+def numbers_width(scale: Scale, look: Look) -> float:
+    """Return the width that the y-axis takes without the names."""
+    return width_of(f"{max(band.top for band in scale.bands):,}", look.size) + 3 * TEXT_GAP
+
+
+def _words_for_zero(run: ChartInput, series: LoadSeries, row: Row) -> list[str]:
+    """Return what a zero means in this row, the longest wording first. The API can't prove that a worker is idle."""
+    if row.kind == "queue":
+        return ["empty", "0"]
+    finals = run.loads.final
+    if row.kind == "others" and any(load.automatic for load in finals.values()):
+        return ["auto-ack"]
+    if (load := finals.get(row.name)) and load.automatic:
+        count = f"{count_prefix(run)}{load.automatic:,}"
+        return [f"auto-ack: {count} delivered", f"auto-ack: {count}", "auto-ack", "auto"]
+    if acks_early(run):
+        return ["0 (acks before work)", "acks early", "0"]
+    return ["no load", "0"] if series.queues else ["0 unacked", "0"]

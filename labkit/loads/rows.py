@@ -1,0 +1,128 @@
+"""Choose the rows of a load chart, still or live: the queues that aren't one worker's own, and then the workers."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Literal
+
+from labkit.loads.curve import Curve, Period, Step, merged, summed
+from labkit.loads.series import LoadSeries
+
+MAX_QUEUE_ROWS = 4
+MAX_SINGLED_OUT = 5  # workers that keep a row when there isn't one for each
+ALL_QUEUES = "all queues"
+NO_CONSUMER = "no consumer"
+
+
+@dataclass(frozen=True)
+class Row:
+    """The messages of one worker, of the other workers together, or of queues.
+
+    Attributes:
+        held: The unacknowledged messages of each worker in this row.
+        ready: The ready messages of each queue in it. With neither, the run has no such worker or queue.
+    """
+
+    name: str
+    kind: Literal["queue", "worker", "others"]
+    held: Sequence[Curve] = ()
+    ready: Sequence[Curve] = ()
+
+    @cached_property
+    def unacknowledged(self) -> Curve:
+        """The lower part of the ``total``."""
+        return summed(self.held)
+
+    @cached_property
+    def total(self) -> Curve:
+        """All the messages that were reported. In the ``gaps``, there may have been more."""
+        return summed([*self.held, *self.ready])
+
+    @cached_property
+    def gaps(self) -> list[Period]:
+        """The periods in which the API had no number for some part of the row."""
+        return merged(gap for curve in (*self.held, *self.ready) for gap in curve.gaps)
+
+    @cached_property
+    def brief(self) -> list[Period]:
+        """The periods in which a worker's tasks came and went between two reports."""
+        return merged(period for curve in self.held for period in curve.brief)
+
+    @cached_property
+    def certain_steps(self) -> list[Step]:
+        """The steps of the ``total`` from which nothing is missing. Only a connected worker has a load of zero."""
+        values = list(self.total.values)
+        for index, value in enumerate(values):
+            is_absent = bool(self.held) and self.unacknowledged.values[index] is None
+            if (is_absent and not value) or any(curve.lacks(index) for curve in (*self.held, *self.ready)):
+                values[index] = None
+        return replace(self.total, values=values, brief=self.brief).certain_steps
+
+
+def queue_rows(runs: Sequence[LoadSeries]) -> list[list[Row]]:
+    """Return the same rows for each run. Those of a single run are named after its queues, if it has several."""
+    if len(runs) == 1 and len(runs[0].shared) + len(runs[0].unconsumed) > 1:
+        return [_named_queue_rows(runs[0].shared | runs[0].unconsumed)]
+    name = "queues" if any(len(run.shared) > 1 for run in runs) else "queue"
+    if any(len(queue.consumers) > 1 and not queue.owners for run in runs for queue in run.queues):
+        name = f"shared {name}"
+    groups = {
+        ALL_QUEUES: [[] if run.queues else [run.ready] for run in runs],
+        NO_CONSUMER: [list(run.unconsumed.values()) for run in runs],
+        name: [list(run.shared.values()) for run in runs],
+    }
+    return [
+        [Row(label, "queue", ready=curves[index]) for label, curves in groups.items() if any(curves)]
+        for index in range(len(runs))
+    ]
+
+
+def _named_queue_rows(curves: Mapping[str, Curve]) -> list[Row]:
+    others = _by_load(curves)[MAX_QUEUE_ROWS - 1 :] if len(curves) > MAX_QUEUE_ROWS else []
+    named = curves.keys() - others
+    rows = [Row(name, "queue", ready=[curve]) for name, curve in curves.items() if name in named]
+    if others:
+        rows.append(Row(f"{len(others):,} queues", "queue", ready=[curves[name] for name in others]))
+    return rows
+
+
+def worker_rows(runs: Sequence[LoadSeries], names: Sequence[str], max_rows: int) -> list[list[Row]]:
+    """Return the same rows for each run: one for each name, or else the most loaded workers and the sum of the rest."""
+    if len(names) <= max_rows:
+        return [[worker_row(run, name) for name in names] for run in runs]
+    rankings = [_by_load({name: run.load_of(name) for name in names if name in run.workers}) for run in runs]
+    in_turn = dict.fromkeys(filter(None, itertools.chain(*itertools.zip_longest(*rankings))))
+    chosen = list(in_turn)[: min(MAX_SINGLED_OUT, max_rows - 1)]
+    others = [name for name in names if name not in chosen]
+    sums = [others_row(run, others) for run in runs]
+    if len({row.name for row in sums}) > 1:
+        sums = [replace(row, name="others, summed") for row in sums]
+    return [
+        [*(worker_row(run, name) for name in names if name in chosen), rest]
+        for run, rest in zip(runs, sums, strict=True)
+    ]
+
+
+def worker_row(run: LoadSeries, name: str) -> Row:
+    """Return the row of one worker."""
+    return Row(name, "worker", _among(run.workers, [name]), _among(run.own, [name]))
+
+
+def others_row(run: LoadSeries, names: Sequence[str]) -> Row:
+    """Return the row that adds up these workers."""
+    held = _among(run.workers, names)
+    return Row(f"other {len(held):,}, summed", "others", held, _among(run.own, names))
+
+
+def _among(curves: Mapping[str, Curve], names: Iterable[str]) -> list[Curve]:
+    return [curves[name] for name in names if name in curves]
+
+
+def _by_load(curves: Mapping[str, Curve]) -> list[str]:
+    """Return the name with the highest peak, and then the others by their mean."""
+    ranking = sorted(curves, key=lambda name: -curves[name].area)
+    highest = max(ranking, key=lambda name: curves[name].peak, default=None)
+    return sorted(ranking, key=lambda name: name != highest)

@@ -1,0 +1,62 @@
+"""Read a load chart back from its shapes and labels. Heights are in a worker's messages."""
+
+import itertools
+
+from matplotlib.collections import PolyCollection
+
+from labkit.charts.loads_panel import NO_DATA, OWN, READY, UNACKED
+
+NOTEBOOK_WIDTH = 848  # pixels that JupyterLab gives a chart at 1280 by 720, with the file browser open
+
+
+def baselines(panel):
+    """Return each row's baseline by its name, from the top."""
+    labeled = panel if panel.get_yticklabels(minor=True) else panel.figure.axes[0]
+    names = [label.get_text().replace("\n", " ") for label in labeled.get_yticklabels(minor=True)]
+    y_axes = labeled.collections[-1].get_segments()
+    return {name: bottom[1] for name, (bottom, _) in zip(names, y_axes, strict=True)}
+
+
+def row_of(panel, y):
+    return next(name for name, baseline in baselines(panel).items() if y >= baseline - 1e-6)
+
+
+def heights(panel, style, second):
+    """Return how far this style reaches in each row that has it at this time."""
+    found = {}
+    for areas in panel.collections:
+        if isinstance(areas, PolyCollection) and areas.get_label() == style.label:
+            for path in areas.get_paths():
+                edges = itertools.pairwise(path.vertices)
+                if levels := [y for (x, y), (to, _) in edges if min(x, to) <= second < max(x, to)]:
+                    found[row_of(panel, min(levels))] = round(max(levels) - min(levels), 6)
+    return found
+
+
+def drawn_at(panel, second):
+    """Return the height of each row at this time, from the top; None where it is hatched or blank."""
+    lines = panel.collections[1].get_segments()
+    drawn = {row_of(panel, y): 0 for (start, y), (end, _) in lines if start <= second < end}
+    for style in (UNACKED, OWN, READY):
+        drawn |= heights(panel, style, second)
+    hatched = heights(panel, NO_DATA, second)
+    return [None if name in hatched else drawn.get(name) for name in baselines(panel)]
+
+
+def labels(panel, row):
+    """Return the texts in and beside this row, from left to right."""
+    texts = sorted(panel.texts, key=lambda text: text.get_position())
+    return [text.get_text() for text in texts if row_of(panel, text.get_position()[1]) == row]
+
+
+def task_pixels(chart):
+    """Return how high one task is in a notebook."""
+    return (
+        min(panel.bbox.height / panel.get_ylim()[1] for panel in chart.axes)
+        * NOTEBOOK_WIDTH
+        / chart.bbox.width
+    )
+
+
+def axes_share(chart):
+    return sum(panel.get_position().width * panel.get_position().height for panel in chart.axes)
