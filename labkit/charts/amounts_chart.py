@@ -9,14 +9,13 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import listed
 from labkit.charts.chart import Chart, Style
-from labkit.charts.colours import BLUE, GREEN, INK, ORANGE, PAPER, PURPLE, SKY
+from labkit.charts.colours import INK, NEUTRAL, PAPER
 
 ROW_HEIGHT = 0.62  # inches
 EQUAL_FACTOR = 1.05  # within it two amounts are called the same
 DOTS_DOWN, NUMBER_UP = 0.18, 0.1  # from the middle of a row, if there are dots: in rows, and in inches
 TIME_UNITS = ("seconds", "s", "milliseconds", "ms", "minutes")
 RATE_ENDINGS = ("per second", "a second", "/s")
-_COLOURS = [(BLUE, ""), (ORANGE, "//"), (GREEN, "xx"), (PURPLE, ".."), (SKY, "\\\\")]
 
 
 def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: str = "") -> Chart:
@@ -52,7 +51,7 @@ def amounts(measured: Mapping[str, float | Sequence[float]], unit: str, title: s
     (panel,) = chart.panels()
     panel.rows(list(rows), max(max(values) for values in rows.values()))
     for row, (name, values) in enumerate(rows.items()):
-        panel.barh(row, median(values), 0.7, **Style(name, *_COLOURS[row % len(_COLOURS)]).patch_style())
+        panel.barh(row, median(values), 0.7, **Style(name, NEUTRAL).patch_style())
         if len(values) > 1:
             dot: dict[str, Any] = {"color": PAPER, "markeredgecolor": INK, "markersize": 8, "clip_on": False}
             panel.plot(values, [row + DOTS_DOWN] * len(values), "o", **dot)

@@ -8,16 +8,17 @@ from typing import Any
 from matplotlib.ticker import MaxNLocator
 
 from labkit.base.words import plural
+from labkit.charts import colours
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style, empty_chart
 from labkit.charts.chart_input import ChartInput, Runs, chart_inputs, run_names, with_names
-from labkit.charts.colours import ALARM, BLUE, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, ORANGE, PAPER, VERMILLION
+from labkit.charts.colours import ALARM, DEEP_BLUE, DEEP_ORANGE, FAINT, GREY, PAPER, TROUBLE
 from labkit.charts.text_metrics import width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.charts.trouble_text import disconnects, trouble
 
-READY = Style("ready", BLUE)
-UNACKED = Style("unacknowledged", ORANGE, "//")
-LETTER_COLOURS = {BLUE: DEEP_BLUE, ORANGE: DEEP_ORANGE}  # dark enough for text
+READY = Style("ready", colours.READY)
+UNACKED = Style("unacknowledged", colours.UNACKNOWLEDGED, "//")
+LETTER_COLOURS = {READY.colour: DEEP_BLUE, UNACKED.colour: DEEP_ORANGE}  # dark enough for text
 PANEL_HEIGHT, PANEL_WIDTH = 2.7, 7.0  # inches; the width is about that
 HEADROOM = 1.16  # the axis as a multiple of the highest value, so that its label has room
 EVENT_LINE = 0.3  # inches of each line of events above a panel
@@ -165,7 +166,7 @@ def _draw_events(panel: Panel, course: _Course, end: float) -> int:
         line = next((number for number, last in enumerate(line_ends) if last < left), len(line_ends))
         if line < MOST_EVENT_LINES:  # else the sentence has to do
             line_ends[line : line + 1] = [left + width + 0.2]
-            panel.axvline(at, color=VERMILLION, linestyle=":", linewidth=2, clip_on=False)
+            panel.axvline(at, color=TROUBLE, linestyle=":", linewidth=2, clip_on=False)
             up = EVENT_LINE * (line + 0.5)
             panel.write(at, panel.get_ylim()[1], words, up=up, ha=side, color=ALARM, weight="bold")
     return len(line_ends)

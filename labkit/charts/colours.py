@@ -1,6 +1,7 @@
-"""Define the colours of all charts, and convert a chart for a dark page: dark and light change places.
+"""Define what each color means, and convert a chart for a dark page: dark and light change places.
 
-A colour with a meaning is the same on both pages, and in the live view.
+The animation (``live/front/picture.css``) and the delivery table (``results/tables.py``) can't import this module, so
+tests check that their colors agree with it.
 """
 
 from __future__ import annotations
@@ -17,19 +18,47 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 from matplotlib.text import Text
 
-# The colours of Okabe and Ito, which people with any kind of colour blindness can tell apart.
+# The Okabe-Ito palette for color-blind readers, with a slightly bluer purple that stays apart from the green.
 ORANGE, SKY, GREEN, BLUE, VERMILLION, PURPLE = (
-    "#e69f00", "#56b4e9", "#009e73", "#0072b2", "#d55e00", "#cc79a7",
+    "#e69f00", "#56b4e9", "#009e73", "#0072b2", "#d55e00", "#cc79ad",
 )  # fmt: skip
-YELLOW = "#f0e442"
-# For classes and customers, in order of first appearance; vermillion is kept for trouble.
-SERIES = (BLUE, ORANGE, GREEN, PURPLE, SKY, YELLOW)
+VIOLET = "#3d3f8f"
 CHALK, COAL = "#fefefe", "#101010"  # text and hatches on a strong colour, and text on a bright one
 OCHRE, MIDDLE, STONE = "#b37b00", "#8a8a8a", "#6b6b6b"  # visible on both pages
 PAPER, INK, GREY, PALE = "#ffffff", "#1a1a1a", "#5f5f5f", "#d9d9d9"
 SHADE, FAINT = "#b5b5b5", "#ececec"  # a grey hatch, and a pale ground
 ALARM, DEEP_BLUE, DEEP_ORANGE = "#a84300", "#005b8f", "#8a5f00"  # for text
 LIGHT_BLUE, LIGHT_ORANGE = "#dcebf5", "#fcecc8"
+
+# The states of a task. Nothing else may use these colors.
+READY = BLUE
+BUFFERED = LIGHT_ORANGE
+UNACKNOWLEDGED = ORANGE
+DONE = GREEN
+REDELIVERED = VIOLET
+FAILED = PURPLE  # or dead-lettered
+TROUBLE = VERMILLION  # lost, crashed, stranded, duplicated or out of order
+UNKNOWN = MIDDLE
+
+# For a plain measure, such as a time or a cost
+NEUTRAL = "#6c7480"
+# For classes, customers and nodes, in order of first appearance. Dark and bright colors alternate.
+SERIES = ("#9c48cc", "#a4bc28", "#724e3c", "#dcb8ff", "#c01e6c", "#ecf020")
+# Each built-in strategy's color on a light page, its color on a dark page, and its dash pattern
+STRATEGY_LOOKS = {
+    "prefetch": ("#9036c6", "#ba78fc", "solid"),
+    "round-robin": ("#787800", "#bacc30", "dashed"),
+    "random": ("#c6185a", "#fc4872", "dash-dot"),
+    "two-choices": ("#0c5a60", "#42ded8", "dotted"),
+    "shortest-queue": ("#603618", "#d8ba9c", "long"),
+    "priority-queue": ("#6c60f0", "#babafc", "dash-dot"),
+    "reserved-workers": ("#78185a", "#fcbaea", "solid"),
+    "queue-per-customer": ("#c618a8", "#f64ed8", "dashed"),
+    "queue-per-worker": ("#2a5a0c", "#6cd260", "dash-dot"),
+    "polling": ("#84726c", "#967e6c", "long"),
+    "consumer-priorities": ("#5a0cd8", "#8a66fc", "long"),
+    "single-active-consumer": ("#720c1e", "#ffa098", "dashed"),
+}
 
 _DARK = {
     PAPER: "#111111",  # JupyterLab's own
@@ -43,14 +72,16 @@ _DARK = {
     DEEP_ORANGE: "#f2b632",
     LIGHT_BLUE: "#10344f",
     LIGHT_ORANGE: "#43330c",
+    VIOLET: "#5c5fc4",
+    **{light: dark for light, dark, _ in STRATEGY_LOOKS.values()},
 }
 
 
 def ink_on(colour: str) -> str:
     """Return the colour of text on this colour."""
-    if colour in (BLUE, GREEN, VERMILLION, STONE):
+    if colour in (BLUE, VERMILLION, VIOLET, STONE, NEUTRAL, *SERIES[::2]):
         return CHALK
-    return COAL if colour in (ORANGE, SKY, PURPLE, YELLOW) else INK
+    return COAL if colour in (ORANGE, SKY, GREEN, PURPLE, MIDDLE, *SERIES[1::2]) else INK
 
 
 @contextmanager

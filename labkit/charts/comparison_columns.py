@@ -7,20 +7,10 @@ from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
 from labkit.base.words import natural
+from labkit.charts import colours
 from labkit.charts.chart import Style
 from labkit.charts.chart_input import value_range
-from labkit.charts.colours import (
-    BLUE,
-    FAINT,
-    GREEN,
-    LIGHT_BLUE,
-    MIDDLE,
-    ORANGE,
-    PURPLE,
-    SHADE,
-    STONE,
-    VERMILLION,
-)
+from labkit.charts.colours import FAINT, NEUTRAL, PALE, PAPER, SHADE, TROUBLE
 from labkit.ledger.evidence import Evidence
 from labkit.results.focus import Group
 from labkit.results.measures import (
@@ -36,17 +26,17 @@ from labkit.results.measures import (
 from labkit.results.strategy_result import Result
 from labkit.results.verdict import Verdict
 
-MEDIAN = Style("median", BLUE)
-P95 = Style("95th percentile", LIGHT_BLUE, edge=BLUE)
-TIME = Style("", BLUE)
-SECONDARY_TIME = Style("", STONE)
-OVERTAKEN = Style("", VERMILLION)
-TWICE = Style("", PURPLE)
-WORKER = Style("", GREEN)
-DONE = Style("done", BLUE)
-LOST = Style("lost", VERMILLION, "xx")
-STRANDED = Style("stranded", ORANGE, "//")
-UNACCOUNTED = Style("not done", FAINT, "..", MIDDLE)
+MEDIAN = Style("median", NEUTRAL)
+P95 = Style("95th percentile", PALE, edge=NEUTRAL)
+TIME = Style("", NEUTRAL)
+SECONDARY_TIME = Style("", SHADE)
+OVERTAKEN = Style("", TROUBLE)
+TWICE = Style("", TROUBLE)
+WORKER = Style("", NEUTRAL)
+DONE = Style("done", colours.DONE)
+LOST = Style("lost", TROUBLE, "xx")
+STRANDED = Style("stranded", PAPER, "//", TROUBLE)
+UNACCOUNTED = Style("not done", FAINT, "..", colours.UNKNOWN)
 NEVER_FINISHED = Style("", FAINT, "//", SHADE)
 ABSENCES = ("crash", "stop", "pause", "join")  # faults that take time out of a worker's busy share
 MAX_COLUMNS = 3  # columns that merely add detail are only shown up to this number

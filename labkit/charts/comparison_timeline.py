@@ -13,7 +13,7 @@ from labkit.base.words import some
 from labkit.charts import timeline_text
 from labkit.charts.chart import BROKER_DOWN, LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import with_names
-from labkit.charts.colours import ALARM, BLUE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, VERMILLION, ink_on
+from labkit.charts.colours import ALARM, DONE, FAINT, GREY, INK, MIDDLE, PAPER, SERIES, TROUBLE, ink_on
 from labkit.charts.comparison_columns import NEVER_FINISHED
 from labkit.charts.comparison_frame import (
     FROM_WORKERS,
@@ -39,8 +39,8 @@ from labkit.results.intervention_text import lab_did
 from labkit.results.phrases import one_line
 from labkit.results.run_history import RunHistory, history_of
 
-IN_ORDER = Style("in order", BLUE)
-OVERTAKEN = Style("finished out of order", VERMILLION)
+IN_ORDER = Style("in order", DONE)
+OVERTAKEN = Style("finished out of order", TROUBLE, "//")
 PAUSED = Style("paused", FAINT, "||", MIDDLE)
 FAULT_LINE: dict[str, Any] = {"color": INK, "linestyle": (0, (2, 1.2)), "linewidth": 2}
 BAND_FILL = 0.86  # the share of a strategy's band that its rows take
@@ -198,7 +198,7 @@ def _key(bands: Sequence[_Band], styles: Sequence[Style]) -> list[Style | Artist
     entries: list[Style | Artist] = list(dict.fromkeys(styles))
     if entries == [STYLES["finished"]]:
         row = "slot" if any(band.lanes for band in bands) else "worker"
-        entries = [Style(f"a task (one row per {row})", BLUE)]
+        entries = [Style(f"a task (one row per {row})", DONE)]
     faults = [fault for band in bands for fault in band.result.facts.faults]
     crashes = [_crash_text(band.history, name, at) for band in bands for name, at in band.history.crashes]
     if crashes:
@@ -277,7 +277,7 @@ def _draw_bars(panel: Panel, style: Style, bars: Bars, per_inch: float, lane_hei
     if typical_width < MIN_OUTLINED_BAR or lane_height < MIN_OUTLINED_SLOT:
         look.update(linewidth=0, hatch="")
     # Narrow bars and trouble go on top, where their neighbors' outlines can't hide them.
-    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch or style is OVERTAKEN
+    on_top = typical_width < MIN_OUTLINED_BAR or style.hatch
     draw_bars(panel, bars, zorder=2.5 if on_top else 2, **look)
 
 

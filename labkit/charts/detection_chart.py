@@ -10,10 +10,10 @@ from labkit.alerts import Detection
 from labkit.base import checks
 from labkit.base.words import duration
 from labkit.charts.chart import Chart, Style
-from labkit.charts.colours import FAINT, ORANGE, SHADE, VERMILLION
+from labkit.charts.colours import FAINT, NEUTRAL, SHADE, TROUBLE
 
 NOT_VISIBLE = Style("not yet visible in the metrics", SHADE, "\\\\")
-VISIBLE = Style("visible, alert pending", ORANGE, "//")
+VISIBLE = Style("visible, alert pending", NEUTRAL)
 ROW_HEIGHT = 0.42  # inches
 WIDEST_NAME = 3.2  # inches of a failure's name
 ALERT_MARK = 0.22  # inches between an alert's mark and its label
@@ -48,7 +48,7 @@ def detection(detections: Sequence[Detection]) -> Chart:
         panel.barh(
             row, timing.alert_delay - timing.metric_delay, 0.67, timing.metric_delay, **VISIBLE.patch_style()
         )
-        panel.plot([timing.alert_delay], [row], "D", color=VERMILLION, markersize=11, clip_on=False, zorder=3)
+        panel.plot([timing.alert_delay], [row], "D", color=TROUBLE, markersize=11, clip_on=False, zorder=3)
         panel.write(
             timing.alert_delay,
             row,

@@ -8,12 +8,12 @@ from typing import Any
 from labkit.base import checks
 from labkit.base.words import listed, plural
 from labkit.charts.chart import WIDTH, Chart, Style
-from labkit.charts.colours import BLUE, ORANGE, VERMILLION, ink_on
+from labkit.charts.colours import DONE, PAPER, TROUBLE, ink_on
 from labkit.charts.text_metrics import width_of
 
-ONCE = Style("once", BLUE)
-REPEATED = Style("more than once", ORANGE, "//")
-MISSING = Style("missing", VERMILLION, "xx")
+ONCE = Style("once", DONE)
+REPEATED = Style("more than once", PAPER, "//", TROUBLE)
+MISSING = Style("missing", TROUBLE, "xx")
 ROW_HEIGHT = 0.5  # inches
 MOST_JOBS = 30
 

@@ -6,7 +6,7 @@ from collections import Counter
 
 from labkit.base.words import duration, listed, plural
 from labkit.charts.chart import BROKER_DOWN, Chart, Panel, Style
-from labkit.charts.colours import BLUE, GREEN, GREY, ORANGE, PURPLE, SKY, ink_on
+from labkit.charts.colours import DONE, NEUTRAL, SERIES, ink_on
 from labkit.charts.text_metrics import width_of
 from labkit.ledger import Counts, Kind
 from labkit.results.failover import Failover, LeaderTerm
@@ -14,7 +14,6 @@ from labkit.results.phrases import factor_text
 from labkit.results.run import Run
 
 INTERVAL = 0.1  # seconds that a bar counts
-NODE_COLOURS = (BLUE, ORANGE, SKY, PURPLE)
 HEIGHTS = (0.6, 1.5, 1.5)  # inches of the leaders, the confirmed messages and the done tasks
 
 
@@ -41,7 +40,7 @@ def failover(run: Run) -> Chart:
         panel.set(xlim=(0, end), ylim=(1, 0))
         panel.axvspan(found.began - zero, found.ended - zero, **BROKER_DOWN)
         panel.set_xticks([]) if panel is not panels[-1] else panel.foot("Seconds since the first confirm")
-    for panel, times, colour in zip(panels[1:], (confirmed, done), (GREY, GREEN), strict=True):
+    for panel, times, colour in zip(panels[1:], (confirmed, done), (NEUTRAL, DONE), strict=True):
         bars = Counter(int((at - zero) / INTERVAL) for at in times)
         panel.set_ylim(0, max(bars.values(), default=1) * 1.05)
         places = [(at + 0.5) * INTERVAL for at in bars]
@@ -91,7 +90,7 @@ def _draw_leaders(panel: Panel, found: Failover, zero: float, end: float) -> Non
         if number + 1 < len(found.terms):
             following = found.terms[number + 1].since
             stop = (found.began if following == found.ended else following) - zero
-        colour = NODE_COLOURS[nodes.index(term.node) % len(NODE_COLOURS)]
+        colour = SERIES[nodes.index(term.node) % len(SERIES)]
         panel.barh(0.5, stop - start, 0.9, start, **Style(term.node, colour).patch_style())
         room = (stop - start) / end * panel.inches[0] - 0.2
         label = next((words for words in _labels(term) if width_of(words, bold=True) < room), "")

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from labkit.base import checks
 from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style
-from labkit.charts.colours import BLUE, VERMILLION
+from labkit.charts.colours import NEUTRAL, TROUBLE
 
-COUNTED = Style("a delivery that counts toward the limit", BLUE)
-NOT_COUNTED = Style("redelivered forever", VERMILLION, "//")
+COUNTED = Style("a delivery that counts toward the limit", NEUTRAL)
+NOT_COUNTED = Style("redelivered forever", TROUBLE, "//")
 ENDLESS_BOXES = 4  # for a message that never leaves
 ROW_HEIGHT, BOX_SIZE, BOX_GAP = 0.62, 0.26, 0.05  # inches
 

@@ -7,14 +7,14 @@ from typing import Any
 
 from labkit.base.words import listed, plural
 from labkit.charts.chart import LABEL_GAP, Chart, Style, empty_chart
-from labkit.charts.colours import ALARM, GREEN, PALE, STONE, VERMILLION
+from labkit.charts.colours import ALARM, PALE, PAPER, READY, TROUBLE
 from labkit.charts.text_metrics import width_of
 from labkit.errors import UsageError
 from labkit.results.survival_result import Cell, SurvivalMatrix, SurvivalResult
 
-KEPT = Style("kept", GREEN)
-LOST = Style("lost", VERMILLION, "//")
-QUEUE_GONE = Style("queue lost, with all its messages", STONE, "xx")
+KEPT = Style("kept", READY)
+LOST = Style("lost", TROUBLE, "//")
+QUEUE_GONE = Style("queue lost, with all its messages", PAPER, "xx", TROUBLE)
 REFUSED = Style("this broker doesn't allow this kind of queue", PALE, "..")
 
 

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from labkit.base.words import duration, listed, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Style
-from labkit.charts.colours import BLUE, INK, ORANGE
+from labkit.charts.colours import INK, NEUTRAL
 from labkit.charts.time_scale import TimeScale
 from labkit.errors import UsageError
 from labkit.results.comparison import Comparison, Result
 from labkit.results.measures import SWEEP_TIME, THROUGHPUT
 from labkit.results.verdict import Standing
 
-LONG_TASKS = Style("long tasks", BLUE)
-TINY_TASKS = Style("tiny tasks", ORANGE, "//")
 ROW_HEIGHT = 0.46  # inches
 
 
@@ -43,15 +41,15 @@ def sweep(long: Comparison, tiny: Comparison) -> Chart:
     chart.caveat(TimeScale(result.facts for result in [*long, *tiny]).note)
     left, right = chart.panels(1, 2)
     ideal = long[0].bound
-    for panel, style, heading, values, labels, results, standing in (
-        (left, LONG_TASKS, "Long, uneven tasks: total time", [one.makespan for one in long],
+    for panel, heading, values, labels, results, standing in (
+        (left, "Long, uneven tasks: total time", [one.makespan for one in long],
          [_time(one, one.makespan) for one in long], long, long_standing),
-        (right, TINY_TASKS, "Tiny tasks: tasks per second", [one.throughput for one in tiny],
+        (right, "Tiny tasks: tasks per second", [one.throughput for one in tiny],
          [THROUGHPUT.text(one) for one in tiny], tiny, tiny_standing),
     ):  # fmt: skip
         panel.rows(names, max(*values, ideal if panel is left else 0.0))
         panel.head(heading, WIDTH / 2 - 1.2)
-        panel.barh(range(len(names)), values, 0.74, **style.patch_style())
+        panel.barh(range(len(names)), values, 0.74, **Style("", NEUTRAL).patch_style())
         for row, (result, value, label) in enumerate(zip(results, values, labels, strict=True)):
             remark = _remark(result, standing)
             text = f"{label} ({remark})" if remark else label

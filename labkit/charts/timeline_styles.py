@@ -10,33 +10,33 @@ from typing import Any
 
 from labkit.charts import colours
 from labkit.charts.chart import Style
-from labkit.charts.colours import BLUE, FAINT, INK, LIGHT_BLUE, OCHRE, ORANGE, PURPLE, SKY, VERMILLION
+from labkit.charts.colours import BUFFERED, DONE, FAILED, FAINT, INK, OCHRE, REDELIVERED, TROUBLE, UNKNOWN
 from labkit.ledger import Span
 from labkit.results.run_history import RunHistory
 
 STYLES = {
-    "finished": Style("done", BLUE),
-    "acknowledged": Style("acknowledged", BLUE),
-    "redelivered": Style("redelivered", ORANGE, "//"),
-    "crashed": Style("interrupted", VERMILLION, "xx"),
-    "failed": Style("failed", PURPLE, ".."),
-    "rejected": Style("rejected", PURPLE, ".."),
-    "delayed": Style("retry scheduled", PURPLE, ".."),
-    "running": Style("in progress", SKY),
-    "held": Style("held", LIGHT_BLUE, "", BLUE),
-    "waiting": Style("in the worker's buffer", LIGHT_BLUE, "", BLUE),  # below the bars
-    "held again": Style("held, redelivered", colours.LIGHT_ORANGE, "//", OCHRE),
-    "unanswered": Style("never acknowledged", LIGHT_BLUE, "xx", BLUE),
-    "back": Style("requeued", FAINT, "xx", colours.MIDDLE),
-    "unknown": Style("unknown", colours.PAPER, "", OCHRE),
+    "finished": Style("done", DONE),
+    "acknowledged": Style("acknowledged", DONE),
+    "redelivered": Style("redelivered", REDELIVERED, "//"),
+    "crashed": Style("interrupted", TROUBLE, "xx"),
+    "failed": Style("failed", FAILED, ".."),
+    "rejected": Style("rejected", FAILED, ".."),
+    "delayed": Style("retry scheduled", FAILED, ".."),
+    "running": Style("in progress", colours.UNACKNOWLEDGED),
+    "held": Style("held", BUFFERED, "", OCHRE),
+    "waiting": Style("in the worker's buffer", BUFFERED, "", OCHRE),  # below the bars
+    "held again": Style("held, redelivered", BUFFERED, "//", REDELIVERED),
+    "unanswered": Style("never acknowledged", BUFFERED, "xx", OCHRE),
+    "back": Style("requeued", FAINT, "++", colours.MIDDLE),
+    "unknown": Style("unknown", colours.PAPER, "", UNKNOWN),
     "handed over": Style("delivered with auto-ack", INK, thin=True),
-    "handed over again": Style("redelivered with auto-ack", OCHRE, thin=True),
+    "handed over again": Style("redelivered with auto-ack", REDELIVERED, thin=True),
 }
 PAUSED: dict[str, Any] = {"facecolor": "none", "edgecolor": colours.CHALK, "hatch": "||", "linewidth": 0}
 # The mark of a crash, or of a client that disconnected unexpectedly
 CROSS: dict[str, Any] = {
     "marker": "X",
-    "color": VERMILLION,
+    "color": TROUBLE,
     "markeredgecolor": colours.PAPER,
     "linestyle": "",
 }

@@ -30,11 +30,10 @@ _UNDELIVERED = _FINAL | {
     Outcome.UNPUBLISHED: "never published",
 }
 
-# The Okabe-Ito palette, which works for color-blind readers.
+# These follow labkit.charts.colours, which can't be imported without matplotlib.
 _GREEN = "#009E73"
-_BLUE = "#0072B2"
-_SKY_BLUE = "#56B4E9"
-_PURPLE = "#CC79A7"
+_VIOLET = "#5C5FC4"  # the lighter shade, which is visible in both themes
+_PURPLE = "#CC79AD"
 _ORANGE = "#E69F00"
 _RED = "#D55E00"
 _GRAY = "#8A8A8A"
@@ -42,33 +41,33 @@ _GRAY = "#8A8A8A"
 # The result of one delivery: mark, meaning, color, style of the border.
 _STYLES = {
     "done": ("✔", "done", _GREEN, "solid"),
-    "redone": ("↻", "redelivered and done", _BLUE, "solid"),
-    "done twice": ("✔✔", "done a second time", _PURPLE, "double"),
-    "unacked": ("✔…", "done, but not acknowledged", _PURPLE, "dashed"),
-    "not acked": ("✔↩", "done, but requeued because it was never acknowledged", _PURPLE, "dotted"),
-    "requeued": ("↩", "requeued", _ORANGE, "dotted"),
+    "redone": ("↻", "redelivered and done", _VIOLET, "solid"),
+    "done twice": ("✔✔", "done a second time", _RED, "double"),
+    "unacked": ("✔…", "done, but not acknowledged", _GREEN, "dashed"),
+    "not acked": ("✔↩", "done, but requeued because it was never acknowledged", _GREEN, "dotted"),
+    "requeued": ("↩", "requeued", _GRAY, "dotted"),
     "lost": ("✘", "lost", _RED, "dashed"),
     "handed over": ("⇥", "handed over, outcome unknown", _GRAY, "dotted"),
-    "elsewhere": ("✔⇥", "done elsewhere", _SKY_BLUE, "solid"),
+    "elsewhere": ("✔⇥", "done elsewhere", _GREEN, "solid"),
     "open": ("…", "not done yet", _GRAY, "dotted"),
-    "failed": ("!", "failed", _GRAY, "dashed"),
+    "failed": ("!", "failed", _PURPLE, "dashed"),
     # Never delivered:
     "returned": ("✕", "returned as unroutable", _RED, "dashed"),
-    "dead-lettered": ("⚑", "dead-lettered", _GRAY, "dashed"),
+    "dead-lettered": ("⚑", "dead-lettered", _PURPLE, "dashed"),
     "unknown": ("?", "unaccounted for", _GRAY, "dotted"),
     "never published": ("∅", "never published", _RED, "dotted"),
     # Of a foreign worker:
     "acked": ("✔", "acknowledged", _GREEN, "solid"),
-    "reacked": ("↻", "redelivered and acknowledged", _BLUE, "solid"),
-    "acked twice": ("✔✔", "acknowledged a second time", _PURPLE, "double"),
-    "held": ("…", "held, not acknowledged yet", _GRAY, "dotted"),
+    "reacked": ("↻", "redelivered and acknowledged", _VIOLET, "solid"),
+    "acked twice": ("✔✔", "acknowledged a second time", _RED, "double"),
+    "held": ("…", "held, not acknowledged yet", _ORANGE, "dotted"),
     "unanswered": (
         "…↩",
         "requeued because the worker disconnected without acknowledging it",
         _ORANGE,
         "dotted",
     ),
-    "rejected": ("!", "rejected", _GRAY, "dashed"),
+    "rejected": ("!", "rejected", _PURPLE, "dashed"),
 }
 
 

@@ -18,6 +18,7 @@ from matplotlib.colors import to_hex
 from PIL import Image
 from support import sampled_runs, simulated_runs, tapped_runs
 from support.chart_text import words, written
+from support.color_vision import contrast
 from support.counting import steps
 
 from labkit import charts
@@ -311,18 +312,6 @@ def test_text_has_enough_contrast_on_light_and_dark_pages():
         assert contrast(to_hex(colours._dark(ink)), to_hex(colours._dark(ground))) >= 3.4, style
 
 
-def contrast(one, other):
-    """Return the contrast ratio of two colours, from 1 to 21 (WCAG 2)."""
-
-    def bright(colour):
-        parts = (int(colour[at : at + 2], 16) / 255 for at in (1, 3, 5))
-        linear = [part / 12.92 if part <= 0.04045 else ((part + 0.055) / 1.055) ** 2.4 for part in parts]
-        return 0.2126 * linear[0] + 0.7152 * linear[1] + 0.0722 * linear[2]
-
-    light, dark = sorted((bright(one), bright(other)), reverse=True)
-    return (light + 0.05) / (dark + 0.05)
-
-
 def test_displaying_a_chart_does_not_change_its_light_picture(tmp_path):
     chart = charts.timeline(crashed())
     before = chart.png()
@@ -463,7 +452,7 @@ def test_bars_differ_by_their_hatches_as_well_as_by_colour():
         assert len(coloured) == len(styles) - (4 if styles is SPANS else 0)
         strong = [style for style in styles.values() if not style.edge and not style.thin]
         assert {style.colour for style in strong} <= {
-            colours.BLUE, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.SKY
+            colours.BLUE, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.VIOLET
         }  # fmt: skip
     assert len({style.hatch for style in LOADS.values()}) == len(LOADS)
 
@@ -507,7 +496,7 @@ def spans(chart, colour):
 def test_every_task_has_a_bar_with_its_number():
     chart = charts.timeline(even(2, 3))
     assert chart.title == "2 workers processed 6 tasks in 1.5 s"
-    assert spans(chart, colours.BLUE) == sorted([(0, 0.5), (0.5, 1), (1, 1.5)] * 2)
+    assert spans(chart, colours.DONE) == sorted([(0, 0.5), (0.5, 1), (1, 1.5)] * 2)
     assert {str(number) for number in range(1, 7)} <= set(words(chart))
     assert chart.sentence == (
         "In 1.5 s, worker-1 and worker-2 processed 3 tasks each and were busy 100% of the time."
@@ -546,7 +535,7 @@ def test_a_chart_with_a_question_as_its_title_does_not_show_the_answer():
 def test_a_crash_with_manual_acks_shows_what_was_redelivered():
     chart = charts.timeline(crashed())
     assert chart.title == "worker-2 crashed, but nothing was lost; 2 tasks were redelivered"
-    assert spans(chart, colours.ORANGE) == [(3.1, 4.1), (4.1, 5.1)]
+    assert spans(chart, colours.REDELIVERED) == [(3.1, 4.1), (4.1, 5.1)]
     assert spans(chart, colours.VERMILLION) == [(0.6, 1.0)]
     assert {"done", "redelivered", "interrupted", "crash"} <= set(words(chart))
     assert "worker-2 crashed at 1.0 s. Tasks 4 and 6 were redelivered. No task was lost." in chart.sentence

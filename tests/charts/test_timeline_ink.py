@@ -9,10 +9,11 @@ from PIL import Image
 from support.chart_text import words
 
 from labkit import charts, tasks
-from labkit.charts.colours import SERIES
+from labkit.charts.colours import DONE, REDELIVERED, SERIES
 from labkit.charts.timeline_ink import POOLED_NOTE
 from labkit.compare import simulate
 
+UNGROUPED = (DONE, REDELIVERED)
 WORKERS = 2
 
 
@@ -25,23 +26,29 @@ def simulated(seconds, delays):
     return simulate(["prefetch"], workload, WORKERS, seconds_per_dot=1.0)
 
 
-def ink(chart):
-    """Return the area that each of the first two colors covers, in seconds times the panel's vertical unit."""
+def ink(chart, palette=SERIES[:2]):
+    """Return the area that each of two colors covers, in seconds times the panel's vertical unit."""
     (panel,) = chart.axes
     picture = np.asarray(Image.open(io.BytesIO(chart.png())).convert("RGB")) / 255
     left, bottom, right, top = np.rint(panel.bbox.extents).astype(int)
     pixels = picture[::-1][bottom:top, left:right].reshape(-1, 3)
-    colors = np.array([to_rgb(color) for color in SERIES[:2]])
+    colors = np.array([to_rgb(color) for color in palette])
     # Backgrounds, outlines and text are gray, so they add nothing to the differences between the channels.
     amounts = np.linalg.solve(np.diff(colors).T, np.diff(pixels).sum(axis=0))
     return amounts * abs(panel.viewLim.width * panel.viewLim.height) / len(pixels)
+
+
+def short_task_ink(comparison):
+    """Return the ink of a workload of short tasks, in the run's timeline and in the comparison's."""
+    timelines = [charts.timeline(comparison.runs[0]), charts.timeline(comparison)]
+    return [ink(timeline, UNGROUPED)[0] for timeline in timelines]
 
 
 @pytest.fixture(scope="module")
 def full_height():
     """The ink per second of work, in a run's timeline and in a comparison's."""
     busy = simulated([1.0] * WORKERS, [0.0] * WORKERS)
-    return [ink(charts.timeline(shown))[0] / WORKERS for shown in (busy.runs[0], busy)]
+    return [area / WORKERS for area in short_task_ink(busy)]
 
 
 @pytest.mark.parametrize(
@@ -56,7 +63,7 @@ def test_workers_look_as_busy_as_they_were_with_each_class(full_height, count, u
     busy = np.array([seconds[seconds < 2].sum(), seconds[seconds >= 2].sum()]) / capacity
     alone = charts.timeline(comparison.runs[0])
     compared = charts.timeline(comparison)
-    assert ink(alone)[0] / full_height[0] / capacity == pytest.approx(busy.sum(), abs=0.05)
+    assert ink(alone, UNGROUPED)[0] / full_height[0] / capacity == pytest.approx(busy.sum(), abs=0.05)
     assert ink(compared) / full_height[1] / capacity == pytest.approx(busy, abs=0.04)
     assert (POOLED_NOTE in words(alone)) == (POOLED_NOTE in words(compared)) == (count > 100)
 
@@ -64,5 +71,5 @@ def test_workers_look_as_busy_as_they_were_with_each_class(full_height, count, u
 @pytest.mark.parametrize("count", [10, 1000])
 def test_instant_tasks_stay_visible_without_looking_like_work(full_height, count):
     comparison = simulated([0.001] * count, [10.0] * count)
-    for shown, height in zip((comparison.runs[0], comparison), full_height, strict=True):
-        assert 0.002 < ink(charts.timeline(shown))[0] / height / (WORKERS * comparison[0].makespan) < 0.04
+    for area, height in zip(short_task_ink(comparison), full_height, strict=True):
+        assert 0.002 < area / height / (WORKERS * comparison[0].makespan) < 0.04
