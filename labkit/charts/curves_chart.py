@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any
@@ -12,15 +13,15 @@ from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocato
 
 from labkit.base.words import listed
 from labkit.charts.chart import MAX_HEIGHT, WIDTH, Chart, Panel
-from labkit.charts.colours import BLUE, GREEN, INK, OCHRE, PALE, PAPER, PURPLE, SKY, VERMILLION
+from labkit.charts.colours import INK, MIDDLE, NEUTRAL, PALE, PAPER
+from labkit.charts.strategy_lines import LineStyle, line_styles
 from labkit.charts.text_metrics import FONT, SMALL, fit, names_in, width_of
 from labkit.results.curves import tables, text
 from labkit.results.curves.chance import Samples
 from labkit.results.curves.curves import Curves
 from labkit.results.phrases import one_line, quoted
 
-COLOURS = (BLUE, VERMILLION, GREEN, PURPLE, OCHRE, SKY)  # dark enough for text
-DASHES = ("-", "--", "-.", ":")  # tell lines apart in print, and where they coincide
+MAX_MARKERS = 12  # on one line
 HEIGHT = 3.6  # inches of the panel
 MIN_HEIGHT = 2.7
 LABEL_HEIGHT = 0.25  # inches
@@ -57,10 +58,11 @@ def curves(study: Curves, *, compact: bool = False) -> Chart:
     numbers = numbers.transpose(1, 0, 2) / unit
     (panel,) = chart.panels()
     has_lines = len(study.axis.values) > 1
+    styles = line_styles(study.kinds or study.labels, study.labels)
     marks = list(_marks(study, numbers[:, :, 0], unit))
     for meaning, position, strategy, height in marks:
         place = (study.axis.values[position], height) if has_lines else (height, strategy)
-        style = {"color": _colour(strategy) if has_lines else INK, **_mark_style(meaning, has_lines)}
+        style = {"color": styles[strategy]["color"] if has_lines else INK, **_mark_style(meaning, has_lines)}
         panel.plot(*place, clip_on=False, zorder=4, **style)
     top = np.nanmax([*numbers[:, :, 0].flat, *(height for *_, height in marks)], initial=0.0) or 1.0
     intervals = (
@@ -76,17 +78,13 @@ def curves(study: Curves, *, compact: bool = False) -> Chart:
         _draw_bars(panel, study, numbers[:, 0], top)
         panel.foot(heading)
         return chart.arrange(max(1.0, 0.5 * len(study.labels)))
-    _draw_lines(panel, study, numbers)
+    _draw_lines(panel, study, styles, numbers)
     is_logarithmic = _scale_heights(panel, study, numbers, top)
     panel.head(heading + (" (log scale)" if is_logarithmic else ""), weight="normal")
     _scale_values(panel, study)
     min_height = max(MIN_HEIGHT, LABEL_HEIGHT * len(study.labels))
-    _label_lines(panel, study, numbers[:, -1, 0], min_height)
+    _label_lines(panel, study, styles, numbers[:, -1, 0], min_height)
     return chart.arrange(max(HEIGHT, min_height), min_height)
-
-
-def _colour(strategy: int) -> str:
-    return COLOURS[strategy % len(COLOURS)]
 
 
 def _mark_style(meaning: str, has_lines: bool) -> dict[str, Any]:
@@ -113,21 +111,21 @@ def _draw_bars(panel: Panel, study: Curves, numbers: Samples, top: float) -> Non
     panel.rows(
         [one_line(label) for label in study.labels], 1.03 * np.nanmax([top, *np.minimum(highs, 3 * top)])
     )
-    panel.barh(range(len(means)), means, 0.7, color=[_colour(row) for row in range(len(means))], alpha=0.55)
+    panel.barh(range(len(means)), means, 0.7, color=NEUTRAL)
     panel.hlines(range(len(means)), lows, highs, INK, linewidth=2)
     panel.xaxis.set_major_locator(MaxNLocator(6))
     panel.xaxis.set_major_formatter(FuncFormatter(lambda value, _: f"{value:,g}"))
     panel.grid(axis="x", color=PALE)
 
 
-def _draw_lines(panel: Panel, study: Curves, numbers: Samples) -> None:
+def _draw_lines(panel: Panel, study: Curves, styles: Sequence[LineStyle], numbers: Samples) -> None:
     values = study.axis.values
+    marker_step = math.ceil(len(values) / MAX_MARKERS)
     for strategy, line in enumerate(numbers):
         means, lows, highs = line.T
-        colour = _colour(strategy)
+        colour = styles[strategy]["color"]
         panel.fill_between(values, lows, highs, color=colour, alpha=0.18, linewidth=0)
-        dashes = DASHES[strategy % len(DASHES)]
-        panel.plot(values, means, color=colour, linestyle=dashes, linewidth=2.6, clip_on=False)
+        panel.plot(values, means, linewidth=2.6, markevery=marker_step, clip_on=False, **styles[strategy])
     panel.grid(color=PALE)
 
 
@@ -179,7 +177,9 @@ def _label_width(study: Curves) -> float:
     return min(LABEL_WIDTH, max(width_of(label) for label in study.labels)) + 0.4
 
 
-def _label_lines(panel: Panel, study: Curves, ends: Samples, inches: float) -> None:
+def _label_lines(
+    panel: Panel, study: Curves, styles: Sequence[LineStyle], ends: Samples, inches: float
+) -> None:
     """Write each strategy's label next to the end of its line, with a connector where it had to move."""
     to_share = panel.transScale + panel.transLimits
     shares = [float(np.nan_to_num(to_share.transform((study.axis.values[-1], end))[1])) for end in ends]
@@ -192,7 +192,9 @@ def _label_lines(panel: Panel, study: Curves, ends: Samples, inches: float) -> N
     for strategy, place in zip(
         order, _spread([shares[strategy] for strategy in order], heights), strict=True
     ):
-        colour = _colour(strategy)
+        colour = styles[strategy]["color"]
+        if styles[strategy]["marker"]:
+            panel.plot(1.025, place, transform=panel.transAxes, clip_on=False, zorder=4, **styles[strategy])
         panel.annotate(
             "\n".join(lines[strategy]),
             (0.985, shares[strategy]),
@@ -203,7 +205,7 @@ def _label_lines(panel: Panel, study: Curves, ends: Samples, inches: float) -> N
             fontsize=SMALL,
             family=FONT,
             parse_math=False,
-            arrowprops={"arrowstyle": "-", "color": colour, "linewidth": 0.8, "relpos": (0, 0.5)},
+            arrowprops={"arrowstyle": "-", "color": MIDDLE, "linewidth": 0.8, "relpos": (0, 0.5)},
         )
 
 

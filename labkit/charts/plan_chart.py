@@ -7,11 +7,11 @@ from typing import Any, Protocol
 
 from labkit.base.words import duration, plural, prefetch_limit
 from labkit.charts.chart import WIDTH, Chart, Panel, Style
-from labkit.charts.colours import BLUE, GREY, INK, ORANGE, SKY, VERMILLION
+from labkit.charts.colours import GREY, INK, NEUTRAL, SHADE
+from labkit.charts.strategy_lines import line_styles
 from labkit.charts.strategy_plan_chart import PlannedStrategies, strategy_plan
 
 WEEK = 7 * 24  # hours
-LINE_COLOURS = (BLUE, ORANGE, SKY, VERMILLION)
 DAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
 LINES_HEIGHT, HOURS_HEIGHT, ROW_HEIGHT = 2.5, 1.0, 0.42  # inches
 
@@ -81,7 +81,7 @@ def _draw_bars(panel: Panel, result: Planned) -> None:
     for row, one in enumerate(result.settings):
         cost = result.cost(one)
         best = one is result.best and result.knows_waits
-        panel.barh(row, cost, 0.7, **Style("", BLUE if best else SKY).patch_style())
+        panel.barh(row, cost, 0.7, **Style("", NEUTRAL if best else SHADE).patch_style())
         panel.label(cost, row, duration(cost), weight="bold" if best else "normal")
 
 
@@ -95,13 +95,17 @@ def _draw_lines(panel: Panel, result: Planned) -> None:
         lines.setdefault(waits, []).append(prefetch)
     top = max(map(max, lines)) or 1.0
     label_heights: list[float] = []
-    for colour, (waits, prefetches) in zip(LINE_COLOURS * len(lines), lines.items(), strict=False):
-        panel.plot(result.numbers, waits, color=colour, linewidth=3, marker="o", markersize=8, clip_on=False)
+    labels = [_prefetches(prefetches) for prefetches in lines.values()]
+    kinds = ["round-robin" if None in counts and 1 not in counts else "prefetch" for counts in lines.values()]
+    for waits, label, style in zip(lines, labels, line_styles(kinds, labels), strict=True):
+        style["marker"] = style["marker"] or "o"
+        panel.plot(result.numbers, waits, linewidth=3, clip_on=False, **style)
         at = waits[-1]
         while any(abs(at - other) < top * 0.11 for other in label_heights):
             at += top * 0.115
         label_heights.append(at)
-        panel.write(last, at, _prefetches(prefetches), 0.15, color=colour, weight="bold")
+        panel.scatter(last + margin, at, 60, style["color"], marker=style["marker"], clip_on=False)
+        panel.write(last + margin, at, label, 0.12, color=style["color"], weight="bold")
     marks = {top: duration(top)} if any(map(max, lines)) else {}
     if result.target and result.knows_waits and result.target.share == 0.95:  # the percentile of the lines
         panel.axhline(result.target.seconds, color=INK, linestyle="--", linewidth=1.6)
@@ -131,7 +135,7 @@ def _draw_hours(panel: Panel, result: Planned, waits: Mapping[int, float]) -> No
     week = has_dates and max(waits) - min(waits) >= 24
     first, last = (0, WEEK) if week else (min(waits), max(waits) + 1)
     top = max(waits.values())
-    panel.bar([hour + 0.5 for hour in waits], list(waits.values()), width=1.0, color=BLUE, linewidth=0)
+    panel.bar([hour + 0.5 for hour in waits], list(waits.values()), width=1.0, color=NEUTRAL, linewidth=0)
     panel.set(xlim=(first, last), ylim=(0, top * 1.05), yticks=[])
     if week:
         panel.set_xticks([day * 24 + 12 for day in range(7)], list(DAYS))

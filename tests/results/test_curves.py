@@ -138,7 +138,9 @@ def test_every_line_has_a_band_and_a_label_of_its_own(count):
     assert not any(box.padded(-1).overlaps(other.padded(-1)) for box, other in combinations(boxes, 2))
     assert all(box.x1 <= chart.bbox.x1 for box in boxes)
     marks = {
-        line.get_marker(): line.get_xydata().tolist() for line in panel.lines if len(line.get_xdata()) == 1
+        line.get_marker(): line.get_xydata().tolist()
+        for line in panel.lines
+        if len(line.get_xdata()) == 1 and line.get_transform() is panel.transData
     }
     assert marks == {"^": [[3, 3250]], "o": [[2, 2500]], "_": [[2, 2400]]}
     assert chart.title == study.headline

@@ -15,7 +15,7 @@ from labkit.compare import planning
 from labkit.compare.description import describe
 from labkit.compare.model import refusals
 from labkit.compare.scenarios import FOCUSES, Focus, Scenario
-from labkit.compare.strategy import Strategy, checked_strategies
+from labkit.compare.strategy import STRATEGIES, Strategy, checked_strategies
 from labkit.compare.studies import varied
 from labkit.compare.studies.quantities import deciding_quantity
 from labkit.compare.utilization import at_utilization, capacity_note, dots_per_second
@@ -116,6 +116,20 @@ class Design:
     def labels(self) -> tuple[str, ...]:
         """The label of each strategy's line."""
         return varied.line_labels(self.base.strategies, self.axis.name, self.follows)
+
+    @property
+    def kinds(self) -> tuple[str, ...]:
+        """For each strategy, the name of the registered strategy that it's a variant of, or ""."""
+        # The built-in strategies are registered first, and their names take precedence.
+        names = {type(strategy): name for name, strategy in reversed(STRATEGIES.items())}
+        kinds = []
+        for strategy, is_varied in zip(self.base.strategies, self.follows, strict=True):
+            has_limit = strategy.prefetch is not None or (is_varied and self.axis.name == "prefetch")
+            if type(strategy) is Strategy and not has_limit:
+                kinds.append("round-robin")
+            else:
+                kinds.append(names.get(type(strategy), ""))
+        return tuple(kinds)
 
     def setup(self, value: float, seed: int, max_tasks: int = refusals.MAX_TASKS) -> Setup:
         """Return the comparison at this value. Seeds count from 0, and ``max_tasks`` shortens a poisson workload."""

@@ -125,6 +125,7 @@ class Curves:
         may_be_chance: True if the result depends on random numbers that weren't varied.
         dots: The races that checked the model.
         tuned: The indices of the strategies whose own setting is varied.
+        kinds: For each strategy, the name of the registered strategy that it's a variant of, or "".
     """
 
     axis: Axis
@@ -137,6 +138,7 @@ class Curves:
     may_be_chance: bool = False
     dots: tuple[Dot, ...] = ()
     tuned: tuple[int, ...] = ()
+    kinds: tuple[str, ...] = ()
 
     @property
     def seeds(self) -> int:
