@@ -23,11 +23,13 @@ LAST_FRAME_MS = 3000
 
 
 def record_loads(lab: Lab) -> None:
-    """Save the load chart of a round-robin run."""
-    queue = lab.queue("emails")
-    lab.workers(len(WORKERS), queue, names=WORKERS, prefetch=None)
-    lab.publish(queue, WORKLOAD)
-    charts.loads(lab.finish()).savefig(FOLDER / "load-chart.png", dpi=100)
+    """Save the load chart of round-robin and fair dispatch."""
+    runs = {}
+    for name, prefetch in {"round-robin": None, "fair dispatch": 1}.items():
+        queue = lab.queue("emails")
+        lab.workers(len(WORKERS), queue, names=WORKERS, prefetch=prefetch)
+        runs[name] = lab.run(WORKLOAD, queue)
+    charts.loads(runs).savefig(FOLDER / "load-chart.png", dpi=100)
 
 
 def record_curves(lab: Lab) -> None:

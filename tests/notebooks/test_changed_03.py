@@ -15,8 +15,8 @@ def learner(broker, tmp_path_factory):
 def test_a_third_worker_leaves_ben_fewer_tasks_to_give_back(learner):
     edits = [
         ('"Ben"], consumers', '"Ben", "Cleo"], consumers'),
-        ("equal(10, cost=12)", "equal(3, cost=30)"),
-        ("time.sleep(3)", 'lab.programs["Ben"].wait_for("started")'),
+        ("equal(10, cost=36)", "equal(3, cost=30)"),
+        ("time.sleep(9)", 'lab.programs["Ben"].wait_for("started")'),
     ]
     assert learner.explained("kill-claims", {"kill": edits}, "len(lesson_03.redelivered(run))") == 1
 
