@@ -10,7 +10,7 @@ from labkit.base.words import listed, plural
 from labkit.charts import loads_findings, loads_text
 from labkit.charts.chart import LABEL_GAP, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, value_range, with_names, worker_names
-from labkit.charts.colours import ALARM, BLUE, GREY, INK
+from labkit.charts.colours import ALARM, GREY, INK, NEUTRAL
 from labkit.charts.comparison_frame import (
     FROM_API,
     FROM_WORKERS,
@@ -69,7 +69,7 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
         chart.caveat(f"{incomplete}, so {consequence}.", ALARM)
     chart.caveat(caveat, ALARM)
     _note_incomplete(chart, comparison)
-    chart.key([Style("tasks delivered to the worker, including redeliveries", BLUE)])
+    chart.key([Style("tasks delivered to the worker, including redeliveries", NEUTRAL)])
     grid = _grid(chart, runs, workers)
     top = max([1, *(count or 0 for by_worker in counts for count in by_worker.values())])
     label_width = width_of(f"{top:,}" if grid.has_text else _highest_label(top)) + LABEL_GAP
@@ -77,7 +77,9 @@ def comparison_totals(comparison: Comparison, *, compact: bool = False, caveat: 
         width = panel.inches[0]
         panel.set_xlim(0, top * width / max(width - label_width, width / 2))
         lanes = {lane + 0.5: by_worker[name] for lane, name in enumerate(workers) if name in by_worker}
-        panel.barh(list(lanes), [count or 0 for count in lanes.values()], 0.72, facecolor=BLUE, linewidth=0)
+        panel.barh(
+            list(lanes), [count or 0 for count in lanes.values()], 0.72, facecolor=NEUTRAL, linewidth=0
+        )
         if grid.has_text:
             for middle, count in lanes.items():
                 panel.label(count or 0, middle, "?" if count is None else f"{count:,}")

@@ -15,9 +15,10 @@ from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.colors import to_hex, to_rgba
 
+from labkit.base.words import duration
 from labkit.charts.chart import PAD, Chart, Style
 from labkit.charts.chart_input import ChartInput, worker_names
-from labkit.charts.colours import SKY, VERMILLION
+from labkit.charts.colours import SKY, TROUBLE
 from labkit.charts.loads_panel import BRIEF, OWN, READY, UNACKED, LoadPanel, Look, numbers_width, styles_in
 from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
 from labkit.charts.loads_text import telling_totals
@@ -25,15 +26,16 @@ from labkit.charts.text_metrics import fit, names_in, shorten, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
 from labkit.loads.series import LoadSeries
+from labkit.results.phrases import factor_text
 
 MAX_COLUMNS = 6
 MAX_WORKER_ROWS = 10
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
-MAX_GROWTH = 1.25
+MAX_GROWTH = 1.45  # times the height that the panels would otherwise have
 UNIT = "messages"
 RESCALED = "(rescaled)"
-SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "too brief"}
+SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "brief tasks"}
 LEGEND: dict[str, Any] = {
     "frameon": False, "borderpad": 0, "borderaxespad": 0, "handlelength": 1.0, "handleheight": 0.9,
     "handletextpad": 0.35, "columnspacing": 0.8,
@@ -111,7 +113,7 @@ def draw_on(
     ink = to_hex(rcParams["text.color"])
     ready = replace(READY, colour=to_hex(to_rgba(SKY, 0.25), keep_alpha=True))
     paper = to_hex(first.get_facecolor(), keep_alpha=True)
-    look = Look(rcParams["font.size"], rcParams["font.family"], ink, ink, VERMILLION, paper, ready)
+    look = Look(rcParams["font.size"], rcParams["font.family"], ink, ink, TROUBLE, paper, ready)
     content = _Content(runs, series, look)
     layout = _Layout(content, min(axes.bbox.height / axes.figure.dpi for axes in panels), is_aligned=True)
     for index, axes in enumerate(panels):
@@ -155,11 +157,15 @@ class _Content:
     def height_for(self, workers: int) -> float:
         """Return the least height of a panel with this many rows for workers, one of which may be a sum."""
         queues = sum(max(MIN_ROW, name_lines(row)) for row in self.queue_rows[0])
-        return self.look.line * (queues + workers * MIN_ROW + (workers < len(self.workers)))
+        return self.look.line * (queues + workers * MIN_ROW + 2 * (workers < len(self.workers)))
 
     def sources(self) -> list[str]:
         """Return the source and its lag, the longest wording first."""
-        lag = f"{max(course.lag.gauges for course in self.series):.0f} s{self._time_scale.real_time}"
+        seconds = round(max(course.lag.gauges for course in self.series))
+        factor = self._time_scale.factor
+        lag = f"{seconds} s{self._time_scale.real_time}"
+        if factor != 1:
+            lag = f"{duration(seconds * factor)} at {factor_text(factor)} speed"
         amqp = "" if all(course.ready_from_api for course in self.series) else "; ready from AMQP"
         return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
 
@@ -207,7 +213,7 @@ class _Layout:
         notes = [
             f"The row “{row.name}” has a smaller scale than a worker's."
             for row, band in zip(self.rows[0], scale.bands, strict=True)
-            if band.unit != scale.unit
+            if not math.isclose(band.unit, scale.unit)
         ]
         if self.rows[0][-1].kind == "others":
             notes.append("Only the most loaded workers have a row, and the last row adds up the rest.")
@@ -222,7 +228,9 @@ def _names(rows: Sequence[Row], scale: Scale, line: float) -> list[str]:
             lines = [next(short)]
         else:
             lines = [shorten(part, NAME_WIDTH) for part in row.name.rsplit(" ", 1)]
-        if band.unit != scale.unit and band.height >= (len(lines) + 1) * line:
+        if not math.isclose(band.unit, scale.unit):
+            if band.height < (len(lines) + 0.8) * line:
+                lines = [shorten(row.name, NAME_WIDTH)]
             lines.append(RESCALED)
         names.append("\n".join(lines))
     return names
@@ -250,7 +258,7 @@ class _Grid:
         self._tiers = math.ceil(len(headings) / MAX_COLUMNS)
         self.columns = math.ceil(len(headings) / self._tiers)
         line = content.look.line
-        min_height = content.height_for(min(len(content.workers), MIN_WORKER_ROWS))
+        min_height = min(content.height_for(len(content.workers)), content.height_for(MIN_WORKER_ROWS))
         self._ticks_height = line + LINE_GAP
         self._heading_height = line if any(headings) else 0.0
         needed = 0.0

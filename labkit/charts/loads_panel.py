@@ -10,9 +10,10 @@ from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.transforms import ScaledTranslation
 
+from labkit.charts import colours
 from labkit.charts.chart import Style
 from labkit.charts.chart_input import ChartInput
-from labkit.charts.colours import ALARM, BLUE, COAL, GREY, INK, LIGHT_BLUE, OCHRE, ORANGE, PAPER, SHADE, SKY
+from labkit.charts.colours import ALARM, COAL, GREY, INK, LIGHT_BLUE, OCHRE, PAPER, SHADE, SKY
 from labkit.charts.loads_findings import acks_early
 from labkit.charts.loads_scale import Band, Scale
 from labkit.charts.loads_text import count_prefix
@@ -21,12 +22,14 @@ from labkit.loads.curve import Period, Step
 from labkit.loads.rows import Row
 from labkit.loads.series import LoadSeries
 
-UNACKED = Style("unacknowledged", ORANGE, edge=OCHRE)
-OWN = Style("ready in its own queue", SKY, edge=BLUE)
-READY = Style("ready", LIGHT_BLUE, edge=BLUE)
+UNACKED = Style("unacknowledged", colours.UNACKNOWLEDGED, edge=OCHRE)
+OWN = Style("ready in its own queue", SKY, edge=colours.READY)
+READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
 NO_DATA = Style("no data", "none", "///", edge=SHADE)
-BRIEF = Style("tasks too brief to measure", "none", "....", edge=OCHRE)
+BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 TEXT_GAP = 0.06
+OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
+MIN_THICKNESS = 0.05  # a lower step extends below its baseline, so that it can't be mistaken for zero
 MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
 MIN_NUMBERED_PANEL = 3.0  # and so do narrower panels
 MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
@@ -66,6 +69,8 @@ def styles_in(rows: Sequence[Row], look: Look) -> list[Style]:
         BRIEF: any(end - start >= MIN_EXPLAINED for row in rows for start, end in row.brief),
         NO_DATA: any(row.gaps or not row.total.times for row in rows if row.held or row.ready),
     }
+    if is_used[OWN]:
+        del is_used[look.ready]  # one entry explains blue, and the queues' rows have names
     return [style for style in is_used if is_used[style]]
 
 
@@ -95,7 +100,7 @@ class LoadPanel:
         baselines = []
         for row, band in zip(rows, self._scale.bands, strict=True):
             if not row.held and not row.ready:
-                self._remark(band, (0, end), ["not in this run", "none"], style="italic")
+                self._remark(band, (0, end), ["not used", "n/a"], style="italic")
                 continue
             gaps = row.gaps if series.duration else [(0, end)]
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
@@ -109,9 +114,9 @@ class LoadPanel:
         self._add_lines(
             [self._level(height, 0, end) for height in levels], linewidth=0.7, alpha=0.2, zorder=2
         )
-        self._add_lines(baselines, linewidth=1.2, zorder=0.9)
+        self._add_lines(baselines, linewidth=0.8, zorder=0.9)
         for style, polygons in shapes.items():
-            outline = {**style.patch_style(), "linewidth": 0 if style.hatch else 1.4}
+            outline = {**style.patch_style(), "linewidth": 0 if style.hatch else OUTLINE}
             if polygons:
                 areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
                 self._axes.add_collection(areas, autolim=False)
@@ -161,7 +166,7 @@ class LoadPanel:
 
     def _areas(self, band: Band, steps: Iterable[Step]) -> list[_Shape]:
         """Return a polygon for each stretch of steps above zero."""
-        base = self._y(band, 0)
+        base = self._y(band, 0) - max(MIN_THICKNESS - band.unit, 0) / self._scale.unit
         areas: list[_Shape] = []
         for start, end, value in (step for step in steps if step.value):
             if areas and areas[-1][-1][0] == start:
@@ -205,11 +210,13 @@ class LoadPanel:
         options = ["✕ disconnected", "✕ gone", "✕"]
         if series.handover and (requeued := series.handover.requeued.get(row.name)):
             options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ {requeued:,} requeued"]
-        if any(step.value and step.end > curve.gone_at for step in row.total.steps):
-            options = ["✕"]  # words would cover what is stranded in its queue
         start = min(curve.gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
-        style = {"color": self._look.alarm, "weight": "bold", "bbox": self._backdrop()}
-        self._remark(band, (start, self._seconds), options, at=start, **style)
+        stranded = band.unit * max((step.value for step in row.total.steps if step.end > start), default=0)
+        # The words go on top of whatever is stranded in its queue, or inside it.
+        is_inside = stranded >= 0.75 * self._look.line
+        lift = -0.15 * self._look.line if is_inside else min(stranded, band.height - self._look.line)
+        color = COAL if is_inside else self._look.alarm
+        self._remark(band, (start, self._seconds), options, at=start, lift=lift, color=color, weight="bold")
 
     def _backdrop(self) -> dict[str, Any]:
         return {"facecolor": self._look.paper, "linewidth": 0, "pad": 0, "alpha": 0.85}
@@ -231,7 +238,13 @@ class LoadPanel:
         return True
 
     def _remark(
-        self, band: Band, period: Period, options: Sequence[str], at: float | None = None, **style: Any
+        self,
+        band: Band,
+        period: Period,
+        options: Sequence[str],
+        at: float | None = None,
+        lift: float = 0,
+        **style: Any,
     ) -> bool:
         """Write the first option that fits into the period, centered or starting ``at`` a time. False if none does."""
         start, end = period
@@ -239,7 +252,9 @@ class LoadPanel:
             length = self._length(text, bold="weight" in style)
             if length <= end - start:
                 middle = (start + end) / 2 if at is None else at + length / 2
-                self._write(band, middle, 0.6 * self._look.line, text, **{"color": self._look.muted, **style})
+                self._write(
+                    band, middle, lift + 0.6 * self._look.line, text, **{"color": self._look.muted, **style}
+                )
                 return True
         return False
 

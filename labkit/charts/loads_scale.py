@@ -1,7 +1,7 @@
 """Divide a panel's height among the rows of a load chart, and number their y-axes. Lengths are in inches.
 
-A message is equally high in every row, and each row is as high as its peak needs. Only if a long queue or a sum of
-workers would flatten the workers does it get a smaller scale.
+A message is equally high in every row, and each row is as high as its peak needs. Two kinds of rows can get a smaller
+scale: a queue that would flatten the workers, and the sum of the other workers.
 """
 
 from __future__ import annotations
@@ -86,11 +86,13 @@ def separate_scales(panels: Sequence[Sequence[Row]], height: float, line: float)
 
 def name_lines(row: Row) -> int:
     """Return how many lines the row's name takes."""
-    return 2 if row.kind != "worker" and " " in row.name else 1
+    if row.kind == "others":
+        return 3  # with the mark for its scale
+    return 2 if row.kind == "queue" and " " in row.name else 1
 
 
 class _Stack:
-    """Rows to fit into a height. A ``limit`` is the most that the peak of a queue or a sum may take."""
+    """Rows to fit into a height. A ``limit`` is the most that the peak of a queue may take."""
 
     def __init__(self, panels: Sequence[Sequence[Row]], height: float, line: float) -> None:
         self._rows = panels[0]
@@ -109,10 +111,12 @@ class _Stack:
         self._gap = min(line * gap, min(self._floors) * 0.6)
 
     def _units(self, unit: float, limit: float) -> list[float]:
-        peaks = {"queue": 1, "others": 1}
+        peaks = {"queue": 1, "worker": 1, "others": 1}
         for row, top in zip(self._rows, self._tops, strict=True):
-            peaks[row.kind] = max(peaks.get(row.kind, 0), top)
-        return [unit if row.kind == "worker" else min(unit, limit / peaks[row.kind]) for row in self._rows]
+            peaks[row.kind] = max(peaks[row.kind], top)
+        # A sum that towers over the workers would look like the overloaded one.
+        limits = {"queue": limit, "worker": math.inf, "others": unit * peaks["worker"]}
+        return [min(unit, limits[row.kind] / peaks[row.kind]) for row in self._rows]
 
     def heights(self, unit: float, limit: float) -> list[float]:
         rows = zip(self._floors, self._tops, self._units(unit, limit), strict=True)
@@ -120,7 +124,7 @@ class _Stack:
 
     def largest_unit(self, limit: float = math.inf) -> float:
         # Several long queues have to share what one would keep.
-        limit /= max(1, sum(row.kind != "worker" for row in self._rows) / 1.5)
+        limit /= max(1, sum(row.kind == "queue" for row in self._rows) / 1.5)
         return _largest(lambda unit: sum(self.heights(unit, limit)) <= self._height, MAX_UNIT)
 
     def scale(self, unit: float, limit: float = math.inf) -> Scale:

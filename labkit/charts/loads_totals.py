@@ -9,16 +9,16 @@ from matplotlib.lines import Line2D
 from labkit.charts import loads_text
 from labkit.charts.chart import HEAD_WIDTH, NAME_WIDTH, PAD, WIDTH, Chart, Panel, Style
 from labkit.charts.chart_input import ChartInput, run_names, with_names
-from labkit.charts.colours import BLUE, GREEN, GREY, INK, ORANGE, VERMILLION
+from labkit.charts.colours import DONE, GREY, INK, NEUTRAL, REDELIVERED, UNACKNOWLEDGED
 from labkit.charts.loads_text import count_prefix, is_unknown, loads_of
 from labkit.charts.text_metrics import LARGE, fit
 from labkit.loads import Load
 
 STYLES = {
-    "delivered": Style("delivered", BLUE),
-    "acknowledged": Style("acknowledged", GREEN, "//"),
-    "redelivered": Style("redelivered", ORANGE, "\\\\"),
-    "unacknowledged": Style("unacknowledged", VERMILLION, "xx"),
+    "delivered": Style("delivered", NEUTRAL),
+    "acknowledged": Style("acknowledged", DONE, ".."),
+    "redelivered": Style("redelivered", REDELIVERED, "//"),
+    "unacknowledged": Style("unacknowledged", UNACKNOWLEDGED, "xx"),
 }
 BAR_HEIGHT, WORKER_GAP = 0.3, 0.24  # inches
 MOST_WITH_ALL_BARS = 8  # workers that get a bar for each count; more of them get one bar each
@@ -67,7 +67,7 @@ def draw(chart: Chart, given: list[ChartInput]) -> float:
     if low:
         counted = "" if len(given) == len(parts) else loads_text.counted_by(given[0])
         note = Line2D([], [], linestyle="", label=counted)
-        chart.key([STYLES["delivered"], Style("/ acknowledged", GREEN, "//"), note])
+        chart.key([STYLES["delivered"], Style("/ acknowledged", DONE, ".."), note])
     return sum(lines) * (BAR_HEIGHT if low else len(used) * BAR_HEIGHT + WORKER_GAP)
 
 

@@ -452,7 +452,7 @@ def test_bars_differ_by_their_hatches_as_well_as_by_colour():
         assert len(coloured) == len(styles) - (4 if styles is SPANS else 0)
         strong = [style for style in styles.values() if not style.edge and not style.thin]
         assert {style.colour for style in strong} <= {
-            colours.BLUE, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.VIOLET
+            colours.NEUTRAL, colours.GREEN, colours.ORANGE, colours.VERMILLION, colours.PURPLE, colours.VIOLET
         }  # fmt: skip
     assert len({style.hatch for style in LOADS.values()}) == len(LOADS)
 

@@ -72,6 +72,14 @@ def test_of_50_workers_the_most_loaded_get_a_row_and_the_rest_are_added_up():
     _, *named, others = baselines(panel)
     assert named == [f"worker-{number}" for number in range(45, 50)]
     assert str(sum(range(45))) in labels(panel, others)
+    assert drawn_at(panel, 2.5)[-2:] == [49, 49], "the sum doesn't tower over the workers"
+
+
+def test_one_message_is_visible_next_to_a_thousand():
+    (panel,) = charts.loads(sampled(Ada=[1000] * 6, Ben=[1] * 6)).axes
+    (areas,) = [each for each in panel.collections if each.get_label() == "unacknowledged"]
+    assert drawn_at(panel, 3.5) == [0, 1000, 1]
+    assert min(path.get_extents(panel.transData).height for path in areas.get_paths()) >= 6
 
 
 @settings(max_examples=150, derandomize=True, deadline=None)

@@ -29,7 +29,8 @@ def heights(panel, style, second):
             for path in areas.get_paths():
                 edges = itertools.pairwise(path.vertices)
                 if levels := [y for (x, y), (to, _) in edges if min(x, to) <= second < max(x, to)]:
-                    found[row_of(panel, min(levels))] = round(max(levels) - min(levels), 6)
+                    row = row_of(panel, max(levels))
+                    found[row] = round(max(levels) - baselines(panel)[row], 6)
     return found
 
 

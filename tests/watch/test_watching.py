@@ -207,7 +207,7 @@ def test_the_saved_report_has_the_findings_the_balance_and_the_charts_in_one_fil
     assert re.search(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC", page)
     assert [source[:22] for source in re.findall('(?:src|href)="(.*?)"', page)] == [
         "data:image/png;base64,"
-    ] * 2
+    ] * 3
     assert re.findall(r'alt="(\S+): (\w+)', page)[1] == ("fleet.7", "No")
     with (tmp_path / "samples.csv").open(encoding="utf-8", newline="") as file:
         assert len({row["queue"] for row in csv.DictReader(file)}) == 50
@@ -247,8 +247,7 @@ def test_four_shards_are_in_one_chart_even_if_their_workers_have_the_same_name()
 
 
 def test_a_channel_that_serves_two_watched_queues_is_counted_once():
-    one = channel("Ada", held=3, delivered=3, prefetch=0)
-    both = replace(one, counts=replace(one.counts, queues=("jobs", "mail")))
+    both = replace(channel("Ada", held=3, delivered=3, prefetch=0), shared=True)
     watches = [watched([report(both, ready=2)] * 4, queue) for queue in ("jobs", "mail")]
     assert drawn_at(joint_chart(watches).axes[0], 5) == [2, 2, 3]
 

@@ -146,7 +146,7 @@ export class LoadsChart {
     add(legend, "span", { class: "unacked" }, "unacked");
     this.ownKey = add(legend, "span", { class: "own" }, "own queue");
     add(legend, "span", { class: "ready" }, "ready");
-    add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "too brief");
+    add(legend, "span", { class: "brief", title: "Tasks came and went between two reports" }, "brief tasks");
     add(legend, "span", { class: "no-data" }, "no data");
     this.note = add(legend, "div", { class: "lk-load-note" });
     this.resizes = new ResizeObserver(() => this.draw());
