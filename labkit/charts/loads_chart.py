@@ -1,7 +1,7 @@
 """``loads``: show each worker's load over time, as RabbitMQ's management API reported it.
 
-``loads.rows`` chooses the rows, ``loads_scale`` gives them their heights, ``loads_panel`` draws one run, and
-``loads_figure`` puts the panels side by side.
+``loads.rows`` chooses the rows, ``loads_scale`` gives them their heights, ``loads_content`` names them,
+``loads_panel`` draws one run, and ``loads_figure`` puts the panels side by side.
 """
 
 from __future__ import annotations

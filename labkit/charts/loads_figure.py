@@ -15,33 +15,25 @@ from matplotlib import rcParams
 from matplotlib.axes import Axes
 from matplotlib.colors import to_hex, to_rgba
 
-from labkit.base.words import duration
 from labkit.charts.chart import PAD, Chart, Style
-from labkit.charts.chart_input import ChartInput, worker_names
+from labkit.charts.chart_input import ChartInput
 from labkit.charts.colours import SKY, TROUBLE
-from labkit.charts.loads_panel import BRIEF, OWN, READY, UNACKED, LoadPanel, Look, numbers_width, styles_in
-from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
-from labkit.charts.loads_text import telling_totals
-from labkit.charts.text_metrics import fit, names_in, shorten, width_of
-from labkit.charts.time_scale import TimeScale
-from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
+from labkit.charts.loads_content import Content, RowLayout
+from labkit.charts.loads_panel import BRIEF, OWN, READY, UNACKED, Look, numbers_width
+from labkit.charts.text_metrics import fit, names_in, width_of
 from labkit.loads.series import LoadSeries
-from labkit.results.phrases import factor_text
 
 MAX_COLUMNS = 6
-MAX_WORKER_ROWS = 10
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
 MAX_GROWTH = 1.45  # times the height that the panels would otherwise have
 UNIT = "messages"
-RESCALED = "(rescaled)"
 SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "brief tasks"}
 LEGEND: dict[str, Any] = {
     "frameon": False, "borderpad": 0, "borderaxespad": 0, "handlelength": 1.0, "handleheight": 0.9,
     "handletextpad": 0.35, "columnspacing": 0.8,
 }  # fmt: skip
 
-NAME_WIDTH = 1.6
 COLUMN_GAP = 0.14
 LINE_GAP = 0.06
 
@@ -56,7 +48,7 @@ class LoadChart(Chart):
     ) -> Chart:
         """Draw the runs, and return the chart."""
         self.set_layout_engine("none")
-        content = _Content(runs, series, Look())
+        content = Content(runs, series, Look())
         footer = self._add_footer(content)
         header = LINE_GAP
         if not self.compact:
@@ -80,7 +72,7 @@ class LoadChart(Chart):
         self.sentence = " ".join([self.sentence, *grid.layout.notes()])
         return self
 
-    def _add_footer(self, content: _Content) -> float:
+    def _add_footer(self, content: Content) -> float:
         """Add the legend and the source, on one line if some wording fits, and return their height."""
         look = content.look
         room = self.get_figwidth() - 2 * PAD
@@ -114,21 +106,23 @@ def draw_on(
     ready = replace(READY, colour=to_hex(to_rgba(SKY, 0.25), keep_alpha=True))
     paper = to_hex(first.get_facecolor(), keep_alpha=True)
     look = Look(rcParams["font.size"], rcParams["font.family"], ink, ink, TROUBLE, paper, ready)
-    content = _Content(runs, series, look)
-    layout = _Layout(content, min(axes.bbox.height / axes.figure.dpi for axes in panels), is_aligned=True)
+    content = Content(runs, series, look)
+    width = first.bbox.width / first.figure.dpi
+    height = min(axes.bbox.height / axes.figure.dpi for axes in panels)
+    styles = _shortened(content.styles)
+    legend_lines = max(math.ceil(_legend_width(styles, look) / width), 1)
+    # The legend and the totals go inside the axes, because the room around them is the caller's.
+    layout = RowLayout(content, max(height - 1.3 * look.line * legend_lines, height / 2), is_aligned=True)
     for index, axes in enumerate(panels):
         axes.grid(False, axis="y", which="both")
-        content.draw(axes, index, layout, has_y_axis=True)
+        content.draw(axes, index, layout, has_y_axis=True, inset=min(layout.totals_width, width / 2))
+        axes.set_ylim(0, height / layout.scales[index].unit)
         if headings[index]:
             axes.set_title(headings[index], parse_math=False)
-    width = first.bbox.width / first.figure.dpi
-    source = fit(content.sources()[-1], width, look.size)
-    first.set(xlabel="\n".join(source), ylabel=UNIT)
-    styles = _shortened(content.styles)
-    columns = max(int(len(styles) * min(width / max(_legend_width(styles, look), 1), 1)), 1)
-    below = (len(source) + 2) * look.line / (first.bbox.height / first.figure.dpi)
-    handles = [style.in_key() for style in styles]
-    first.legend(handles=handles, ncols=columns, loc="upper center", bbox_to_anchor=(0.5, -below), **LEGEND)
+    first.set_xlabel("\n".join(fit(content.sources()[-1], width, look.size)))
+    first.set_ylabel(UNIT)
+    columns = max(math.ceil(len(styles) / legend_lines), 1)
+    first.legend(handles=[style.in_key() for style in styles], ncols=columns, loc="upper left", **LEGEND)
 
 
 def _shortened(styles: Sequence[Style]) -> list[Style]:
@@ -138,102 +132,6 @@ def _shortened(styles: Sequence[Style]) -> list[Style]:
 def _legend_width(styles: Sequence[Style], look: Look) -> float:
     spacing: float = LEGEND["handlelength"] + LEGEND["handletextpad"] + LEGEND["columnspacing"]
     return sum(width_of(style.label, look.size) + spacing * look.size / 72 for style in styles)
-
-
-class _Content:
-    """What a load chart shows, whatever its size."""
-
-    def __init__(self, runs: Sequence[ChartInput], series: Sequence[LoadSeries], look: Look) -> None:
-        self.runs = runs
-        self.series = series
-        self.look = look
-        self.workers = worker_names(runs, [course.workers for course in series])
-        self.queue_rows = queue_rows(series)
-        self.totals = telling_totals(runs[0], series[0]) if len(runs) == 1 else {}
-        rows = [worker_row(course, name) for course in series for name in course.workers]
-        self.styles = styles_in(rows + [row for queues in self.queue_rows for row in queues], look)
-        self._time_scale = TimeScale(run.facts for run in runs)
-
-    def height_for(self, workers: int) -> float:
-        """Return the least height of a panel with this many rows for workers, one of which may be a sum."""
-        queues = sum(max(MIN_ROW, name_lines(row)) for row in self.queue_rows[0])
-        return self.look.line * (queues + workers * MIN_ROW + 2 * (workers < len(self.workers)))
-
-    def sources(self) -> list[str]:
-        """Return the source and its lag, the longest wording first."""
-        seconds = round(max(course.lag.gauges for course in self.series))
-        factor = self._time_scale.factor
-        lag = f"{seconds} s{self._time_scale.real_time}"
-        if factor != 1:
-            lag = f"{duration(seconds * factor)} at {factor_text(factor)} speed"
-        amqp = "" if all(course.ready_from_api for course in self.series) else "; ready from AMQP"
-        return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
-
-    def draw(self, axes: Axes, index: int, layout: _Layout, *, has_y_axis: bool) -> None:
-        """Draw the run with this index."""
-        look = self.look
-        seconds = max(course.duration for course in self.series) or 1.0
-        width = axes.bbox.width / axes.figure.dpi
-        axes.spines[:].set_visible(False)
-        axes.tick_params(axis="x", length=3, pad=2, labelsize=look.size, colors=look.muted)
-        axes.tick_params(axis="x", labelfontfamily=list(look.font))
-        self._time_scale.set_spaced_ticks(axes, seconds, width, look.size)
-        panel = LoadPanel(axes, layout.scales[index], seconds, look)
-        panel.draw(self.runs[index], self.series[index], layout.rows[index])
-        panel.write_totals(layout.rows[index], layout.totals)
-        if has_y_axis:
-            panel.label_y_axis(layout.names)
-
-
-class _Layout:
-    """The rows, scales and names of panels of a given height."""
-
-    def __init__(self, content: _Content, height: float, *, is_aligned: bool = False) -> None:
-        line = content.look.line
-        fitting = (count for count in range(MAX_WORKER_ROWS, 2, -1) if content.height_for(count) <= height)
-        workers = worker_rows(content.series, content.workers, next(fitting, 2))
-        self.rows = [[*above, *below] for above, below in zip(content.queue_rows, workers, strict=True)]
-        scale = common_scale(self.rows, height, line)
-        self.scales = [scale] * len(self.rows)
-        # If one run has its backlog in the queue and the other at the workers, aligned rows waste half of the height.
-        if len(self.rows) == 2 and not is_aligned and not (scale.is_uniform and scale.unit >= READABLE_UNIT):
-            separate = separate_scales(self.rows, height, line)
-            if separate[0].unit >= READABLE_UNIT:
-                self.scales = separate
-        self.is_aligned = self.scales[0] is scale
-        self.names = _names(self.rows[0], self.scales[0], line)
-        bands = {row.name: band for row, band in zip(self.rows[0], scale.bands, strict=True) if row.held}
-        self.totals = {name: lines for name, lines in content.totals.items() if name in bands}
-        if any(len(lines) * 1.05 * line > bands[name].height for name, lines in self.totals.items()):
-            self.totals = {}
-
-    def notes(self) -> list[str]:
-        """Return what the description has to say about the rows."""
-        scale = self.scales[0]
-        notes = [
-            f"The row “{row.name}” has a smaller scale than a worker's."
-            for row, band in zip(self.rows[0], scale.bands, strict=True)
-            if not math.isclose(band.unit, scale.unit)
-        ]
-        if self.rows[0][-1].kind == "others":
-            notes.append("Only the most loaded workers have a row, and the last row adds up the rest.")
-        return notes
-
-
-def _names(rows: Sequence[Row], scale: Scale, line: float) -> list[str]:
-    short = iter(names_in([row.name for row in rows if name_lines(row) == 1], NAME_WIDTH))
-    names = []
-    for row, band in zip(rows, scale.bands, strict=True):
-        if name_lines(row) == 1:
-            lines = [next(short)]
-        else:
-            lines = [shorten(part, NAME_WIDTH) for part in row.name.rsplit(" ", 1)]
-        if not math.isclose(band.unit, scale.unit):
-            if band.height < (len(lines) + 0.8) * line:
-                lines = [shorten(row.name, NAME_WIDTH)]
-            lines.append(RESCALED)
-        names.append("\n".join(lines))
-    return names
 
 
 def _wrapped(headings: Sequence[str], width: float) -> tuple[list[str], str]:
@@ -251,7 +149,7 @@ class _Grid:
     """The size and the places of the panels, in a figure whose title and footer take the height ``frame``."""
 
     def __init__(
-        self, content: _Content, headings: Sequence[str], figure_width: float, max_height: float, frame: float
+        self, content: Content, headings: Sequence[str], figure_width: float, max_height: float, frame: float
     ) -> None:
         self._content = content
         self._figure_width = figure_width
@@ -278,13 +176,12 @@ class _Grid:
 
     def _fit_width(self) -> None:
         look = self._content.look
-        self.layout = _Layout(self._content, self.height)
+        self.layout = RowLayout(self._content, self.height)
         names = max(width_of(line) for name in self.layout.names for line in name.split("\n"))
         y_axis = names + max(numbers_width(scale, look) for scale in self.layout.scales)
-        totals = [width_of(line) + PAD for lines in self.layout.totals.values() for line in lines]
         self.left = PAD + look.line + y_axis
         self._gap = COLUMN_GAP + (0 if self.layout.is_aligned else y_axis)
-        room = self._figure_width - self.left - PAD - max(totals, default=0)
+        room = self._figure_width - self.left - PAD - self.layout.totals_width
         self.width = (room + self._gap) / self.columns - self._gap
 
     def has_y_axis(self, index: int) -> bool:

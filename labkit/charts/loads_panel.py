@@ -75,17 +75,16 @@ def styles_in(rows: Sequence[Row], look: Look) -> list[Style]:
 
 
 class LoadPanel:
-    """Axes with a ``scale`` for their rows and a time axis of ``seconds``."""
+    """Axes with a ``scale`` for their rows and a time axis on which ``seconds`` take up ``width``."""
 
-    def __init__(self, axes: Axes, scale: Scale, seconds: float, look: Look) -> None:
+    def __init__(self, axes: Axes, scale: Scale, seconds: float, width: float, look: Look) -> None:
         self._axes = axes
         self._scale = scale
         self._seconds = seconds
         self._look = look
-        self._seconds_per_inch = seconds * axes.figure.dpi / axes.bbox.width
-        self._is_wide = axes.bbox.width >= MIN_NUMBERED_PANEL * axes.figure.dpi
+        self._seconds_per_inch = seconds / width
+        self._is_wide = width >= MIN_NUMBERED_PANEL
         self._labeled: dict[Band, list[Period]] = {band: [] for band in scale.bands}
-        axes.set(xlim=(0, seconds), ylim=(0, scale.height / scale.unit))
 
     def draw(self, run: ChartInput, series: LoadSeries, rows: Sequence[Row]) -> None:
         """Draw the rows, with whichever labels have room."""
@@ -121,7 +120,8 @@ class LoadPanel:
                 areas = PolyCollection(polygons, label=style.label, clip_on=False, **outline)
                 self._axes.add_collection(areas, autolim=False)
         if self._remark(self._scale.bands[0], (end, self._seconds), ["run ended", ""], at=end):
-            self._axes.axvline(end, color=self._look.muted, linestyle=":", linewidth=1.2)
+            top = self._scale.height / self._scale.unit
+            self._add_lines([[(end, 0), (end, top)]], linestyle=":", linewidth=1.2)
 
     def label_y_axis(self, names: Sequence[str]) -> None:
         """Number the y-axis, and name each row to the left of the numbers."""
@@ -209,7 +209,7 @@ class LoadPanel:
             return
         options = ["✕ disconnected", "✕ gone", "✕"]
         if series.handover and (requeued := series.handover.requeued.get(row.name)):
-            options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ {requeued:,} requeued"]
+            options[:0] = [f"✕ disconnected, {requeued:,} requeued", f"✕ gone, {requeued:,} requeued"]
         start = min(curve.gone_at, self._seconds - 1.01 * self._length("✕", bold=True))
         stranded = band.unit * max((step.value for step in row.total.steps if step.end > start), default=0)
         # The words go on top of whatever is stranded in its queue, or inside it.

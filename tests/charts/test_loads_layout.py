@@ -112,6 +112,13 @@ def test_it_draws_on_the_callers_axes_in_the_callers_style():
     assert not other.collections
 
 
+def test_the_legend_and_the_totals_stay_inside_the_callers_axes():
+    panel = charts.loads(crash(), ax=Figure().subplots())
+    assert "requeued" in labels(panel, "Ben")[-1]
+    for artist in (panel.get_legend(), *panel.texts):
+        assert all(panel.bbox.padded(4).contains(*corner) for corner in artist.get_window_extent().corners())
+
+
 @pytest.mark.parametrize("shared", [False, True])
 def test_several_runs_take_one_of_the_callers_axes_each(shared):
     figure = Figure(figsize=(10, 8), layout="constrained")

@@ -1,0 +1,124 @@
+"""Decide what the panels of a load chart show at a given height: rows, scales, names and totals."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+
+from matplotlib.axes import Axes
+
+from labkit.base.words import duration
+from labkit.charts.chart import PAD
+from labkit.charts.chart_input import ChartInput, worker_names
+from labkit.charts.loads_panel import LoadPanel, Look, styles_in
+from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
+from labkit.charts.loads_text import telling_totals
+from labkit.charts.text_metrics import names_in, shorten, width_of
+from labkit.charts.time_scale import TimeScale
+from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
+from labkit.loads.series import LoadSeries
+from labkit.results.phrases import factor_text
+
+MAX_WORKER_ROWS = 10
+NAME_WIDTH = 1.6  # inches
+RESCALED = "(rescaled)"
+
+
+class Content:
+    """What a load chart shows, whatever its size."""
+
+    def __init__(self, runs: Sequence[ChartInput], series: Sequence[LoadSeries], look: Look) -> None:
+        self.runs = runs
+        self.series = series
+        self.look = look
+        self.workers = worker_names(runs, [course.workers for course in series])
+        self.queue_rows = queue_rows(series)
+        self.totals = telling_totals(runs[0], series[0]) if len(runs) == 1 else {}
+        rows = [worker_row(course, name) for course in series for name in course.workers]
+        self.styles = styles_in(rows + [row for queues in self.queue_rows for row in queues], look)
+        self._time_scale = TimeScale(run.facts for run in runs)
+
+    def height_for(self, workers: int) -> float:
+        """Return the least height of a panel with this many rows for workers, one of which may be a sum."""
+        queues = sum(max(MIN_ROW, name_lines(row)) for row in self.queue_rows[0])
+        return self.look.line * (queues + workers * MIN_ROW + 2 * (workers < len(self.workers)))
+
+    def sources(self) -> list[str]:
+        """Return the source and its lag, the longest wording first."""
+        seconds = round(max(course.lag.gauges for course in self.series))
+        factor = self._time_scale.factor
+        lag = f"{seconds} s{self._time_scale.real_time}"
+        if factor != 1:
+            lag = f"{duration(seconds * factor)} at {factor_text(factor)} speed"
+        amqp = "" if all(course.ready_from_api for course in self.series) else "; ready from AMQP"
+        return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
+
+    def draw(self, axes: Axes, index: int, layout: RowLayout, *, has_y_axis: bool, inset: float = 0) -> None:
+        """Draw the run with this index, leaving ``inset`` free at the right of the axes."""
+        look = self.look
+        seconds = max(course.duration for course in self.series) or 1.0
+        width = axes.bbox.width / axes.figure.dpi - inset
+        scale = layout.scales[index]
+        axes.spines[:].set_visible(False)
+        axes.tick_params(axis="x", length=3, pad=2, labelsize=look.size, colors=look.muted)
+        axes.tick_params(axis="x", labelfontfamily=list(look.font))
+        self._time_scale.set_spaced_ticks(axes, seconds, width, look.size)
+        axes.set(xlim=(0, seconds * (width + inset) / width), ylim=(0, scale.height / scale.unit))
+        panel = LoadPanel(axes, scale, seconds, width, look)
+        panel.draw(self.runs[index], self.series[index], layout.rows[index])
+        panel.write_totals(layout.rows[index], layout.totals)
+        if has_y_axis:
+            panel.label_y_axis(layout.names)
+
+
+class RowLayout:
+    """The rows, scales and names of panels of a given height."""
+
+    def __init__(self, content: Content, height: float, *, is_aligned: bool = False) -> None:
+        line = content.look.line
+        fitting = (count for count in range(MAX_WORKER_ROWS, 2, -1) if content.height_for(count) <= height)
+        workers = worker_rows(content.series, content.workers, next(fitting, 2))
+        self.rows = [[*above, *below] for above, below in zip(content.queue_rows, workers, strict=True)]
+        scale = common_scale(self.rows, height, line)
+        self.scales = [scale] * len(self.rows)
+        # If one run has its backlog in the queue and the other at the workers, aligned rows waste half of the height.
+        if len(self.rows) == 2 and not is_aligned and not (scale.is_uniform and scale.unit >= READABLE_UNIT):
+            separate = separate_scales(self.rows, height, line)
+            if separate[0].unit >= READABLE_UNIT:
+                self.scales = separate
+        self.is_aligned = self.scales[0] is scale
+        self.names = _names(self.rows[0], self.scales[0], line)
+        bands = {row.name: band for row, band in zip(self.rows[0], scale.bands, strict=True) if row.held}
+        self.totals = {name: lines for name, lines in content.totals.items() if name in bands}
+        if any(len(lines) * 1.05 * line > bands[name].height for name, lines in self.totals.items()):
+            self.totals = {}
+        widths = (width_of(text, content.look.size) for lines in self.totals.values() for text in lines)
+        self.totals_width = max((width + PAD for width in widths), default=0.0)
+
+    def notes(self) -> list[str]:
+        """Return what the description has to say about the rows."""
+        scale = self.scales[0]
+        notes = [
+            f"The row “{row.name}” has a smaller scale than a worker's."
+            for row, band in zip(self.rows[0], scale.bands, strict=True)
+            if not math.isclose(band.unit, scale.unit)
+        ]
+        if self.rows[0][-1].kind == "others":
+            notes.append("Only the most loaded workers have a row, and the last row adds up the rest.")
+        return notes
+
+
+def _names(rows: Sequence[Row], scale: Scale, line: float) -> list[str]:
+    short = iter(names_in([row.name for row in rows if name_lines(row) == 1], NAME_WIDTH))
+    names = []
+    for row, band in zip(rows, scale.bands, strict=True):
+        if name_lines(row) == 1:
+            lines = [next(short)]
+        else:
+            lines = [shorten(part, NAME_WIDTH) for part in row.name.rsplit(" ", 1)]
+        if not math.isclose(band.unit, scale.unit):
+            if band.height < (len(lines) + 0.8) * line:
+                lines = [shorten(row.name, NAME_WIDTH)]
+            lines.append(RESCALED)
+        names.append("\n".join(lines))
+    return names
