@@ -28,6 +28,7 @@ READY = Style("ready", LIGHT_BLUE, edge=colours.READY)
 NO_DATA = Style("no data", "none", "///", edge=SHADE)
 BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 TEXT_GAP = 0.06
+BRIEF_HEIGHT = 0.06
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
 MIN_THICKNESS = 0.05  # a lower step extends below its baseline, so that it can't be mistaken for zero
 MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
@@ -103,11 +104,11 @@ class LoadPanel:
                 continue
             gaps = row.gaps if series.duration else [(0, end)]
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
-            shapes[BRIEF] += self._boxes(band, row.brief, self._look.line / 2)
+            shapes[BRIEF] += self._boxes(band, row.brief, BRIEF_HEIGHT)
             shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)
             if any(curve.peak for curve in row.ready):
                 shapes[OWN if row.held else self._look.ready] += self._areas(band, row.total.steps)
-            baselines += [self._level(band.base, step.start, step.end) for step in row.certain_steps]
+            baselines += [self._level(band.base, step.start, step.end) for step in row.complete.steps]
             self._label_row(run, series, row, band)
         levels = {*self._scale.ticks(self._look.line), *(band.base for band in self._scale.bands)}
         self._add_lines(
@@ -121,7 +122,7 @@ class LoadPanel:
                 self._axes.add_collection(areas, autolim=False)
         if self._remark(self._scale.bands[0], (end, self._seconds), ["run ended", ""], at=end):
             top = self._scale.height / self._scale.unit
-            self._add_lines([[(end, 0), (end, top)]], linestyle=":", linewidth=1.2)
+            self._add_lines([[(end, 0), (end, top)]], linestyle=":", linewidth=1.2, zorder=0.7)
 
     def label_y_axis(self, names: Sequence[str]) -> None:
         """Number the y-axis, and name each row to the left of the numbers."""
@@ -187,6 +188,8 @@ class LoadPanel:
         if row.kind == "worker":
             self._label_absence(series, row, band)
         zero = _words_for_zero(run, series, row)
+        if row.scattered_pauses and not acks_early(run) and self._label_pauses(row, band):
+            zero = []
         steps = sorted(row.certain_steps, key=lambda step: step.start - step.end)
         peak = next((step for step in steps if 0 < step.value == row.total.peak), None)
         # Without a number on the peak, a lower one would be mistaken for it.
@@ -201,6 +204,17 @@ class LoadPanel:
         for gap in row.gaps:
             if not any(step.value and step.start < gap[1] and gap[0] < step.end for step in row.total.steps):
                 self._remark(band, gap, [NO_DATA.label], bbox=self._backdrop())
+
+    def _label_pauses(self, row: Row, band: Band) -> bool:
+        """Write above the curve for how much of the time it is zero. False if there is no room."""
+        peak = row.total.peak * band.unit
+        if band.height - peak < 0.99 * self._look.line:
+            return False
+        share = f"{row.scattered_pauses:.0%}"
+        options = [f"no load reported {share} of the time", f"no load {share}", f"{share} at 0"]
+        lift = peak - 0.1 * self._look.line
+        period = (0, self._seconds + self._length(""))  # its margins may stick out
+        return self._remark(band, period, options, at=0, lift=lift, bbox=self._backdrop(), zorder=0.8)
 
     def _label_absence(self, series: LoadSeries, row: Row, band: Band) -> None:
         (curve,) = row.held

@@ -21,6 +21,7 @@ RESCALED_SHARE = 0.3  # of the height, which a row keeps when it gets a smaller 
 MIN_GAIN = 1.5  # how much higher the workers' messages must become to justify a second scale
 # In lines of text
 MIN_ROW = 1.15
+CAPTIONED_ROW = 2.2
 TICK_DISTANCE = 2.0
 TIGHT = (MIN_ROW, 0.3)  # the least height of a row, and the gap above its peak
 ROOMY = (1.8, 0.9)  # with space for a zero on each row's axis
@@ -97,6 +98,12 @@ class _Stack:
     def __init__(self, panels: Sequence[Sequence[Row]], height: float, line: float) -> None:
         self._rows = panels[0]
         self._tops = [max(row.total.peak for row in rows) for rows in zip(*panels, strict=True)]
+        # For each row, the highest peak that needs a line of text above it, if there is room for such lines.
+        self._captioned = [
+            max((row.total.peak for row in rows if row.scattered_pauses), default=0)
+            for rows in zip(*panels, strict=True)
+        ]
+        self._caption = line if height >= CAPTIONED_ROW * line * len(self._rows) else 0.0
         self._height = height
         self._set_spacing(line, *ROOMY)
         if self.largest_unit() >= READABLE_UNIT and height >= ROOMY[0] * line * len(self._rows):
@@ -119,8 +126,11 @@ class _Stack:
         return [min(unit, limits[row.kind] / peaks[row.kind]) for row in self._rows]
 
     def heights(self, unit: float, limit: float) -> list[float]:
-        rows = zip(self._floors, self._tops, self._units(unit, limit), strict=True)
-        return [max(floor, top * row_unit + self._gap) for floor, top, row_unit in rows]
+        rows = zip(self._floors, self._tops, self._captioned, self._units(unit, limit), strict=True)
+        return [
+            max(floor, top * row_unit + self._gap, captioned * row_unit + self._caption)
+            for floor, top, captioned, row_unit in rows
+        ]
 
     def largest_unit(self, limit: float = math.inf) -> float:
         # Several long queues have to share what one would keep.

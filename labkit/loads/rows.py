@@ -13,6 +13,7 @@ from labkit.loads.series import LoadSeries
 
 MAX_QUEUE_ROWS = 4
 MAX_SINGLED_OUT = 5  # workers that keep a row when there isn't one for each
+NOTABLE_PAUSE = 0.3  # of the time; shorter pauses are added up if they reach this share together
 ALL_QUEUES = "all queues"
 NO_CONSUMER = "no consumer"
 
@@ -24,12 +25,14 @@ class Row:
     Attributes:
         held: The unacknowledged messages of each worker in this row.
         ready: The ready messages of each queue in it. With neither, the run has no such worker or queue.
+        hides_load: True if a zero says little, because of auto-ack or because own queues weren't recorded.
     """
 
     name: str
     kind: Literal["queue", "worker", "others"]
     held: Sequence[Curve] = ()
     ready: Sequence[Curve] = ()
+    hides_load: bool = False
 
     @cached_property
     def unacknowledged(self) -> Curve:
@@ -53,13 +56,27 @@ class Row:
 
     @cached_property
     def certain_steps(self) -> list[Step]:
-        """The steps of the ``total`` from which nothing is missing. Only a connected worker has a load of zero."""
+        """The ``complete`` steps, without the zeros that brief tasks interrupted."""
+        return self.complete.certain_steps
+
+    @cached_property
+    def scattered_pauses(self) -> float:
+        """The share of the time in which a worker's load read zero, if that is hard to add up by eye; otherwise 0."""
+        seconds = self.complete.known_seconds
+        if self.kind != "worker" or self.hides_load or not self.total.peak or not seconds:
+            return 0.0
+        shares = [(step.end - step.start) / seconds for step in self.complete.steps if not step.value]
+        return sum(shares) if max(shares, default=0) < NOTABLE_PAUSE <= sum(shares) else 0.0
+
+    @cached_property
+    def complete(self) -> Curve:
+        """The ``total`` wherever nothing is missing from it. Only a connected worker has a load of zero."""
         values = list(self.total.values)
         for index, value in enumerate(values):
             is_absent = bool(self.held) and self.unacknowledged.values[index] is None
             if (is_absent and not value) or any(curve.lacks(index) for curve in (*self.held, *self.ready)):
                 values[index] = None
-        return replace(self.total, values=values, brief=self.brief).certain_steps
+        return replace(self.total, values=values, brief=self.brief)
 
 
 def queue_rows(runs: Sequence[LoadSeries]) -> list[list[Row]]:
@@ -108,7 +125,8 @@ def worker_rows(runs: Sequence[LoadSeries], names: Sequence[str], max_rows: int)
 
 def worker_row(run: LoadSeries, name: str) -> Row:
     """Return the row of one worker."""
-    return Row(name, "worker", _among(run.workers, [name]), _among(run.own, [name]))
+    hides_load = not run.queues or (name in run.loads.final and run.loads.final[name].automatic > 0)
+    return Row(name, "worker", _among(run.workers, [name]), _among(run.own, [name]), hides_load)
 
 
 def others_row(run: LoadSeries, names: Sequence[str]) -> Row:

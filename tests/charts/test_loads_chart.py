@@ -96,6 +96,13 @@ def test_a_worker_whose_tasks_the_api_missed_is_not_shown_as_idle():
     assert "Ben" not in chart.title
 
 
+def test_scattered_pauses_are_added_up_without_the_time_that_has_no_data():
+    run = sampled(Ada=[1, 0, 1, 0, 1, SILENT, SILENT, 1, 0, 1, 0, 1], Ben=[1] * 6 + [0] * 6, Cleo=[9] * 12)
+    (panel,) = charts.loads(run).axes
+    shares = [re.findall(r"\d+%", " ".join(labels(panel, name))) for name in ("Ada", "Ben", "Cleo")]
+    assert shares == [["40%"], [], []]
+
+
 def test_a_prefetch_limit_makes_a_missed_peak_exact():
     run = with_brief_tasks(sampled(Ada=[0] * 8, prefetch=1), "Ada", 7)
     assert LoadSeries(run.loads, 0).workers["Ada"].real_peak == (1, 1)
