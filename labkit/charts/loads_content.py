@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Sequence
 
@@ -13,7 +14,7 @@ from labkit.charts.chart_input import ChartInput, worker_names
 from labkit.charts.loads_panel import LoadPanel, Look, styles_in
 from labkit.charts.loads_scale import MIN_ROW, READABLE_UNIT, Scale, common_scale, name_lines, separate_scales
 from labkit.charts.loads_text import telling_totals
-from labkit.charts.text_metrics import names_in, shorten, width_of
+from labkit.charts.text_metrics import names_in, width_of
 from labkit.charts.time_scale import TimeScale
 from labkit.loads.rows import Row, queue_rows, worker_row, worker_rows
 from labkit.loads.series import LoadSeries
@@ -109,16 +110,19 @@ class RowLayout:
 
 
 def _names(rows: Sequence[Row], scale: Scale, line: float) -> list[str]:
-    short = iter(names_in([row.name for row in rows if name_lines(row) == 1], NAME_WIDTH))
+    kinds = itertools.groupby(rows, lambda row: row.kind)
+    short = [name for _, alike in kinds for name in names_in([row.name for row in alike], NAME_WIDTH)]
     names = []
-    for row, band in zip(rows, scale.bands, strict=True):
-        if name_lines(row) == 1:
-            lines = [next(short)]
-        else:
-            lines = [shorten(part, NAME_WIDTH) for part in row.name.rsplit(" ", 1)]
+    for row, band, name in zip(rows, scale.bands, short, strict=True):
+        lines = [name]
+        if row.role:
+            lines.append(f"({row.role})")
+        elif name_lines(row) > 1:
+            lines = row.name.rsplit(" ", 1)
         if not math.isclose(band.unit, scale.unit):
-            if band.height < (len(lines) + 0.8) * line:
-                lines = [shorten(row.name, NAME_WIDTH)]
-            lines.append(RESCALED)
+            if band.height >= (len(lines) + 0.8) * line:
+                lines.append(RESCALED)
+            elif band.top * band.unit >= line:  # a flatter row has no axis to misread
+                lines = [name, RESCALED]
         names.append("\n".join(lines))
     return names

@@ -26,7 +26,7 @@ from labkit.loads.series import LoadSeries
 MAX_COLUMNS = 6
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
-MAX_GROWTH = 1.45  # times the height that the panels would otherwise have
+MAX_GROWTH = 1.55  # times the height that the panels would otherwise have
 UNIT = "messages"
 SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "brief tasks"}
 LEGEND: dict[str, Any] = {
@@ -49,6 +49,8 @@ class LoadChart(Chart):
         """Draw the runs, and return the chart."""
         self.set_layout_engine("none")
         content = Content(runs, series, Look())
+        if self.compact:
+            content.totals = {}  # the text beside a compact chart states the result
         footer = self._add_footer(content)
         header = LINE_GAP
         if not self.compact:

@@ -30,7 +30,7 @@ BRIEF = Style("brief tasks between reports", "none", "....", edge=OCHRE)
 TEXT_GAP = 0.06
 BRIEF_HEIGHT = 0.06
 OUTLINE = 0.6  # points; a thicker one closes the gaps between short tasks
-MIN_THICKNESS = 0.05  # a lower step extends below its baseline, so that it can't be mistaken for zero
+MIN_THICKNESS = 0.05  # if one message is lower, areas start below the baseline, so that 1 doesn't look like 0
 MIN_NUMBERED_STEP = 0.2  # narrower steps get a number only at the peak
 MIN_NUMBERED_PANEL = 3.0  # and so do narrower panels
 MIN_EXPLAINED = 0.3  # seconds; a shorter period is too narrow to show its dots
@@ -100,7 +100,7 @@ class LoadPanel:
         baselines = []
         for row, band in zip(rows, self._scale.bands, strict=True):
             if not row.held and not row.ready:
-                self._remark(band, (0, end), ["not used", "n/a"], style="italic")
+                self._remark(band, (0, end), ["n/a"], style="italic")
                 continue
             gaps = row.gaps if series.duration else [(0, end)]
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)

@@ -89,7 +89,7 @@ def name_lines(row: Row) -> int:
     """Return how many lines the row's name takes."""
     if row.kind == "others":
         return 3  # with the mark for its scale
-    return 2 if row.kind == "queue" and " " in row.name else 1
+    return 2 if row.role or (row.kind == "queue" and " " in row.name) else 1
 
 
 class _Stack:

@@ -19,9 +19,10 @@ def loads_of(run: ChartInput) -> list[Load]:
 
 def is_unknown(run: ChartInput, load: Load) -> bool:
     """Return True if the broker never reported this worker's totals, and the queue's own don't prove them zero."""
+    if not load.late:
+        return False
     queues = run.loads.total
-    accounted_for = queues is not None and 0 < queues.delivered == total(run.loads.final.values()).delivered
-    return load.late and not accounted_for
+    return queues is None or not 0 < queues.delivered == total(run.loads.final.values()).delivered
 
 
 def interruption(run: ChartInput) -> str:

@@ -16,6 +16,7 @@ MAX_SINGLED_OUT = 5  # workers that keep a row when there isn't one for each
 NOTABLE_PAUSE = 0.3  # of the time; shorter pauses are added up if they reach this share together
 ALL_QUEUES = "all queues"
 NO_CONSUMER = "no consumer"
+ROLES = {0: NO_CONSUMER, 1: "queue"}  # by the number of consumers
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,7 @@ class Row:
         held: The unacknowledged messages of each worker in this row.
         ready: The ready messages of each queue in it. With neither, the run has no such worker or queue.
         hides_load: True if a zero says little, because of auto-ack or because own queues weren't recorded.
+        role: What kind of queue it is, if the row has that queue's name.
     """
 
     name: str
@@ -33,6 +35,7 @@ class Row:
     held: Sequence[Curve] = ()
     ready: Sequence[Curve] = ()
     hides_load: bool = False
+    role: str = ""
 
     @cached_property
     def unacknowledged(self) -> Curve:
@@ -82,7 +85,7 @@ class Row:
 def queue_rows(runs: Sequence[LoadSeries]) -> list[list[Row]]:
     """Return the same rows for each run. Those of a single run are named after its queues, if it has several."""
     if len(runs) == 1 and len(runs[0].shared) + len(runs[0].unconsumed) > 1:
-        return [_named_queue_rows(runs[0].shared | runs[0].unconsumed)]
+        return [_named_queue_rows(runs[0])]
     name = "queues" if any(len(run.shared) > 1 for run in runs) else "queue"
     if any(len(queue.consumers) > 1 and not queue.owners for run in runs for queue in run.queues):
         name = f"shared {name}"
@@ -97,12 +100,16 @@ def queue_rows(runs: Sequence[LoadSeries]) -> list[list[Row]]:
     ]
 
 
-def _named_queue_rows(curves: Mapping[str, Curve]) -> list[Row]:
+def _named_queue_rows(run: LoadSeries) -> list[Row]:
+    curves = run.shared | run.unconsumed
+    roles = {queue.name: ROLES.get(len(queue.consumers), "shared") for queue in run.queues}
     others = _by_load(curves)[MAX_QUEUE_ROWS - 1 :] if len(curves) > MAX_QUEUE_ROWS else []
     named = curves.keys() - others
-    rows = [Row(name, "queue", ready=[curve]) for name, curve in curves.items() if name in named]
+    rows = [
+        Row(name, "queue", ready=[curve], role=roles[name]) for name, curve in curves.items() if name in named
+    ]
     if others:
-        rows.append(Row(f"{len(others):,} queues", "queue", ready=[curves[name] for name in others]))
+        rows.append(Row(f"{len(others):,} more queues", "queue", ready=[curves[name] for name in others]))
     return rows
 
 

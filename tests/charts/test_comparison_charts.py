@@ -8,6 +8,7 @@ import pytest
 from matplotlib.colors import to_hex
 from support import simulated_runs
 from support.chart_text import words, written
+from support.load_picture import axes_share
 from support.simulated_runs import simulated, took, workload
 
 from labkit import charts
@@ -72,6 +73,9 @@ def test_every_chart_fits_and_no_text_is_cut_off_or_covered(make, compact, max_h
     chart = charts.comparison_charts(make(), compact)[tab]()
     assert chart.png()
     assert chart.get_figwidth() * CSS_PIXELS <= (840 if compact else 960)
+    if compact and tab == "Worker load":
+        assert axes_share(chart) >= 0.5
+        max_height = 400  # with headings of three lines
     assert round(chart.get_figheight() * CSS_PIXELS) <= max_height
     renderer = chart.canvas.get_renderer()
     with charts.text_metrics.without_glyph_warnings():

@@ -62,6 +62,7 @@ def test_a_queue_without_consumers_is_not_called_shared():
     panel = charts.loads([run, run]).axes[0]
     assert list(baselines(panel))[:2] == ["no consumer", "shared queue"]
     assert drawn_at(panel, 3.5) == [4, 2, 1, 1]
+    assert list(baselines(charts.loads(run).axes[0]))[:2] == ["tasks (shared)", "dead (no consumer)"]
 
 
 def test_a_message_that_the_queue_still_reports_as_ready_is_not_counted_twice():

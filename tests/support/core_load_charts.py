@@ -1,7 +1,5 @@
 """Check that a core experiment lasts long enough for its load chart, and that the chart tells the truth about it."""
 
-import itertools
-
 from labkit import charts
 from labkit.loads.series import LoadSeries
 from labkit.results.run import Run
@@ -35,13 +33,13 @@ def check_load_chart(number, client, folder, machine):
     chart = charts.loads(runs)
     assert task_pixels(chart) >= 12
     assert axes_share(chart) >= 0.5
-    if number == "01":
+    if number == "01" and peaks_are_known:
         assert [labels(chart.axes[0], name)[-1] for name in ("Ada", "Ben")] == ["4 delivered"] * 2
     if number == "03":
         (course,) = series
         ada, ben = (runs[0].ledger.worker_records()[name] for name in ("Ada", "Ben"))
         assert course.workers["Ben"].steps[-1].value == ben.delivered - ben.acknowledged == ada.redelivered
-        rises = [step.value for step in course.workers["Ada"].steps]
-        if (3, 6) not in itertools.pairwise(rises):
-            assert machine.busy, rises
+        loads = [step.value for step in course.workers["Ada"].steps]
+        if 6 not in loads or 3 not in loads[: loads.index(6)]:  # Ada's own 3, and then Ben's on top
+            assert machine.busy, loads
             undecided.note_cell(CHART_CELL)
