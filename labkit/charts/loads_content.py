@@ -51,7 +51,11 @@ class Content:
         lag = f"{seconds} s{self._time_scale.real_time}"
         if factor != 1:
             lag = f"{duration(seconds * factor)} at {factor_text(factor)} speed"
-        amqp = "" if all(course.ready_from_api for course in self.series) else "; ready from AMQP"
+        amqp = (
+            ""
+            if all(course.ready_from_api for course in self.series if course.times)
+            else "; ready from AMQP"
+        )
         return [f"Source: management API, lag up to {lag}{amqp}", f"Management API, lag ≤ {lag}{amqp}"]
 
     def draw(self, axes: Axes, index: int, layout: RowLayout, *, has_y_axis: bool, inset: float = 0) -> None:
@@ -85,7 +89,7 @@ class RowLayout:
         # If one run has its backlog in the queue and the other at the workers, aligned rows waste half of the height.
         if len(self.rows) == 2 and not is_aligned and not (scale.is_uniform and scale.unit >= READABLE_UNIT):
             separate = separate_scales(self.rows, height, line)
-            if separate[0].unit >= READABLE_UNIT:
+            if all(own.is_uniform and own.unit >= READABLE_UNIT for own in separate):
                 self.scales = separate
         self.is_aligned = self.scales[0] is scale
         self.names = _names(self.rows[0], self.scales[0], line)

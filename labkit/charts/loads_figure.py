@@ -26,7 +26,8 @@ from labkit.loads.series import LoadSeries
 MAX_COLUMNS = 6
 MIN_WORKER_ROWS = 4  # the chart grows rather than show fewer
 MIN_AXES_SHARE = 0.505  # of the figure; the chart grows to reach it
-MAX_GROWTH = 1.55  # times the height that the panels would otherwise have
+MAX_GROWTH = 1.0
+SCREEN_HEIGHT = 5.8  # a taller chart wouldn't fit in a notebook on a 720-pixel screen
 UNIT = "messages"
 SHORT_LABELS = {UNACKED: "unacked", OWN: "own queue", BRIEF: "brief tasks"}
 LEGEND: dict[str, Any] = {
@@ -161,12 +162,13 @@ class _Grid:
         min_height = min(content.height_for(len(content.workers)), content.height_for(MIN_WORKER_ROWS))
         self._ticks_height = line + LINE_GAP
         self._heading_height = line if any(headings) else 0.0
+        growth = min(MAX_GROWTH, SCREEN_HEIGHT - max_height)
         needed = 0.0
         # The rows decide how wide the panels are, which decides how high the headings are, which affects the rows.
         for is_last in (False, False, True):
             around = frame + self._tiers * (self._heading_height + self._ticks_height)
             room = (max_height - around) / self._tiers
-            self.height = max(room, min_height, min(needed * around, MAX_GROWTH * room))
+            self.height = max(room, min_height, min(needed * around, room + growth / self._tiers))
             self.figure_height = around + self._tiers * self.height
             self._fit_width()
             if is_last:

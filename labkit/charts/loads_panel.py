@@ -89,7 +89,8 @@ class LoadPanel:
 
     def draw(self, run: ChartInput, series: LoadSeries, rows: Sequence[Row]) -> None:
         """Draw the rows, with whichever labels have room."""
-        end = series.duration or self._seconds
+        # If the API stopped responding, the last sample isn't the end of the run.
+        end = series.duration if series.duration and not run.loads.problem else self._seconds
         shapes: dict[Style, list[_Shape]] = {
             NO_DATA: [],
             BRIEF: [],
@@ -102,7 +103,7 @@ class LoadPanel:
             if not row.held and not row.ready:
                 self._remark(band, (0, end), ["n/a"], style="italic")
                 continue
-            gaps = row.gaps if series.duration else [(0, end)]
+            gaps = [*row.gaps, (series.duration, end)] if end > series.duration else row.gaps
             shapes[NO_DATA] += self._boxes(band, gaps, band.height - TEXT_GAP)
             shapes[BRIEF] += self._boxes(band, row.brief, BRIEF_HEIGHT)
             shapes[UNACKED] += self._areas(band, row.unacknowledged.steps)

@@ -21,7 +21,7 @@ RESCALED_SHARE = 0.3  # of the height, which a row keeps when it gets a smaller 
 MIN_GAIN = 1.5  # how much higher the workers' messages must become to justify a second scale
 # In lines of text
 MIN_ROW = 1.15
-CAPTIONED_ROW = 2.2
+CAPTIONED_ROW = 2.2  # with this much for each row, there is room to add up scattered pauses
 TICK_DISTANCE = 2.0
 TIGHT = (MIN_ROW, 0.3)  # the least height of a row, and the gap above its peak
 ROOMY = (1.8, 0.9)  # with space for a zero on each row's axis

@@ -18,7 +18,7 @@ from support.sampled_runs import (
 )
 
 from labkit import charts
-from labkit.charts.loads_panel import BRIEF
+from labkit.charts.loads_panel import BRIEF, NO_DATA
 from labkit.ledger.notices import NoticeKind
 from labkit.loads import Load, Loads, Sample
 from labkit.loads.loads import Depth
@@ -157,6 +157,14 @@ def test_nothing_is_drawn_while_the_api_does_not_answer():
     (panel,) = charts.loads(run).axes
     assert drawn_at(panel, 6.5) == [None, None]
     assert None not in drawn_at(panel, 2.5) + drawn_at(panel, 11.5)
+
+
+def test_a_run_whose_api_stopped_responding_is_not_said_to_have_ended():
+    cut_off = prefetch_one()
+    cut_off.loads.problem = "The request timed out."
+    chart = charts.loads([no_limit(), cut_off])
+    assert len(heights(chart.axes[1], NO_DATA, 8)) == 3
+    assert "run ended" not in words(chart)
 
 
 def test_a_queue_that_does_not_report_leaves_a_gap():

@@ -98,7 +98,8 @@ def test_every_peak_fits_into_its_row_and_all_workers_have_one_scale(peaks, heig
     for row, band in zip(rows, scale.bands, strict=True):
         assert row.total.peak * band.unit < band.height
         assert band.unit == scale.unit or row.kind != "worker"
-        assert band.unit > 1e-12
+    highest = max(band.top * band.unit for band in scale.bands)
+    assert highest > height / 100 or not any(peak for _, peak in peaks)
 
 
 def test_it_draws_on_the_callers_axes_in_the_callers_style():
