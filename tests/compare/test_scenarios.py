@@ -87,6 +87,14 @@ def chart_problems(comparison):
     return problems
 
 
+def most_work(result):
+    """Return the cost of all the tasks that the busiest worker finished."""
+    ledger = result.run.ledger
+    return max(
+        sum(ledger.task(task).cost for task in ledger.finished_by(name)) for name in result.run.workers
+    )
+
+
 @pytest.mark.realtime
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab):
@@ -94,7 +102,11 @@ def test_a_race_has_the_expected_verdict_and_shows_every_worker_s_load(name, lab
     problems = chart_problems(comparison)
     trade_off = comparison.verdict.trade_off
     leaders = [trade_off.leader] if trade_off else comparison.winners
-    if not leaders or any(result.name not in BEST[name] for result in leaders):
+    best = BEST[name]
+    # After 3 s, all four workers acknowledge at once, and their order decides who gets the last two long tasks.
+    if name == "uneven" and most_work(comparison["prefetch 4"]) <= most_work(comparison["prefetch 1"]):
+        best = best | {"prefetch 4"}
+    if not leaders or any(result.name not in best for result in leaders):
         problems.append(comparison.text)
     if problems and any(result.facts.conditions.busy for result in comparison):
         undecided.give_up(" ".join(problems))
