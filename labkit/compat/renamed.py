@@ -1,6 +1,8 @@
 """Everything that has been renamed since a release. In each table, the old name comes first."""
 
 MODULES = {
+    "labkit.charts.comparison_loads": "labkit.charts.comparison_totals",
+    "labkit.charts.loads_lanes": "labkit.charts.loads_panel",
     "labkit.charts.watch_chart": "labkit.watch.chart",
     "labkit.checks": "labkit.base.checks",
     "labkit.clients.consumer": "labkit.clients.intake",
@@ -102,6 +104,7 @@ MODULES = {
 
 # Names in a module. The target is another name in that module, "module:name", or "module:" for a whole module.
 NAMES = {
+    "labkit.charts.comparison_totals": {"comparison_loads": "labkit.charts.loads_chart:loads"},
     "labkit": {"schedule": "labkit.compat.schedule:"},
     "labkit.alerts": {"Camera": "MetricsReader"},
     "labkit.base.machine_load": {"Sample": "MachineSample"},
