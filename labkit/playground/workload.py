@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 COSTS = "costs"
 FILE = "your file"
 SPEED_UP = "speed_up"  # a file's only option: 2 plays it twice as fast
-FILE_TYPES = ".csv,.tsv,.txt,.log,.json,.jsonl,.xlsx,.ods,.gz,.zip"
+FILE_TYPES = ".csv,.tsv,.txt,.log,.json,.jsonl,.xlsx,.ods,.swf,.gz,.zip"
 MAX_TASKS = 100_000
 
 

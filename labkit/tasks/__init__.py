@@ -78,8 +78,8 @@ def read(source: Any, **reading: Any) -> RecordedWorkload:
     header or pass ``decimal``.
 
     Args:
-        source: The path of a CSV, JSON or Excel file, a Celery worker's log or a saved run. It can also be a
-            DataFrame, a list of dictionaries, or a list of durations.
+        source: The path of a CSV, JSON, Excel or Standard Workload Format (SWF) file, a Celery worker's log or a saved
+            run. It can also be a DataFrame, a list of dictionaries, or a list of durations.
         **reading: Options for sources that can't be read without help. ``arrival``, ``took``, ``start`` and ``end``
             name the columns with the arrival time, the duration, and the start and end of the work. ``key``,
             ``task_class`` and ``priority`` name the columns with those attributes, or are "none" to ignore them.

@@ -16,7 +16,7 @@ import pandas as pd
 from labkit.base import checks
 from labkit.base.words import duration, plural
 from labkit.errors import UsageError
-from labkit.tasks.reading import saved_run
+from labkit.tasks.reading import saved_run, standard_workload
 from labkit.tasks.reading.arrivals import Arrivals, find_arrivals
 from labkit.tasks.reading.attributes import Attributes, find_attribute_columns, read_attributes
 from labkit.tasks.reading.column_search import find_columns
@@ -69,13 +69,16 @@ def read(
     for attribute, name in named.items():
         if not isinstance(name, str):
             raise checks.refused(attribute, name, 'Use the name of a column, or "none".')
+    chosen = Chosen(arrival, took, start, end)
     if isinstance(source, str | Path):
         source = Path(source).expanduser()
         if saved_run.is_saved_run(source):
             return _read_saved_run(source, named)
+        if standard_workload.is_standard_workload(source, chosen, unit):
+            return _read_standard_workload(source, named)
     table = open_table(source, sheet, decimal)
     names = [str(name) for name in table.sample]
-    used = find_columns(table.sample, Chosen(arrival, took, start, end), named.values())
+    used = find_columns(table.sample, chosen, named.values())
     if not used.names:
         raise no_duration_column(used)
     attribute_columns = find_attribute_columns(names, named, used.names)
@@ -108,6 +111,16 @@ def _read_saved_run(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
     columns = find_attribute_columns(names, named, taken=())
     filled = {attribute: name for attribute, name in columns.items() if any(rows[name].dropna())}
     return _with_attributes(workload, read_attributes(rows, filled, chosen=filled))
+
+
+def _read_standard_workload(path: Path, named: Mapping[str, str]) -> RecordedWorkload:
+    log = standard_workload.read_log(path)
+    workload, order = _workload(*log.times())
+    columns = find_attribute_columns(standard_workload.COLUMNS, named, taken=())
+    if not named["key"] and log.jobs[standard_workload.USER].notna().any():
+        columns["key"] = standard_workload.USER
+    rows = log.jobs[list(set(columns.values()))].iloc[order]
+    return _with_attributes(workload, read_attributes(rows, columns, named), ". ".join(log.clauses))
 
 
 def _with_attributes(

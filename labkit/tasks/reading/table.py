@@ -70,10 +70,7 @@ def open_table(source: Any, sheet: str | None, decimal: str = "") -> Table:
         return _from_records(list(source))
     if source.suffix.lower() in SHEETS:
         return _from_sheet(source, sheet)
-    with opened(source) as file:
-        head = file.read(SAMPLE_BYTES)
-    encoding = _encoding(head)
-    beginning = head.decode(encoding, errors="ignore")
+    beginning, encoding = read_beginning(source)
     text = beginning.lstrip()
     if not text:
         raise UsageError(f"{source.name} is empty.", do="Export the tasks again.")
@@ -113,6 +110,14 @@ def opened(path: Path) -> Iterator[IO[bytes]]:
     except UNREADABLE as error:
         reason = (getattr(error, "strerror", None) or str(error)).rpartition("C error: ")[2].strip()
         raise UsageError(f"{path} can't be read: {reason}.", do="Export the tasks again, as CSV.") from error
+
+
+def read_beginning(path: Path) -> tuple[str, str]:
+    """Return the beginning of a text file, and the file's encoding."""
+    with opened(path) as file:
+        head = file.read(SAMPLE_BYTES)
+    encoding = _encoding(head)
+    return head.decode(encoding, errors="ignore"), encoding
 
 
 def _encoding(head: bytes) -> str:
