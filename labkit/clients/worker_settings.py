@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, get_args
 from labkit.base import checks
 from labkit.errors import UsageError
 from labkit.tasks.handlers import HANDLERS, Handler
+from labkit.tasks.typed_durations import parse_duration
 
 if TYPE_CHECKING:
     from labkit.clients.retries import Retries
@@ -209,7 +210,11 @@ class WorkerSettings(TeamSettings):
         kind="a number",
     )
     seconds_per_dot: float = setting(
-        0.1, "seconds of work per dot (default: 1)", check=checks.seconds, parse=float, kind="a number"
+        0.1,
+        "seconds of work per dot (default: 1)",
+        check=checks.seconds,
+        parse=parse_duration,
+        kind="a duration",
     )
     handlers: Mapping[str, Handler] = field(
         default_factory=lambda: HANDLERS, metadata={"check": checks.mapping}

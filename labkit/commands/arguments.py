@@ -17,6 +17,7 @@ from labkit.base.words import listed
 from labkit.errors import BrokerDownError, BrokerNotInstalledError, BrokerTooOldError, UsageError
 from labkit.setup import bootstrap, provide_rabbitmq
 from labkit.setup.docker_cli import engine_answers
+from labkit.tasks.typed_durations import parse_duration
 
 if TYPE_CHECKING:
     from labkit.brokers import Broker
@@ -210,6 +211,17 @@ def url(text: str) -> str:
     if not text.startswith(("amqp://", "amqps://")):
         raise argparse.ArgumentTypeError("the URL must start with amqp:// or amqps://")
     return text
+
+
+def duration(text: str) -> float:
+    """Return the seconds in a duration greater than 0, such as "90" or "2min" (for argparse)."""
+    try:
+        seconds = parse_duration(text)
+    except UsageError as error:
+        raise argparse.ArgumentTypeError(f"{error.what} {error.do}") from error
+    if not seconds:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a duration greater than 0")
+    return seconds
 
 
 def _number(kind: Callable[[str], N], what: str, is_valid: Callable[[N], bool]) -> Callable[[str], N]:

@@ -9,9 +9,9 @@ from labkit.base.words import brief, listed
 from labkit.errors import UsageError
 from labkit.faults import FAULTS, find_fault
 from labkit.lab.fault_schedule import Fault
+from labkit.tasks.typed_durations import parse_duration
 
 NO_FAULTS = "none"
-TIME = re.compile(r"(?P<number>\d+(?:[.,]\d*)?|\.\d+)\s*(?P<unit>ms|s)?")
 
 
 def parse_faults(texts: Sequence[str]) -> list[Fault]:
@@ -32,9 +32,7 @@ def _parse_fault(text: str) -> Fault:
         raise UsageError(refused, do=f"Name the worker, as in {name}:worker-1@1.5.")
     if worker and not kind.needs_worker:
         raise UsageError(refused, do=f"Leave out the worker, as in {name}@2.")
-    after = _parse_time(time) if has_time else Fault.after
-    if after is None:
-        raise UsageError(refused, do=f"Put the time in seconds after the @, as in {event}@1.5.")
+    after = parse_duration(time, "The time in --fault") if has_time else Fault.after
     if worker.isdecimal():
         worker = f"worker-{worker}"
     fault = Fault(kind.name, worker or None, after)
@@ -45,18 +43,4 @@ def _parse_fault(text: str) -> Fault:
 
 def parse_latency(text: str) -> float:
     """Return the seconds for a value such as "25ms" or "0.025"."""
-    seconds = _parse_time(text)
-    if seconds is None:
-        raise UsageError(
-            f"{brief(text)} is not a valid value for --latency.",
-            do="Specify the one-way delay, such as 25ms or 0.025.",
-        )
-    return seconds
-
-
-def _parse_time(text: str) -> float | None:
-    match = TIME.fullmatch(text.strip())
-    if match is None:
-        return None
-    number = float(match["number"].replace(",", "."))
-    return number / 1000 if match["unit"] == "ms" else number
+    return parse_duration(text, "--latency")

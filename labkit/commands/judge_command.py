@@ -66,7 +66,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--time-limit",
-        type=arguments.above_zero,
+        type=arguments.duration,
         metavar="SECONDS",
         help="the worker's own time limit per task; the 'hang' trial waits for this limit to expire",
     )

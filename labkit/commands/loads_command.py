@@ -27,7 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add(parser, "--queue NAME", queue, arguments.name, action="append")
     vhost = "the virtual host (default: all; with --queue, / or, without --url, the one in LABKIT_AMQP_URL)"
     add(parser, "--vhost V", vhost, arguments.name)
-    add(parser, "--seconds S", "how long to watch (default: until Ctrl-C)", arguments.above_zero)
+    add(parser, "--seconds S", "how long to watch (default: until Ctrl-C)", arguments.duration)
     save = "save the report (HTML), the chart (PNG and SVG) and the samples (CSV) in this folder"
     add(parser, "--save DIR", save, Path)
     url = (
@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     add(parser, "--url URL", url)
     longest = "how many seconds your longest task takes, so that a stuck worker can be told from a slow one"
-    add(parser, "--longest-task S", longest, arguments.above_zero)
+    add(parser, "--longest-task S", longest, arguments.duration)
     parser.add_argument("--json", action="store_true", help="print only the final report, as JSON")
     parser.add_argument("--strict", action="store_true", help="exit with status 1 if there is a warning")
 

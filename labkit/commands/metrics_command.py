@@ -24,7 +24,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "how long to watch; if your tasks take over 15 seconds, allow more time than the longest one, so that a slow"
         " worker isn't reported as stuck (default: 3, or up to 20 to confirm a problem)"
     )
-    arguments.add_option(parser, "--seconds S", duration, arguments.above_zero)
+    arguments.add_option(parser, "--seconds S", duration, arguments.duration)
 
 
 def run(args: argparse.Namespace) -> int:

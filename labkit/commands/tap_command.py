@@ -42,6 +42,7 @@ from labkit.commands import arguments
 from labkit.commands.interrupts import deferred_interrupts
 from labkit.errors import LabError, PortTakenError, UsageError
 from labkit.setup import bootstrap
+from labkit.tasks.typed_durations import parse_duration
 
 if TYPE_CHECKING:
     import pika
@@ -181,20 +182,24 @@ def strike(tap: Tap, line: str) -> str:
     if fault not in FAULTS or len(words) < FAULTS[fault]:
         raise UsageError(
             f"Expected a fault, got {line!r}.",
-            do=f"The faults are {', '.join(FAULTS)}. 'delay' takes a number of seconds, and 'limit' takes a number"
+            do=f"The faults are {', '.join(FAULTS)}. 'delay' takes a duration, and 'limit' takes a number"
             " of bytes per second.",
         )
-    values = [_number(word) for word in words[: FAULTS[fault]]]
+    values = [_fault_value(fault, word) for word in words[: FAULTS[fault]]]
     name = " ".join(words[FAULTS[fault] :]) or None
     return f"Applied {fault} to {plural(getattr(tap, fault)(*values, name), 'connection')}"
 
 
-def _number(word: str) -> float | None:
+def _fault_value(fault: str, word: str) -> float | None:
+    if word == "none":
+        return None
+    if fault == "delay":
+        return parse_duration(word, "The delay")
     try:
-        return None if word == "none" else float(word)
+        return float(word)
     except ValueError as error:
         raise UsageError(
-            f"Expected a number, got {word!r}.", do="For example, type 'delay 0.1' or 'limit 100000'."
+            f"Expected a number, got {word!r}.", do="For example, type 'limit 100000'."
         ) from error
 
 

@@ -18,6 +18,7 @@ from labkit.compare.layout import DEFAULT_QUEUE, BrokerFeatures, Destination, La
 from labkit.errors import UsageError
 from labkit.management.api_objects import QueueType as QueueType
 from labkit.tasks import Task
+from labkit.tasks.typed_durations import parse_duration
 
 #: The queue types that a strategy can use.
 TYPES: tuple[QueueType, ...] = get_args(QueueType)
@@ -129,8 +130,8 @@ class Strategy(TeamSettings):
         0.0,
         "how many seconds the producer keeps using the same loads",
         check=checks.seconds,
-        parse=float,
-        kind="a number",
+        parse=parse_duration,
+        kind="a duration",
         example="1",
         kw_only=True,
     )

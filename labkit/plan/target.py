@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from labkit.base.words import duration
 from labkit.errors import UsageError
 from labkit.tasks.reading.recorded import Seconds
-
-UNITS = {"": 1.0, "ms": 0.001, "s": 1.0, "sec": 1.0, "m": 60.0, "min": 60.0, "h": 3600.0}  # seconds
+from labkit.tasks.typed_durations import parse_duration
 
 
 @dataclass(frozen=True)
@@ -44,14 +43,12 @@ class Target:
             >>> Target.parse("95% < 2 min")
             Target(share=0.95, seconds=120.0)
         """
-        found = re.fullmatch(
-            r"\s*(\d+(?:[.,]\d+)?)\s*%?\s*<=?\s*(\d+(?:[.,]\d+)?)\s*([a-z]*)\s*", str(text).lower()
-        )
-        if found and found.group(3) in UNITS:
-            share, seconds = (float(found.group(at).replace(",", ".")) for at in (1, 2))
-            if 0 < share <= 100:
-                return cls(share / 100, seconds * UNITS[found.group(3)])
-        raise UsageError(
-            f"{text!r} is not a valid target for the waiting time.",
-            do='Use the form "95% < 30s". The unit can be ms, s, min or h.',
-        )
+        refused = f"{text!r} is not a valid target for the waiting time."
+        match = re.fullmatch(r"(\d+(?:[.,]\d+)?)\s*%?\s*<=?\s*(.+)", str(text).strip())
+        percent = float(match[1].replace(",", ".")) if match else 0.0
+        if match is None or not 0 < percent <= 100:
+            raise UsageError(refused, do='Use the form "95% < 30s". The unit can be ms, s, min or h.')
+        try:
+            return cls(percent / 100, parse_duration(match[2]))
+        except UsageError as error:
+            raise UsageError(refused, do=error.do) from error

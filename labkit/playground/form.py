@@ -21,7 +21,8 @@ from labkit.playground.settings import MAX_SIMULATED_WORKERS, Settings
 from labkit.playground.workload import COSTS, FILE, SPEED_UP, keep_upload
 from labkit.results.phrases import quoted
 from labkit.tasks import WORKLOADS
-from labkit.tasks.workloads import is_duration_option, option_value
+from labkit.tasks.typed_durations import parse_duration
+from labkit.tasks.workloads import SECONDS, is_duration_option, option_value
 
 OWN_WORKLOAD = "own"  # in the list of scenarios
 EXAMPLE_COSTS = "2s, 200ms, 200ms, 2s, 16x200ms"
@@ -44,10 +45,9 @@ class FaultRow:
         return self.what in WORKER_FAULTS
 
     def fault(self) -> ScheduledFault:
-        """Return the fault, which may be invalid."""
-        return ScheduledFault(
-            self.what, self.worker if self.needs_worker else None, _number(self.after), self.which
-        )
+        """Return the fault, which may be invalid. Raise UsageError if its time isn't a duration."""
+        after = _duration(self.after, "A fault's time", "scheduled_faults")
+        return ScheduledFault(self.what, self.worker if self.needs_worker else None, after, self.which)
 
 
 class Form:
@@ -203,27 +203,30 @@ class Form:
 
     def typed_settings(self) -> Settings:
         """Return what the controls say, whether or not that can be raced."""
-        latency = _number(self.texts["latency"] or "0")
-        if not isinstance(latency, str):
-            latency /= ROUND_TRIP_MILLISECONDS
+        round_trip = _duration(self.texts["latency"] or "0", "The latency", "latency", unit="ms")
         return Settings(
             workload=self.workload,
             options={name: self._option(name, text) for name, text in self.options.items()},
             speeds=self._speeds(),
             strategies=tuple(pick.strategy() for pick in self.picks.picked),
-            seconds_per_dot=_number(self.texts["seconds_per_dot"]),
+            seconds_per_dot=self._seconds_per_dot(),
             scheduled_faults=tuple(row.fault() for row in self.faults),
             worker_kind=self.worker_kind,
             command=self.texts["command"].strip() if self.worker_kind == "command" else "",
             file=self.file if self.workload == FILE else "",
             costs=self.texts["costs"] if self.workload == COSTS else "",
-            latency=latency,
+            latency=round_trip / 2,
             in_turn=self.in_turn,
         )
 
+    def _seconds_per_dot(self) -> float:
+        return _duration(self.texts["seconds_per_dot"], "The time per dot", "seconds_per_dot")
+
     def _option(self, name: str, text: str) -> Any:
+        if name in SECONDS:
+            return _duration(text, name, name)
         if is_duration_option(name, text) or (name == "utilization" and text.endswith("%")):
-            return option_value(name, text, _number(self.texts["seconds_per_dot"]))
+            return option_value(name, text, self._seconds_per_dot())
         return _number(text)
 
     def _speeds(self) -> tuple[Any, ...]:
@@ -262,6 +265,16 @@ def _fault_rows(settings: Settings) -> list[FaultRow]:
 
 def _scenario_faults(name: str) -> list[FaultRow]:
     return _fault_rows(Settings.for_scenario(name))
+
+
+def _duration(text: str, label: str, field: str, unit: str = "s") -> float:
+    """Return the typed duration in seconds. Raise UsageError for the control ``field`` if it is invalid."""
+    try:
+        seconds = parse_duration(text, label, unit=unit)
+    except UsageError as error:
+        raise UsageError(error.what, do=error.do, field=field) from error
+    # The generated code should say 2, not 2.0.
+    return int(seconds) if seconds.is_integer() else seconds
 
 
 def _number(text: str) -> Any:

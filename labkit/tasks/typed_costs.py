@@ -12,7 +12,7 @@ from labkit.base import checks
 from labkit.base.words import brief, duration
 from labkit.errors import UsageError
 from labkit.tasks.task import MAX_COST
-from labkit.tasks.typed_durations import has_durations, parse_durations
+from labkit.tasks.typed_durations import has_durations, parse_duration, parse_durations
 
 MAX_TYPED_TASKS = 100_000
 SECONDS_PER_DOT = 0.1  # the default of ``Lab``
@@ -56,17 +56,11 @@ def parse_option(
     Raises:
         UsageError: If the text isn't a single duration, or doesn't amount to whole dots although ``whole`` is set.
     """
-    try:
-        (_, count, value), *others = (
-            parse_durations(text) if in_seconds else _durations(text, seconds_per_dot)
-        )
-    except UsageError as error:
-        raise UsageError(
-            error.what, do=error.do, field=name if error.field == "costs" else error.field
-        ) from error
-    if others or count != 1:
-        raise checks.refused(name, text, "Use a single duration, such as 2s.")
-    if in_seconds or not whole:
+    seconds = parse_duration(text, name)
+    if in_seconds:
+        return seconds
+    value = _in_dots(text, seconds, seconds_per_dot, name)
+    if not whole:
         return value
     if not value.is_integer():
         raise checks.refused(name, text, f"Use a multiple of one dot, which takes {seconds_per_dot:g} s.")
@@ -75,22 +69,27 @@ def parse_option(
 
 def _durations(text: str, seconds_per_dot: float) -> Iterator[tuple[str, float, float]]:
     """Yield each item of a list of durations, how many tasks it stands for, and the cost of each in dots."""
+    for item, count, seconds in parse_durations(text):
+        yield item, count, _in_dots(item, seconds, seconds_per_dot, "costs")
+
+
+def _in_dots(typed: str, seconds: float, seconds_per_dot: float, field: str) -> float:
     if not checks.number("seconds_per_dot", seconds_per_dot):
         raise UsageError(
             "Durations can't be converted to dots when a dot takes 0 seconds.",
             do="Set the seconds per dot to more than 0.",
             field="seconds_per_dot",
         )
-    for item, count, seconds in parse_durations(text):
-        # Without rounding, 0.3 s would be 2.9999999999999996 dots.
-        cost = float(f"{seconds / seconds_per_dot:.12g}")
-        if cost > MAX_COST:
-            raise _refused(
-                f"The duration {brief(item, 40)} is too long: the limit is {MAX_COST:,} dots, which take"
-                f" {duration(MAX_COST * seconds_per_dot)}.",
-                "Shorten it, or increase the seconds per dot.",
-            )
-        yield item, count, cost
+    # Without rounding, 0.3 s would be 2.9999999999999996 dots.
+    cost = float(f"{seconds / seconds_per_dot:.12g}")
+    if cost > MAX_COST:
+        raise UsageError(
+            f"The duration {brief(typed, 40)} is too long: the limit is {MAX_COST:,} dots, which take"
+            f" {duration(MAX_COST * seconds_per_dot)}.",
+            do="Shorten it, or increase the seconds per dot.",
+            field=field,
+        )
+    return cost
 
 
 def _dots(text: str) -> Iterator[tuple[str, float, float]]:

@@ -295,7 +295,7 @@ def test_the_command_starts_hours_of_work_only_after_a_yes(tmp_path, monkeypatch
         (["--fault", "explode"], "restart-broker"),
         (["--fault", "crash@1"], "crash:worker-1@1.5"),
         (["--fault", "join:worker-3"], "join@2"),
-        (["--fault", "join@soon"], "join@1.5"),
+        (["--fault", "join@soon"], "1.5s"),
         (["--fault", "join@99999"], "between 0 and 3600 seconds"),
         (["--fault", "crash:worker-7"], "no such worker"),
         (["--latency", "far"], "25ms"),

@@ -151,13 +151,13 @@ def test_faults_are_typed_line_by_line(tap, tutorial):
         watched.wait_for("worker.py is consuming")
         for line, answer in [
             ("explode", "Expected a fault, got 'explode'. The faults are cut, disconnect, silence"),
-            ("delay soon", "Expected a number, got 'soon'"),
+            ("delay soon", "The delay can't be 'soon'"),
             ("delay", "Expected a fault, got 'delay'"),
             (
                 "cut new_task.py",
                 "There is no connection named 'new_task.py'. Open connections: worker.py.",
             ),
-            ("delay 0.01 worker.py", "Applied delay to 1 connection"),
+            ("delay 10ms worker.py", "Applied delay to 1 connection"),
             ("limit none", "Applied limit to 1 connection"),
             ("swallow_ack worker.py", "Applied swallow_ack to 1 connection"),
         ]:

@@ -361,7 +361,7 @@ def test_a_class_races_strategies_on_the_page(page, unreachable, broker):
     page.keyboard.press("ArrowRight")
     page.keyboard.press("ArrowRight")
     page.get_by_role("textbox", name="Latency").fill("-1", timeout=RUN)
-    wait_for_banner(page, "Use a latency of")
+    wait_for_banner(page, "The latency can't be")
     page.get_by_role("textbox", name="Latency").fill("")
 
     # These tasks last until the race is stopped, however busy the browser is.

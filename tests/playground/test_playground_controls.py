@@ -413,3 +413,20 @@ def test_stop_ends_a_study(page):
     press(page, "stop")
     until(lambda: not page.curves.running, "the end of the study")
     assert page.curves.study is None and not page.curves.banner.is_problem
+
+
+def test_the_fields_for_times_take_units(page):
+    press(page, "tab", "workload")
+    enter(page, "seconds_per_dot", "50ms")
+    for round_trip in ("40", "40ms", "0,04 s"):
+        enter(page, "latency", round_trip)
+        assert (page.form.settings.latency, page.form.settings.seconds_per_dot) == (0.02, 0.05)
+    enter(page, "latency", "1,000")
+    assert page.form.problem.field == "latency"
+
+
+def test_an_upload_can_be_in_the_standard_workload_format(page):
+    jobs = f"; Version: 2.2\n1 0 0 2{' -1' * 14}\n2 1 0 3{' -1' * 14}\n"
+    page.receive({"action": "upload", "value": "jobs.swf"}, [jobs.encode()])
+    assert can_run(page)
+    assert max(page.form.settings.estimate()) == pytest.approx(4, rel=0.1)

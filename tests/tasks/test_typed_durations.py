@@ -10,6 +10,7 @@ from labkit import tasks
 from labkit.compare import simulate
 from labkit.errors import UsageError
 from labkit.tasks.typed_costs import MAX_TYPED_TASKS, parse_costs
+from labkit.tasks.typed_durations import parse_duration, split_values
 
 pytestmark = pytest.mark.quick
 
@@ -112,3 +113,44 @@ def test_any_text_gives_valid_costs_or_a_usage_error(text):
     else:
         assert 0 < len(costs) <= MAX_TYPED_TASKS
         assert all(0 <= cost <= tasks.MAX_COST for cost in costs)
+
+
+@seeded
+@given(st.floats(0, 1e9))
+def test_a_bare_number_keeps_its_exact_value(number):
+    assert parse_duration(repr(number)) == number
+    assert parse_duration(repr(number), unit="ms") == parse_duration(f"{number!r}ms") == number / 1000
+
+
+@seeded
+@given(st.lists(st.sampled_from([*"0159,.;x -e٣", "s", "ms", "m", "h", "2s"]), max_size=6).map("".join))
+def test_any_text_is_a_duration_or_is_refused_by_name(text):
+    try:
+        seconds = parse_duration(text, "pause")
+    except UsageError as error:
+        assert error.field == "pause"
+        assert repr(text) in error.what
+    else:
+        assert 0 <= seconds < float("inf")
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ("0,25ms", [0, 0.025]),
+        ("0.01,25 ms", [0.01, 0.025]),
+        ("100,200s", [100, 200]),
+        ("1, 500ms", [1, 0.5]),
+        ("30,1min", [30, 60]),
+        ("0,025; 1,5s", [0.025, 1.5]),
+        ("30s 1min", [30, 60]),
+    ],
+)
+def test_a_list_of_values_may_mix_numbers_and_durations(text, seconds):
+    assert [parse_duration(value) for value in split_values(text, "latency")] == seconds
+
+
+@pytest.mark.parametrize("text", ["1,000ms", "1,500ms", "1,000ms;2s", "0,025", "10,20,50ms", "1min 30s"])
+def test_an_ambiguous_list_of_values_is_refused(text):
+    with pytest.raises(UsageError, match=re.escape(text)):
+        split_values(text, "latency")
