@@ -95,7 +95,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "the strategy that the verdict compares the others with: its label, its --strategy value, or its position"
         " counting from 1 (default: the first)",
     )
-    option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.above_zero)
+    option("--seconds-per-dot X", "seconds of work per dot (default: 0.1)", arguments.duration)
     arguments.add_course(parser)
 
     curves = parser.add_argument_group("curves and chance (the default workload is then poisson)")

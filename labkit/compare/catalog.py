@@ -20,6 +20,7 @@ from labkit.compare.strategy import Strategy
 from labkit.compare.task_attributes import LONG, SHORT, quickest_class
 from labkit.results.phrases import quoted
 from labkit.tasks import Task
+from labkit.tasks.typed_durations import parse_duration
 
 QUEUE = pika_lines.literal(DEFAULT_QUEUE)
 OWN_QUEUE = 'f"tasks.{worker_number}"'
@@ -306,8 +307,8 @@ class Polling(Strategy):
         0.5,
         "how many seconds a worker sleeps when the queue is empty",
         check=functools.partial(checks.number, above=0, most=MAX_POLL_INTERVAL, unit="seconds"),
-        parse=float,
-        kind="a number",
+        parse=parse_duration,
+        kind="a duration",
         example="1",
     )
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import copy
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import Any
@@ -15,7 +14,7 @@ from labkit.errors import UsageError
 from labkit.results.curves.curves import Axis
 from labkit.tasks.patterns import Pattern
 from labkit.tasks.typed_costs import parse_option
-from labkit.tasks.typed_durations import has_durations
+from labkit.tasks.typed_durations import has_durations, split_values
 from labkit.tasks.workloads import DOTS, SECONDS, option_value
 
 MAX_VALUES = 200
@@ -78,13 +77,11 @@ def checked_axis(vary: Any, strategies: Sequence[Strategy], pattern: Pattern | N
 
 
 def _parse(name: str, text: str, pace: float) -> list[float]:
-    # Between semicolons, a comma is a decimal comma.
-    parts = text.replace(",", ".").split(";") if ";" in text else re.split(r",|\s+(?=[\d.])", text)
     return [
         parse_option(name, part, pace, in_seconds=True)
         if name not in DOTS and name in IN_SECONDS and has_durations(part)
         else option_value(name, part, pace)
-        for part in filter(None, map(str.strip, parts))
+        for part in split_values(text, "vary")
     ]
 
 
